@@ -20,17 +20,10 @@ fn assert_locked(path: &Path, target: &Path) {
     ];
     let pid = std::process::id().to_string();
     for arguments in runs {
-        let mut answer = (0, String::new(), String::new());
-        // A program that another test starts has the same files open for a moment. Then raftlog may
-        // name that process.
-        wait_until("raftlog names this process", || {
-            answer = result_of(&raftlog(&arguments));
-            answer.2.contains(&pid)
-        });
-        let (code, out, err) = answer;
+        let (code, out, err) = result_of(&raftlog(&arguments));
         assert_eq!(code, 11, "{arguments:?}\n{out}\n{err}");
         assert!(out.is_empty(), "{arguments:?}: {out}");
-        assert!(err.contains("in use"), "{arguments:?}: {err}");
+        assert!(err.contains("in use") && err.contains(&pid), "{arguments:?}: {err}");
         assert!(!target.exists(), "{arguments:?} made a target");
     }
     assert_eq!(fs::read(path).expect("readable"), before);

@@ -15,7 +15,7 @@ use crate::support::codes::{
 use crate::support::raft_fastlog::{ALL, dumped, inspected, named, unpacked};
 use crate::support::{
     bolt, expect_exit, inspect_records, is_tested, json, migrate_with_warnings, quick_or_ci,
-    run_json, succeed, text,
+    result_of, run_json, succeed, text,
 };
 
 /// Index and message of all findings with this code.
@@ -482,6 +482,30 @@ fn a_file_that_a_process_has_open_for_writing_is_refused() {
         "{said}"
     );
     drop(reader);
+}
+
+/// The jobs that Dkron starts may have its files open, too. The numbers of processes begin again at
+/// 1 when they are used up, so a job may have a lower number than its server.
+#[test]
+fn the_server_is_named_and_not_a_program_that_it_started() {
+    let dir = tempfile::tempdir().expect("directory");
+    let path = unpacked(named("plain.db"), dir.path());
+    // The server gets the number 501, and its job 101.
+    let script = r#"
+        last=/proc/sys/kernel/ns_last_pid
+        echo 500 > $last || exit 99
+        sh -c 'exec 3>> "$1"; sleep 0.05; echo 100 > $2; sleep 60 & echo; wait' sh "$1" $last |
+            { read -r started; "$RAFTLOG" verify "$1"; kill 101; }"#;
+    let output = std::process::Command::new("unshare")
+        .args(["--user", "--map-root-user", "--pid", "--fork", "--mount-proc"])
+        .args(["sh", "-c", script, "sh", text(&path)])
+        .env("RAFTLOG", env!("CARGO_BIN_EXE_raftlog"))
+        .output();
+    let done = output.ok().map(|output| result_of(&output));
+    match done.filter(|(code, _, err)| *code != 99 && !err.contains("unshare")) {
+        Some((_, _, err)) => assert!(err.contains("in use by sh (pid 501)"), "{err}"),
+        None => println!("skipped: the numbers of processes cannot be chosen here"),
+    }
 }
 
 #[test]

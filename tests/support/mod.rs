@@ -5,7 +5,7 @@
 use std::fs;
 use std::io::{Read, Write as _};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::{Child, Command, Output, Stdio};
 use std::sync::Mutex;
 
 /// The archives of redb files, by their names in `fixtures/redb/`.
@@ -167,26 +167,32 @@ pub fn expected_dump(archive: &str, name: &str) -> Option<Vec<serde_json::Value>
     Some(text.lines().map(|line| serde_json::from_str(line).expect("JSON line")).collect())
 }
 
+/// Held while a program starts. Until it runs, a new program has all files of this process open,
+/// also those that another test has closed meanwhile. A raftlog that started at the same time would
+/// report that such a file is in use.
+static STARTING: Mutex<()> = Mutex::new(());
+
 /// Runs the real binary with `arguments`, without a terminal.
 pub fn raftlog<I, S>(arguments: I) -> Output
 where
     I: IntoIterator<Item = S>,
     S: AsRef<std::ffi::OsStr>,
 {
-    assert_cmd::Command::new(env!("CARGO_BIN_EXE_raftlog"))
-        .args(arguments)
-        .env_remove("RUST_BACKTRACE")
-        .env("COLUMNS", "120")
-        .output()
-        .expect("the binary runs")
+    run(Command::new(env!("CARGO_BIN_EXE_raftlog")).args(arguments))
 }
 
 /// Runs the real binary in the directory `dir`. Returns exit code, stdout and stderr.
 pub fn raftlog_in(dir: &Path, arguments: &[&str]) -> (i32, String, String) {
-    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_raftlog"));
-    command.args(arguments).current_dir(dir).stdin(std::process::Stdio::null());
+    result_of(&run(Command::new(env!("CARGO_BIN_EXE_raftlog")).args(arguments).current_dir(dir)))
+}
+
+fn run(command: &mut Command) -> Output {
     command.env("COLUMNS", "120").env_remove("RUST_BACKTRACE");
-    result_of(&command.output().expect("the binary runs"))
+    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let starting = STARTING.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
+    let child = command.spawn();
+    drop(starting);
+    child.and_then(Child::wait_with_output).expect("the binary runs")
 }
 
 /// The sorted names of the files and directories in `dir`.

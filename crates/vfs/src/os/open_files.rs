@@ -20,6 +20,27 @@ pub(super) struct ProcessCounts {
     hidden: u64,
 }
 
+/// The number and the directory in `/proc` of every other process, the oldest first. So a server is
+/// found before the programs that it has started, which may have its files open, too.
+fn other_processes() -> Vec<(u32, PathBuf)> {
+    let numbered = |process: fs::DirEntry| {
+        let pid = process.file_name().to_str()?.parse().ok()?;
+        (pid != std::process::id()).then(|| (pid, process.path()))
+    };
+    let all = fs::read_dir("/proc").into_iter().flatten().flatten();
+    let mut processes: Vec<(u32, PathBuf)> = all.filter_map(numbered).collect();
+    processes.sort_by_cached_key(|(_, process)| start_time(process).unwrap_or(u64::MAX));
+    processes
+}
+
+/// When a process started, in clock ticks since the system started.
+fn start_time(process: &Path) -> Option<u64> {
+    let stat = fs::read(process.join("stat")).ok()?;
+    // This is the 20th field after the name, which is in parentheses and may contain any bytes.
+    let after_name = stat.rsplit(|byte| *byte == b')').next()?;
+    str::from_utf8(after_name).ok()?.split_whitespace().nth(19)?.parse().ok()
+}
+
 /// Calls `visit` for each descriptor with which another process has `file` open, until `visit`
 /// returns true. `visit` gets the number of the process and the text of the descriptor's `fdinfo`.
 /// Returns how many processes were examined until then.
@@ -28,10 +49,8 @@ pub(super) fn visit_descriptors(
     mut visit: impl FnMut(u32, Option<&str>) -> bool,
 ) -> ProcessCounts {
     let mut counts = ProcessCounts::default();
-    for process in fs::read_dir("/proc").into_iter().flatten().flatten() {
-        let pid = process.file_name().to_str().and_then(|name| name.parse::<u32>().ok());
-        let Some(pid) = pid.filter(|pid| *pid != std::process::id()) else { continue };
-        let descriptors = match fs::read_dir(process.path().join("fd")) {
+    for (pid, process) in other_processes() {
+        let descriptors = match fs::read_dir(process.join("fd")) {
             Ok(descriptors) => descriptors,
             Err(error) => {
                 // Any other error means that the process has ended.
@@ -43,7 +62,7 @@ pub(super) fn visit_descriptors(
         for descriptor in descriptors.flatten() {
             let Ok(found) = fs::metadata(descriptor.path()) else { continue };
             if (found.dev(), found.ino()) == (file.dev(), file.ino()) {
-                let fdinfo = process.path().join("fdinfo").join(descriptor.file_name());
+                let fdinfo = process.join("fdinfo").join(descriptor.file_name());
                 if visit(pid, fs::read_to_string(fdinfo).ok().as_deref()) {
                     return counts;
                 }
@@ -75,10 +94,8 @@ pub(super) fn deleted_file(path: &Path) -> Option<(Holder, PathBuf)> {
     let parent = parent_of(path);
     let parent = fs::canonicalize(parent).or_else(|_| std::path::absolute(parent)).ok()?;
     let wanted = parent.join(path.file_name()?);
-    for process in fs::read_dir("/proc").into_iter().flatten().flatten() {
-        let pid = process.file_name().to_str().and_then(|name| name.parse::<u32>().ok());
-        let Some(pid) = pid.filter(|pid| *pid != std::process::id()) else { continue };
-        for descriptor in fs::read_dir(process.path().join("fd")).into_iter().flatten().flatten() {
+    for (pid, process) in other_processes() {
+        for descriptor in fs::read_dir(process.join("fd")).into_iter().flatten().flatten() {
             let Ok(link) = fs::read_link(descriptor.path()) else { continue };
             // Linux adds this to the former path of a deleted file.
             let deleted = link.to_str().and_then(|link| link.strip_suffix(" (deleted)"));
