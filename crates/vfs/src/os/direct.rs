@@ -8,27 +8,34 @@ use std::os::fd::AsRawFd;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use memmap2::{Advice, MmapMut};
 use rustix::fs::OFlags;
 
 /// Offset, length and memory address of every write must be multiples of this number of bytes.
 const PAGE_BYTES: usize = 4096;
 
-/// Maximum size of the memory that is kept for the next write. Without this limit, half a GiB would
-/// be kept after the largest possible entry.
-const KEPT_BYTES_MAX: usize = 4 << 20;
+/// Buffers consist of huge pages. A disk reads a huge page as one piece of memory, which is up to
+/// twice as fast as reading the same bytes from many small pages.
+const HUGE_PAGE_BYTES: usize = 2 << 20;
+/// The most that one call writes. Only those pages of a buffer take memory that a write has used.
+const BUFFER_BYTES: usize = 4 * HUGE_PAGE_BYTES;
+
+/// The buffers that no write uses now. All files share them, because the system may need a long
+/// time to find a free huge page.
+static BUFFERS: Mutex<Vec<MmapMut>> = Mutex::new(Vec::new());
 
 /// A second descriptor of an open file, for writes past the page cache.
 pub(super) struct Direct {
     file: File,
-    buffer: Mutex<Buffer>,
+    known: Mutex<Known>,
 }
 
-/// The memory in which the pages of a write are put together, and what is known of the file.
-struct Buffer {
-    memory: Vec<u8>,
+/// What is known of the file, so that a write need not ask the system.
+#[derive(Default)]
+struct Known {
     /// Offset and content of the last page of the previous write. The next write usually continues
-    /// in this page, and then need not read it.
-    last_page: Option<(u64, Box<[u8]>)>,
+    /// in this page.
+    last_page: Option<(u64, Vec<u8>)>,
     /// The file has at least this length. Asking the system before each write would be slow: after
     /// such a question, Linux has to record the exact time of the next write.
     file_len_min: u64,
@@ -41,108 +48,101 @@ impl Direct {
         let flags = OFlags::DIRECT | OFlags::DSYNC | OFlags::NONBLOCK;
         let mut options = OpenOptions::new();
         options.write(true).custom_flags(flags.bits().cast_signed());
-        let buffer = Mutex::new(Buffer { memory: Vec::new(), last_page: None, file_len_min: 0 });
         // The name of the file may belong to another file by now, so it is opened through procfs.
         let file = options.open(format!("/proc/self/fd/{}", cached.as_raw_fd()))?;
-        Ok(Direct { file, buffer })
-    }
-
-    fn buffer(&self) -> MutexGuard<'_, Buffer> {
-        self.buffer.lock().unwrap_or_else(PoisonError::into_inner)
+        Ok(Direct { file, known: Mutex::default() })
     }
 
     /// Forgets the last page. This must be called before a write through the page cache.
     pub(super) fn forget_last_page(&self) {
-        self.buffer().last_page = None;
+        lock(&self.known).last_page = None;
     }
 
     /// Forgets the length of the file. This must be called before the file becomes shorter.
     pub(super) fn forget_file_len(&self) {
-        self.buffer().file_len_min = 0;
+        lock(&self.known).file_len_min = 0;
     }
 
     /// Writes `pieces` one after the other. `Unsupported` if the last page extends past the end of
-    /// the file; then nothing was written. `cached` is the same file, opened for reads through the
-    /// page cache.
+    /// the file, or if there is no memory for a buffer; then nothing was written. `cached` is the
+    /// same file, opened for reads through the page cache.
     pub(super) fn write(&self, cached: &File, offset: u64, pieces: &[&[u8]]) -> io::Result<()> {
-        let mut buffer = self.buffer();
+        let mut known = lock(&self.known);
         let page_bytes = PAGE_BYTES as u64;
         let pages_start = offset - offset % page_bytes;
         let end = pieces.iter().try_fold(offset, |end, piece| end.checked_add(piece.len() as u64));
         let end = end.ok_or(io::ErrorKind::FileTooLarge)?;
         let pages_end = end.next_multiple_of(page_bytes);
-        if pages_end > buffer.file_len_min {
-            buffer.file_len_min = cached.metadata()?.len();
+        if pages_end > known.file_len_min {
+            known.file_len_min = cached.metadata()?.len();
         }
-        if pages_end > buffer.file_len_min {
+        if pages_end > known.file_len_min {
             return Err(io::ErrorKind::Unsupported.into());
         }
-        let len = usize::try_from(pages_end - pages_start).map_err(io::Error::other)?;
-        let skip = usize::try_from(offset - pages_start).map_err(io::Error::other)?;
-        let known_page = buffer.last_page.take();
-        let Buffer { memory, last_page, .. } = &mut *buffer;
-        let pages = aligned(memory, len)?;
-        // The first and the last page keep some of their bytes, unless the new bytes fill them.
-        let partial_pages = [
-            (skip > 0).then_some(pages_start),
-            (end < pages_end).then_some(pages_end - page_bytes),
-        ];
-        for at in partial_pages.into_iter().flatten() {
-            let from = usize::try_from(at - pages_start).map_err(io::Error::other)?;
-            let target = pages.get_mut(from..from + PAGE_BYTES).unwrap_or_default();
-            match &known_page {
-                Some((known, bytes)) if *known == at => target.copy_from_slice(bytes),
-                _ => cached.read_exact_at(target, at)?,
+        let before = match known.last_page.take() {
+            Some((at, mut page)) if at == pages_start => {
+                page.truncate(in_page(offset));
+                page
             }
-        }
-        let mut rest = pages.get_mut(skip..).unwrap_or_default();
-        for piece in pieces {
-            let (target, later) = rest.split_at_mut(piece.len());
-            target.copy_from_slice(piece);
-            rest = later;
-        }
-        self.file.write_all_at(pages, pages_start)?;
-        let written = pages.get(len - PAGE_BYTES..).unwrap_or_default();
-        *last_page = Some((pages_end - page_bytes, Box::from(written)));
-        if memory.len() > KEPT_BYTES_MAX + PAGE_BYTES {
-            *memory = Vec::new();
-        }
+            _ => read(cached, pages_start, in_page(offset))?,
+        };
+        let after = read(cached, end, in_page(pages_end - end))?;
+        let all = [&before[..]].into_iter().chain(pieces.iter().copied()).chain([&after[..]]);
+        let unused = lock(&BUFFERS).pop();
+        let mut memory = unused.or_else(allocate).ok_or(io::ErrorKind::Unsupported)?;
+        let last_page = self.write_pages(aligned(&mut memory), pages_start, all)?;
+        known.last_page = Some((pages_end - page_bytes, last_page));
+        lock(&BUFFERS).push(memory);
         Ok(())
     }
+
+    /// Writes `pieces`, which together fill whole pages, through `buffer`. Returns the last page.
+    fn write_pages<'p>(
+        &self,
+        buffer: &mut [u8],
+        mut offset: u64,
+        pieces: impl Iterator<Item = &'p [u8]>,
+    ) -> io::Result<Vec<u8>> {
+        let mut filled = 0;
+        for mut piece in pieces {
+            while !piece.is_empty() {
+                if filled == buffer.len() {
+                    self.file.write_all_at(buffer, offset)?;
+                    (offset, filled) = (offset + filled as u64, 0);
+                }
+                let (now, later) = piece.split_at(piece.len().min(buffer.len() - filled));
+                buffer[filled..filled + now.len()].copy_from_slice(now);
+                (piece, filled) = (later, filled + now.len());
+            }
+        }
+        self.file.write_all_at(&buffer[..filled], offset)?;
+        Ok(buffer[filled.saturating_sub(PAGE_BYTES)..filled].to_vec())
+    }
 }
 
-/// `len` bytes of `memory` whose address is a multiple of [`PAGE_BYTES`]. Lengthens `memory` if
-/// necessary.
-fn aligned(memory: &mut Vec<u8>, len: usize) -> io::Result<&mut [u8]> {
-    if memory.len() < len + PAGE_BYTES {
-        memory.resize(len + PAGE_BYTES, 0);
-    }
-    let skip = memory.as_ptr().align_offset(PAGE_BYTES);
-    memory.get_mut(skip..skip.saturating_add(len)).ok_or(io::ErrorKind::OutOfMemory.into())
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+/// The position of `offset` in its page.
+fn in_page(offset: u64) -> usize {
+    usize::try_from(offset % PAGE_BYTES as u64).unwrap_or_default()
+}
 
-    #[test]
-    #[allow(clippy::disallowed_methods)]
-    fn one_large_write_does_not_keep_its_memory_for_ever() {
-        let dir = tempfile::tempdir().expect("a directory");
-        let path = dir.path().join("file");
-        let (len, bytes) = (32 << 20, vec![7; 9 << 20]);
-        let mut options = OpenOptions::new();
-        let file = options.read(true).write(true).create_new(true).open(&path).expect("created");
-        file.set_len(len).expect("grown");
-        // Not every file system supports writes past the page cache.
-        let Ok(direct) = Direct::open(&file) else { return };
-        direct.write(&file, 100, &[&bytes]).expect("written");
-        let held = direct.buffer.lock().expect("free").memory.capacity();
-        assert!(held <= KEPT_BYTES_MAX + PAGE_BYTES, "{held}");
-        // The next write continues in a page that the first one filled in part.
-        direct.write(&file, 100 + (9 << 20), &[b"behind"]).expect("written");
-        let mut read = [0; 7];
-        file.read_exact_at(&mut read, 99 + (9 << 20)).expect("read");
-        assert_eq!(&read, b"\x07behind");
-    }
+fn read(file: &File, offset: u64, len: usize) -> io::Result<Vec<u8>> {
+    let mut bytes = vec![0; len];
+    file.read_exact_at(&mut bytes, offset).map(|()| bytes)
+}
+
+/// Memory with room for a buffer that begins at a huge page.
+fn allocate() -> Option<MmapMut> {
+    let memory = MmapMut::map_anon(BUFFER_BYTES + HUGE_PAGE_BYTES).ok()?;
+    let _small_pages_work_too = memory.advise(Advice::HugePage);
+    Some(memory)
+}
+
+/// The buffer in the result of [`allocate`].
+fn aligned(memory: &mut MmapMut) -> &mut [u8] {
+    let skip = memory.as_ptr().addr().wrapping_neg() % HUGE_PAGE_BYTES;
+    &mut memory[skip..skip + BUFFER_BYTES]
 }

@@ -198,6 +198,23 @@ fn writes_past_the_cache_can_be_read_and_keep_the_bytes_around_them() {
 }
 
 #[test]
+fn a_write_past_the_cache_may_be_larger_than_its_buffer() {
+    let dir = temporary_dir();
+    let path = dir.path().join("file");
+    let file = OsFs.open(&path, OpenMode::CreateNew).expect("created");
+    file.set_size(10 << 20).expect("grown");
+    // 251 is a prime number, so a page in the wrong place has other bytes.
+    let large = (0..251).collect::<Vec<u8>>().repeat(36_000);
+    match file.write_past_cache(100, &[&large[..5_000_000], &large[5_000_000..]]) {
+        Err(error) if error.kind() == ErrorKind::Unsupported => return,
+        written => written.expect("written"),
+    }
+    file.write_past_cache(100 + large.len() as u64, &[b"after"]).expect("written");
+    let expected = [&[0; 100][..], &large, b"after", &[0; 5000]].concat();
+    assert!(fs::read(&path).expect("read").starts_with(&expected));
+}
+
+#[test]
 fn holes_are_skipped_and_written_bytes_are_not() {
     let dir = temporary_dir();
     let file = OsFs.open(&dir.path().join("f"), OpenMode::CreateNew).expect("created");
