@@ -20,6 +20,8 @@ pub struct Counts {
 struct Gate {
     is_closed: bool,
     waiting: usize,
+    /// The number of calls that may pass although the gate is closed.
+    passes: usize,
 }
 
 #[derive(Default)]
@@ -62,6 +64,12 @@ impl GatedFs {
         self.gates.lock().reads.is_closed = true;
     }
 
+    /// Lets one sync pass. Later ones stay blocked.
+    pub fn pass_one_sync(&self) {
+        self.gates.lock().syncs.passes += 1;
+        self.gates.opened.notify_all();
+    }
+
     pub fn unblock(&self) {
         let mut state = self.gates.lock();
         (state.syncs.is_closed, state.reads.is_closed) = (false, false);
@@ -100,10 +108,12 @@ impl Gates {
     fn pass(&self, choose: fn(&mut State) -> &mut Gate) {
         let mut state = self.lock();
         choose(&mut state).waiting += 1;
-        while choose(&mut state).is_closed {
+        while choose(&mut state).is_closed && choose(&mut state).passes == 0 {
             state = self.opened.wait(state).expect("not poisoned");
         }
-        choose(&mut state).waiting -= 1;
+        let gate = choose(&mut state);
+        gate.waiting -= 1;
+        gate.passes = gate.passes.saturating_sub(1);
     }
 }
 

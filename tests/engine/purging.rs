@@ -68,3 +68,48 @@ fn a_segment_can_be_used_while_it_is_being_created() {
     });
     assert_eq!(log.entries(group, IndexRange::ALL).count(), 20);
 }
+
+/// Each group of a node may call `purge` after its snapshot.
+#[test]
+fn a_purge_that_can_remove_nothing_does_not_wait_for_writers() {
+    let gated = GatedFs::new(SimFs::new(Profile::StrictPosix));
+    let log = open_on(Arc::new(gated.clone()), &options());
+    let group = log.create_group(&GroupId::Unnamed).expect("made");
+    for index in 1..=20 {
+        log.write(append(group, &[entry(index, 1000)])).expect("written");
+    }
+    gated.block_syncs();
+    let (sender, receiver) = std::sync::mpsc::channel();
+    let purged = std::thread::scope(|scope| {
+        scope.spawn(|| log.write(append(group, &[entry(21, 10)])).expect("written"));
+        wait_until("the writer's sync", || gated.waiting_syncs() == 1);
+        scope.spawn(|| sender.send(log.purge().expect("purged")));
+        let purged = receiver.recv_timeout(Duration::from_secs(60));
+        gated.unblock();
+        purged.expect("the purge has ended during the sync")
+    });
+    assert_eq!((purged.segments, purged.needed_by), (0, Some(group)));
+}
+
+#[test]
+fn a_purge_waits_for_a_compaction_that_is_being_flushed() {
+    let gated = GatedFs::new(SimFs::new(Profile::StrictPosix));
+    let log = open_on(Arc::new(gated.clone()), &options());
+    let group = log.create_group(&GroupId::Unnamed).expect("made");
+    for index in 1..=20 {
+        log.write(append(group, &[entry(index, 1000)])).expect("written");
+    }
+    let mut batch = Batch::new();
+    let through = LogId { index: LogIndex(20), term: Term(1) };
+    batch.compact(group, through, AppliedAndSynced::through(LogIndex(20)));
+    gated.block_syncs();
+    std::thread::scope(|scope| {
+        scope.spawn(|| log.write(batch).expect("compacted"));
+        wait_until("the compaction's sync", || gated.waiting_syncs() == 1);
+        let purge = scope.spawn(|| log.purge().expect("purged"));
+        // A purge that does not wait ends within this time.
+        std::thread::sleep(Duration::from_millis(20));
+        gated.unblock();
+        assert_eq!(purge.join().expect("ended").segments, 2);
+    });
+}

@@ -140,3 +140,58 @@ fn a_compaction_is_accepted_while_other_threads_append_all_the_time() {
         is_compacted.store(true, Ordering::Relaxed);
     });
 }
+
+/// A clock that advances by a nanosecond each time it is read. On it, every flush is short.
+#[derive(Default)]
+struct CountingClock(AtomicU64);
+
+impl Clock for CountingClock {
+    fn monotonic(&self) -> Duration {
+        Duration::from_nanos(self.0.fetch_add(1, Ordering::Relaxed))
+    }
+
+    fn wall(&self) -> Duration {
+        Duration::ZERO
+    }
+
+    fn sleep(&self, _duration: Duration) {}
+}
+
+/// Writers that share short syncs poll, and read the clock all the time while they do.
+#[test]
+fn writers_that_poll_go_to_sleep_when_the_disk_hangs_and_lose_nothing() {
+    const WRITERS: usize = 8;
+    let gated = GatedFs::new(SimFs::new(Profile::StrictPosix));
+    let clock = Arc::new(CountingClock::default());
+    let with_threads = Options { stepping: Stepping::Thread, follow_load: true, ..options() };
+    let (vfs, time) = (Arc::new(gated.clone()), Arc::clone(&clock));
+    let log = FastLog::create(vfs, time, Path::new("/log"), &with_threads).expect("created");
+    let create = |number: usize| log.create_group(&GroupId::named(&number.to_string()));
+    let groups: Vec<_> = (0..WRITERS).map(|number| create(number).expect("made")).collect();
+    let readings = || clock.0.load(Ordering::Relaxed);
+    gated.block_syncs();
+    std::thread::scope(|scope| {
+        for group in &groups {
+            let write = |index| log.write(append(*group, &[entry(index, 10)])).expect("written");
+            scope.spawn(move || (1..=100).for_each(write));
+        }
+        // The first flush ends only when all writers wait. So they poll during the second one.
+        wait_until("all writers", || log.watermarks().accepted.0 == 2 * WRITERS as u64);
+        let written = log.watermarks().written;
+        gated.pass_one_sync();
+        wait_until("a second flush", || {
+            log.watermarks().written > written && gated.waiting_syncs() > 0
+        });
+        let all_sleep = (0..1000).any(|_| {
+            let before = readings();
+            std::thread::sleep(Duration::from_millis(20));
+            readings() == before
+        });
+        gated.unblock();
+        assert!(all_sleep);
+    });
+    let log = open_on(Arc::new(gated.after_power_cut()), &options());
+    for group in groups {
+        assert_eq!(log.entries(group, IndexRange::ALL).count(), 100);
+    }
+}

@@ -66,29 +66,32 @@ pub(super) enum Change {
     Remove,
 }
 
-/// Effects in the order of their operations. The first one is stored without an allocation, because
-/// most batches have only one.
+/// Effects in the order of their operations. Most batches have only one, which needs no allocation.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Effects {
-    first: Option<Effect>,
-    later: Vec<Effect>,
+pub(super) enum Effects {
+    #[default]
+    None,
+    One(Effect),
+    Many(Vec<Effect>),
 }
 
 impl Effects {
+    #[inline]
     fn push(&mut self, group: GroupNo, change: Change) {
         let effect = Effect { group, change };
-        match &mut self.first {
-            Some(_) => self.later.push(effect),
-            first => *first = Some(effect),
+        match self {
+            Effects::None => *self = Effects::One(effect),
+            Effects::One(first) => *self = Effects::Many(vec![first.clone(), effect]),
+            Effects::Many(all) => all.push(effect),
         }
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = &Effect> {
-        self.first.iter().chain(&self.later)
-    }
-
-    pub(super) fn into_iter(self) -> impl Iterator<Item = Effect> {
-        self.first.into_iter().chain(self.later)
+    pub(super) fn as_slice(&self) -> &[Effect] {
+        match self {
+            Effects::None => &[],
+            Effects::One(only) => std::slice::from_ref(only),
+            Effects::Many(all) => all,
+        }
     }
 }
 
@@ -111,7 +114,7 @@ impl Batch {
 
     /// Whether the batch has no operations.
     pub fn is_empty(&self) -> bool {
-        self.effects.first.is_none()
+        self.effects.as_slice().is_empty()
     }
 
     /// Appends entries with consecutive indexes. Existing entries from the first of these indexes

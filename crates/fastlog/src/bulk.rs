@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::format::{FRAME_PAYLOAD_TARGET, GroupNo, Payload, count_fitting};
 use crate::open::{Opened, Opener};
 use crate::policy::Ack;
-use crate::state::{Accepted, check_size};
+use crate::state::{Accepted, Tail, check_size};
 use crate::watermarks::OpNo;
 use crate::writer::Writer;
 use crate::{Error, Fill, Options, Refusal, Stepping};
@@ -18,6 +18,8 @@ use raftlog_vfs::{Clock, Held, Vfs};
 /// Writes a new store. The store is complete once [`BulkWriter::seal`] has returned.
 pub struct BulkWriter {
     writer: Writer,
+    /// The last batch, whose memory is used again.
+    written: Option<Accepted>,
     group: GroupNo,
     /// The index before the next entry; `None` if the next entry may have any index.
     previous: Option<LogIndex>,
@@ -66,7 +68,7 @@ impl BulkWriter {
         let clock = FixedClock(created);
         let opener = Opener { vfs, clock: &clock, dir, options: &options, bulk: true };
         let Opened { writer, lock, .. } = opener.create()?;
-        Ok(BulkWriter { writer, group: GroupNo(0), previous: None, _lock: lock })
+        Ok(BulkWriter { writer, written: None, group: GroupNo(0), previous: None, _lock: lock })
     }
 
     /// Begins the next group: writes everything of it except its entries.
@@ -107,12 +109,11 @@ impl BulkWriter {
 
     fn write(&mut self, payload: Payload) -> Result<(), Error> {
         check_size(&payload)?;
-        let Writer { syncs, options, .. } = &self.writer;
-        let (end, segment_bytes) = (self.writer.end(), options.segment_bytes);
+        let (mut tail, syncs) = (Tail::of(&self.writer), &self.writer.syncs);
         // Nobody waits for this batch, so it needs no operation number.
-        let batch = [Accepted::after(end, payload, syncs, segment_bytes, (OpNo(0), Ack::Written))];
-        self.writer.write(Duration::ZERO, &batch, false).1?;
-        batch.into_iter().for_each(Accepted::reuse);
+        let batch = tail.add(payload, syncs, (OpNo(0), Ack::Written), self.written.take());
+        self.writer.write(Duration::ZERO, std::slice::from_ref(&batch), false).1?;
+        self.written = Some(batch);
         Ok(())
     }
 

@@ -1,6 +1,6 @@
-//! Decides whether a flush bypasses the system's cache. For small flushes, this is faster on some
-//! disks and slower on others. So the log measures both ways while it is used, and then keeps the
-//! faster one for some time.
+//! Decides whether a flush bypasses the system's cache. This is faster on some disks and slower on
+//! others. So the log measures both ways while it is used, and then keeps the faster one for some
+//! time.
 
 use std::time::Duration;
 
@@ -13,15 +13,15 @@ const FLUSHES_MEASURED: usize = 16;
 const FLUSHES_MEASURED_MIN: usize = 3;
 /// Number of flushes after which both ways are measured again.
 const MEASURE_AGAIN_AFTER: u32 = 4096;
-/// The largest flush of each size class. Only flushes of the same class are compared. Larger
-/// flushes are not measured and use the cache, because the system then divides them into parts that
-/// the disk writes at the same time.
-const CLASS_BYTES_MAX: [u64; 3] = [8 << 10, 32 << 10, 128 << 10];
+/// Only flushes of the same size class are compared. These sizes separate the classes.
+const CLASS_BYTES_MAX: [u64; 4] = [8 << 10, 32 << 10, 128 << 10, 1 << 20];
 
 /// Decides for each flush whether it bypasses the cache.
 pub(super) struct CacheBypass {
     option: PastCache,
-    trials: [Trial; CLASS_BYTES_MAX.len()],
+    trials: [Trial; CLASS_BYTES_MAX.len() + 1],
+    /// The size class of the current flush and whether it bypasses the cache, if it had the choice.
+    current: Option<(usize, bool)>,
 }
 
 /// The measurement for one size class.
@@ -67,13 +67,7 @@ fn median(times: &mut [Duration]) -> Duration {
 
 impl CacheBypass {
     pub(super) fn new(option: PastCache) -> CacheBypass {
-        CacheBypass { option, trials: Default::default() }
-    }
-
-    /// The measurement for flushes of this size; `None` if the flush is too large to be measured.
-    fn trial(&mut self, bytes: u64) -> Option<&mut Trial> {
-        let class = CLASS_BYTES_MAX.iter().position(|max| bytes <= *max)?;
-        self.trials.get_mut(class)
+        CacheBypass { option, trials: Default::default(), current: None }
     }
 
     /// Whether to bypass the cache for a flush of this size. The cached way is measured first, then
@@ -83,16 +77,24 @@ impl CacheBypass {
         match self.option {
             PastCache::Never => false,
             PastCache::Always => true,
-            PastCache::Measured => self.trial(bytes).is_some_and(|trial| {
-                trial.choice.unwrap_or(trial.cached.len() >= FLUSHES_MEASURED)
-            }),
+            PastCache::Measured => {
+                let class = CLASS_BYTES_MAX.partition_point(|max| *max < bytes);
+                let bypasses = self.trials.get(class).is_some_and(|trial| {
+                    trial.choice.unwrap_or(trial.cached.len() >= FLUSHES_MEASURED)
+                });
+                self.current = Some((class, bypasses));
+                bypasses
+            }
         }
     }
 
-    /// Records how long a flush took, and whether it bypassed the cache.
-    pub(super) fn record_time(&mut self, bytes: u64, bypassed: bool, time: Duration) {
-        if self.option == PastCache::Measured {
-            self.trial(bytes).into_iter().for_each(|trial| trial.record_time(bypassed, time));
+    /// Records how long a flush took. It counts only if [`CacheBypass::should_bypass`] was asked
+    /// about it. Other flushes had no choice, and may be slower because their file grows.
+    pub(super) fn record_time(&mut self, time: Duration) {
+        if let Some((class, bypassed)) = self.current.take()
+            && let Some(trial) = self.trials.get_mut(class)
+        {
+            trial.record_time(bypassed, time);
         }
     }
 
@@ -118,7 +120,7 @@ mod tests {
             .map(|_| {
                 let bypassed = bypass.should_bypass(bytes);
                 let time_us = if bypassed { bypassed_us } else { cached_us };
-                bypass.record_time(bytes, bypassed, Duration::from_micros(time_us));
+                bypass.record_time(Duration::from_micros(time_us));
                 u32::from(bypassed)
             })
             .sum()
@@ -138,13 +140,21 @@ mod tests {
     }
 
     #[test]
-    fn each_size_class_is_measured_alone_and_large_flushes_are_not_measured() {
+    fn each_size_class_is_measured_alone() {
         let mut bypass = CacheBypass::new(PastCache::Measured);
         flush(&mut bypass, 8 << 10, 32, [200, 100]);
         assert_eq!(flush(&mut bypass, (8 << 10) + 1, 32, [200, 300]), 3);
         assert_eq!(flush(&mut bypass, 128 << 10, 32, [900, 800]), 16);
         assert_eq!(flush(&mut bypass, 1, 100, [200, 100]), 100);
-        assert_eq!(flush(&mut bypass, (128 << 10) + 1, 100, [9000, 8000]), 0);
+        assert_eq!(flush(&mut bypass, 64 << 20, 100, [9000, 8000]), 84);
+    }
+
+    #[test]
+    fn flushes_that_could_not_bypass_the_cache_are_not_remembered() {
+        let mut bypass = CacheBypass::new(PastCache::Measured);
+        flush(&mut bypass, 100, 16, [200, 100]);
+        (0..1000).for_each(|_| bypass.record_time(Duration::from_micros(900)));
+        assert_eq!(bypass.trials[0].cached.len(), 16);
     }
 
     #[test]

@@ -4,10 +4,14 @@
 //! An operation is a batch that a caller submits. It is accepted, then written, then durable. Each
 //! of these steps is a mark ([`Ack`]). The [`Writer`] is a part of the state. The thread that takes
 //! it writes the batches of all waiting threads; this is a flush.
+//!
+//! The way of an append is inlined, and rare cases are marked as cold. After a system call, the
+//! processor predicts jumps and returns badly, so each of them costs time.
 
 mod chores;
 
 use std::convert::Infallible;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
@@ -23,7 +27,7 @@ use crate::policy::{Ack, Durability, Promise};
 use crate::read::{Lookup, RangeReader, Source};
 use crate::segment::{Files, FramePlace};
 use crate::spare::Spares;
-use crate::state::{Accepted, Outcome, State, Watcher};
+use crate::state::{Accepted, Failure, Receipt, State, Tail, Watcher};
 use crate::syncs::Syncs;
 use crate::tables::Group;
 use crate::threads::{Condvar, Mutex, MutexGuard, lock};
@@ -44,6 +48,10 @@ pub(super) struct Core {
     state: Mutex<State>,
     /// Wakes the threads that wait for the progress of operations.
     progress: Condvar,
+    /// Changes whenever `progress` wakes its threads, so that a thread can poll without the lock.
+    wakeups: AtomicU64,
+    /// Whether writers may poll while they wait for a short flush.
+    may_poll: bool,
     /// Wakes the log's own threads.
     chores: Chores,
     syncs: Arc<Syncs>,
@@ -104,6 +112,8 @@ impl Core {
         let core = Core {
             state: Mutex::new(State::new(opened, cache, time, promise, options)),
             progress: Condvar::new(),
+            wakeups: AtomicU64::new(0),
+            may_poll: options.follow_load && options.stepping == Stepping::Thread,
             chores: Chores::default(),
             syncs,
             spares,
@@ -183,15 +193,39 @@ impl Core {
     }
 
     /// Accepts a batch. If too much data waits to be written, this data is flushed first.
-    fn accept(&self, batch: Batch) -> Result<(Locked<'_>, OpNo, Ack, Arc<Outcome>), Error> {
-        let (mut state, mut guard, mut has_paused) = (self.state(), None, false);
+    #[inline(always)]
+    fn accept(&self, batch: &mut Batch) -> Result<(Locked<'_>, Receipt), Error> {
+        let mut state = self.state();
+        self.check_open(&state)?;
+        let receipt = if state.pauses == 0 && state.has_room(batch) {
+            state.accept(batch)?
+        } else {
+            let receipt = self.accept_after_flush(state, batch)?;
+            state = self.state();
+            receipt
+        };
+        if self.promise.visible == Ack::Accepted {
+            // The caller does not wait for the flush, so a thread of the log has to do it.
+            self.wake_thread(&mut state, Chore::Flush);
+        }
+        Ok((state, receipt))
+    }
+
+    /// Waits until no other thread pauses the log, makes room for the batch, and accepts it.
+    #[cold]
+    fn accept_after_flush<'c>(
+        &'c self,
+        mut state: Locked<'c>,
+        batch: &mut Batch,
+    ) -> Result<Receipt, Error> {
+        let (mut guard, mut has_paused) = (None, false);
         let made_room = loop {
             if let Err(error) = self.check_open(&state) {
                 break Err(error);
             }
             let others_pause = state.pauses > u32::from(has_paused);
             if !others_pause {
-                if state.has_room(&batch) {
+                if state.has_room(batch) {
                     break Ok(());
                 }
                 // The pause keeps other threads from submitting batches before this one. Otherwise
@@ -208,65 +242,52 @@ impl Core {
             state = self.sleep(state, None, true);
         };
         // If the flush of earlier batches has failed, this batch must not follow them.
-        let accepted = made_room.and_then(|()| state.accept(batch));
-        if has_paused {
-            state.pauses -= 1;
-            match guard {
-                Some(guard) => {
-                    self.return_writer(state, guard);
-                    state = self.state();
-                }
-                None => self.wake(&state),
-            }
+        let receipt = made_room.and_then(|()| state.accept(batch));
+        state.pauses -= u32::from(has_paused);
+        match guard {
+            Some(guard) => self.return_writer(state, guard),
+            None if has_paused => self.wake(state),
+            None => {}
         }
-        let (op, ack, outcome) = accepted?;
-        state.reusable.pop().into_iter().for_each(Accepted::reuse);
-        if self.promise.visible == Ack::Accepted {
-            // The caller does not wait for the flush, so a thread of the log has to do it.
-            self.wake_thread(&mut state, Chore::Flush);
-        }
-        Ok((state, op, ack, outcome))
+        receipt
     }
 
     /// See [`FastLog::submit`](crate::FastLog::submit).
-    pub(super) fn submit(self: &Arc<Self>, batch: Batch) -> Result<Ticket, Error> {
-        let (state, op, ack, outcome) = self.accept(batch)?;
+    pub(super) fn submit(self: &Arc<Self>, mut batch: Batch) -> Result<Ticket, Error> {
+        let (state, Receipt { op, ack, failure }) = self.accept(&mut batch)?;
         drop(state);
-        Ok(Ticket { core: Arc::clone(self), op, ack, outcome })
+        Ok(Ticket { core: Arc::clone(self), op, ack, failure })
     }
 
     /// See [`FastLog::write`](crate::FastLog::write).
-    pub(super) fn write(&self, batch: Batch) -> Result<(), Error> {
-        let (state, op, ack, outcome) = self.accept(batch)?;
+    #[inline]
+    pub(super) fn write(&self, mut batch: Batch) -> Result<(), Error> {
+        let (state, Receipt { op, ack, failure }) = self.accept(&mut batch)?;
         if ack == Ack::Accepted {
             return Ok(());
         }
         // Without a deadline, this never returns `None`.
-        self.wait(Some(state), op, ack, &outcome, None).unwrap_or(Err(Error::Closed))
+        self.wait(Some(state), op, ack, &failure, None).unwrap_or_else(|| Err(Error::Closed))
     }
 
     /// Waits until `op` has reached `mark` or has failed; returns `None` if `deadline` comes first.
     /// If no other thread is flushing, this thread flushes for all that wait, and syncs if `mark`
     /// requires it. `locked` is the state, if the caller has locked it.
+    #[inline(always)]
     pub(super) fn wait<'c>(
         &'c self,
         mut locked: Option<Locked<'c>>,
         op: OpNo,
         mark: Ack,
-        outcome: &Arc<Outcome>,
+        failure: &Arc<Failure>,
         deadline: Option<Duration>,
     ) -> Option<Result<(), Error>> {
         // With a deadline, the log's own threads flush and sync. If this thread did it, a disk that
         // hangs could block it beyond the deadline.
         let leaves_work = self.stepping == Stepping::Thread && deadline.is_some();
         loop {
-            // The outcome of a flush can be read without the lock. It is enough for the marks that
-            // a flush reaches.
-            if let Some(known) = outcome.of(op).filter(|_| mark <= self.promise.flush_to) {
-                return Some(known);
-            }
             let mut state = locked.take().unwrap_or_else(|| self.state());
-            if let Some(known) = state.reached(op, mark, outcome) {
+            if let Some(known) = state.reached(op, mark, failure) {
                 return Some(known);
             }
             // A closed or failed log makes no more progress.
@@ -282,8 +303,8 @@ impl Core {
                 // The log's threads look for watchers to know what they have to flush or sync. This
                 // watcher needs no callback, because this thread notices the progress itself.
                 if !state.watchers.iter().any(|known| known.op == op && known.mark == mark) {
-                    let (outcome, callback) = (Arc::clone(outcome), Box::new(|_| {}));
-                    self.add_watcher(&mut state, Watcher { op, mark, outcome, callback });
+                    let (failure, callback) = (Arc::clone(failure), Box::new(|_| {}));
+                    self.add_watcher(&mut state, Watcher { op, mark, failure, callback });
                 }
                 locked = Some(self.sleep(state, deadline, is_writer));
                 continue;
@@ -305,7 +326,10 @@ impl Core {
                 // Other threads may submit batches in a moment, and then this flush includes them.
                 until = state.batches_deadline();
                 if until.is_none() {
-                    let _reported_by_the_outcome = self.flush(state, 1);
+                    // After an error, the next round finds out whether `op` is affected.
+                    if self.flush(state, 1).is_ok() && is_writer && mark <= self.promise.flush_to {
+                        return Some(Ok(()));
+                    }
                     continue;
                 }
             }
@@ -328,25 +352,46 @@ impl Core {
 
     /// Sleeps until operations have made progress, or until the time `until`. `is_writer` says
     /// whether the thread waits for its own batch, and so will probably submit another one.
+    #[inline(never)]
     fn sleep<'c>(
-        &self,
+        &'c self,
         mut state: Locked<'c>,
         until: Option<Duration>,
         is_writer: bool,
     ) -> Locked<'c> {
-        let timeout = until.map(|until| until.saturating_sub(state.clock.now()));
-        state.sleepers += 1;
-        state.sleeping_writers += usize::from(is_writer);
-        let mut state = match timeout {
-            Some(timeout) => {
-                let woken = self.progress.wait_timeout(state, timeout);
-                woken.unwrap_or_else(PoisonError::into_inner).0
-            }
-            None => self.progress.wait(state).unwrap_or_else(PoisonError::into_inner),
-        };
-        state.sleepers -= 1;
-        state.sleeping_writers -= usize::from(is_writer);
+        let polls_until = state.group_commit.polls_until().filter(|_| is_writer && self.may_poll);
+        let now = if until.or(polls_until).is_some() { state.clock.now() } else { Duration::ZERO };
+        state.waiting_writers += usize::from(is_writer);
+        if let Some(end) = polls_until.filter(|end| now < *end) {
+            let end = until.map_or(end, |until| until.min(end));
+            state = self.poll(state, end.saturating_sub(now));
+            let ended = state.clock.now();
+            state.group_commit.record_poll(now, end, ended);
+        } else {
+            state.sleepers += 1;
+            state = match until {
+                Some(until) => {
+                    let woken = self.progress.wait_timeout(state, until.saturating_sub(now));
+                    woken.unwrap_or_else(PoisonError::into_inner).0
+                }
+                None => self.progress.wait(state).unwrap_or_else(PoisonError::into_inner),
+            };
+            state.sleepers -= 1;
+        }
+        state.waiting_writers -= usize::from(is_writer);
         state
+    }
+
+    /// Yields the processor until operations have made progress, for at most `timeout`.
+    fn poll<'c>(&'c self, state: Locked<'c>, timeout: Duration) -> Locked<'c> {
+        let (seen, begun) = (self.wakeups.load(Ordering::Relaxed), self.clock.monotonic());
+        drop(state);
+        while self.wakeups.load(Ordering::Relaxed) == seen
+            && self.clock.monotonic().abs_diff(begun) < timeout
+        {
+            std::thread::yield_now();
+        }
+        self.state()
     }
 
     fn check_open(&self, state: &State) -> Result<(), Error> {
@@ -369,17 +414,31 @@ impl Core {
         self.wake_thread(state, Chore::Sync);
     }
 
-    /// Lets a thread of the log write an operation for which no caller waits.
-    pub(super) fn ensure_written(&self, op: OpNo) {
+    /// Like [`State::reached`]. The caller does not wait, and so does not flush. If the operation
+    /// is not written yet, this lets a thread of the log write it.
+    pub(super) fn outcome(
+        &self,
+        op: OpNo,
+        mark: Ack,
+        failure: &Failure,
+    ) -> Option<Result<(), Error>> {
         let mut state = self.state();
-        if state.marks.written < op {
+        let known = state.reached(op, mark, failure);
+        if known.is_none() {
             self.wake_thread(&mut state, Chore::Flush);
         }
+        known
     }
 
     /// Wakes all waiting threads. Must be called after every change that they may wait for.
-    fn wake(&self, state: &State) {
-        if state.sleepers > 0 {
+    fn wake(&self, state: Locked<'_>) {
+        let (has_sleepers, has_writers) = (state.sleepers > 0, state.waiting_writers > 0);
+        // The woken threads need the lock at once.
+        drop(state);
+        if has_writers {
+            self.wakeups.fetch_add(1, Ordering::Relaxed);
+        }
+        if has_sleepers {
             self.progress.notify_all();
         }
     }
@@ -387,13 +446,11 @@ impl Core {
     /// Wakes all waiting threads and calls the watchers of finished operations. `broken` is the
     /// error after which the log makes no more progress. If there is one, all watchers get it.
     fn notify(&self, mut state: Locked<'_>, broken: Option<&Error>) {
-        let has_sleepers = state.sleepers > 0;
-        let notifications = state.notifications(broken);
-        // The woken threads need the lock at once.
-        drop(state);
-        if has_sleepers {
-            self.progress.notify_all();
+        if state.watchers.is_empty() {
+            return self.wake(state);
         }
+        let notifications = state.notifications(broken);
+        self.wake(state);
         notifications.into_iter().for_each(|(callback, result)| callback(result));
     }
 
@@ -435,7 +492,8 @@ impl Core {
 
     /// Writes all accepted batches, and syncs them if the mode or one of the batches requires it.
     /// `waiting` is 1 if the calling thread waits for one of these batches, and otherwise 0. The
-    /// thread is not asleep, so `State::sleeping_writers` does not count it.
+    /// thread does the work itself, so `State::waiting_writers` does not count it.
+    #[inline(always)]
     fn flush(&self, mut state: Locked<'_>, waiting: usize) -> Result<(), Error> {
         let Some(mut guard) = self.take_writer(&mut state) else { return Ok(()) };
         let (state, flushed) = self.flush_with(state, &mut guard, waiting);
@@ -451,7 +509,7 @@ impl Core {
         waiting: usize,
     ) -> (Locked<'c>, Result<(), Error>) {
         let Some(writer) = &mut guard.writer else { return (state, Ok(())) };
-        let (taken, outcome) = state.take();
+        let taken = state.take();
         let needs_sync = |accepted: &Accepted| accepted.ack == Ack::Durable;
         let durably = self.promise.flush_to == Ack::Durable || taken.iter().any(needs_sync);
         let durably = durably && !taken.is_empty();
@@ -466,18 +524,17 @@ impl Core {
         }
         let mut state = self.state();
         let reached = if durably { Ack::Durable } else { Ack::Written };
-        flushed = flushed.and(state.record_flush(&taken, &outcome, done, reached));
+        if let Err(error) = state.record_flush(&taken, done, reached) {
+            flushed = flushed.and(Err(error));
+        }
         if let Err(error) = &flushed {
-            state.fail_batches(&outcome, error, writer.end());
+            state.fail_batches(error, Tail::of(writer));
         }
         if durably {
-            let took = state.clock.now().saturating_sub(begun);
+            let (ended, writers) = (state.clock.now(), state.waiting_writers + waiting);
+            let took = ended.saturating_sub(begun);
             writer.record_time(took);
-            // Most of the threads that wait now will submit their next batch at once. The next
-            // flush waits for these batches, because one sync for all costs no more than one for
-            // the first.
-            state.expected_batches = state.sleeping_writers + waiting;
-            state.batches_expected_until = begun.saturating_add(2 * took);
+            state.group_commit.record_flush(writers, ended, took);
         }
         if needs_spare {
             self.wake_thread(&mut state, Chore::Spare);
@@ -524,13 +581,18 @@ impl Core {
 
     /// See [`FastLog::purge`](crate::FastLog::purge).
     pub(super) fn purge(&self) -> Result<Purged, Error> {
+        // The sync below runs callbacks, which may call `purge` and then need the lock of the
+        // archive. So this lock is released until then.
+        let has_archive = lock(&self.archive).is_some();
+        // Each group may purge after its snapshot, and most of these purges can remove nothing.
+        // They must not stop the writers. With an archive, a purge may still have to record its path.
+        if !has_archive && let Some(nothing) = self.purge_without_effect() {
+            return self.check_open(&self.state()).map(|()| nothing);
+        }
         // All segments before the newest one are full. They are synced before they are archived.
         // Otherwise a power cut could take the end of an archived segment from the log, and the log
         // would continue with other entries than its archive.
         let newest = self.syncs.with_anchor(|anchor| anchor.current().newest);
-        // This sync runs callbacks, which may call `purge` and then need the lock of the archive.
-        // So the archive is locked only afterwards.
-        let has_archive = lock(&self.archive).is_some();
         let mut archived = if has_archive { self.sync() } else { Ok(()) };
         let archive = lock(&self.archive);
         // The first segment that must stay because it is not archived. Without an archive, there is
@@ -550,9 +612,23 @@ impl Core {
         let purged = flushed.and_then(|()| self.purge_with(&mut guard, unarchived));
         drop(archive);
         let mut state = self.state();
+        state.oldest_file =
+            guard.writer.as_ref().map_or(state.oldest_file, |writer| writer.oldest_file);
         state.pauses -= 1;
         self.return_writer(state, guard);
         archived.and(purged)
+    }
+
+    /// The result of a purge, if it is already clear that it can remove no segment.
+    fn purge_without_effect(&self) -> Option<Purged> {
+        let (oldest, active) = {
+            let state = self.state();
+            (!state.purge_must_flush())
+                .then_some((state.oldest_file, state.tail.end.place.segment))?
+        };
+        let needed = self.oldest_needed().0.filter(|(segment, _)| *segment < active);
+        let is_needed = needed.map_or(active, |(segment, _)| segment) <= oldest;
+        is_needed.then(|| Purged { segments: 0, needed_by: needed.map(|(_, group)| group) })
     }
 
     /// Hands the segments that no group needs to the archive, from `next` on and before `newest`.

@@ -29,6 +29,7 @@ mod error;
 mod fault;
 mod follow;
 pub mod format;
+mod group_commit;
 mod index;
 pub mod limits;
 mod log;

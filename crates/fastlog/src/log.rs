@@ -15,7 +15,7 @@ use crate::format::{GroupNo, Settings};
 use crate::open::{Opened, Opener, RecoveryReport};
 use crate::policy::{Ack, Promise};
 use crate::read::PlacedEntry;
-use crate::state::{Outcome, Watcher};
+use crate::state::{Failure, Watcher};
 use crate::ticket::Ticket;
 use crate::watermarks::{OpNo, Watermarks};
 use crate::{Error, Options, Stepping};
@@ -242,8 +242,8 @@ impl FastLog {
         mark: Ack,
         callback: impl FnOnce(Result<(), Error>) + Send + 'static,
     ) {
-        let (outcome, callback) = (Arc::<Outcome>::default(), Box::new(callback));
-        self.core.watch(Watcher { op, mark, outcome, callback });
+        let (failure, callback) = (Arc::<Failure>::default(), Box::new(callback));
+        self.core.watch(Watcher { op, mark, failure, callback });
     }
 
     /// The time that deadlines refer to. It never goes back, even if the clock does.

@@ -122,6 +122,8 @@ pub struct Options {
     /// Whether [`Flush::Batch`] flushes early if writers wait for the flush, as they do with disk
     /// first. Threshold and interval are then only upper bounds. Writers that wait at the same time
     /// still share a flush, and a single writer does not wait for others.
+    ///
+    /// With any flush policy, this also lets many writers poll instead of sleep during short syncs.
     pub follow_load: bool,
     /// Largest payload or extensions of an entry that is accepted, in bytes.
     pub entry_bytes_max: u64,

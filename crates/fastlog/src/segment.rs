@@ -83,6 +83,7 @@ impl NamedFile {
         self.file.sync_data().map_err(self.error("sync"))
     }
 
+    #[inline(always)]
     pub(super) fn write(&self, offset: u64, bytes: &[u8]) -> Result<(), IoError> {
         self.file.write_at(offset, bytes).map_err(self.error_at("write", offset))
     }

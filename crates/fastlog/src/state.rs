@@ -14,8 +14,9 @@ use crate::cache::FrameCache;
 use crate::core::Chore;
 use crate::format::{
     BATCH_BYTES_MAX, Chain, FRAME_HEADER_BYTES, FRAMES_OFFSET, GroupNo, Payload,
-    REUSABLE_BYTES_MAX, Salt, Settings, TooLarge, keep_for_reuse,
+    REUSABLE_BYTES_MAX, Salt, SegmentNo, Settings, TooLarge, keep_for_reuse,
 };
+use crate::group_commit::GroupCommit;
 use crate::monotonic_clock::MonotonicClock;
 use crate::open::Opened;
 use crate::policy::{Ack, Flush, Promise};
@@ -51,39 +52,67 @@ pub(super) struct Accepted {
     pub(super) ack: Ack,
 }
 
-impl Accepted {
-    /// Adds a batch to a log that ends at `log_end`, and completes the headers of its frames. The
-    /// batch gets a place in the same segment if there is room, otherwise in the next one. A batch
-    /// that is larger than a segment gets a segment of its own.
-    pub(super) fn after(
-        log_end: Point,
+/// The end of a log, where the next batch is placed.
+pub(super) struct Tail {
+    pub(super) end: Point,
+    /// The salt of the segment in which the log ends.
+    salt: Salt,
+    segment_bytes: u64,
+}
+
+impl Tail {
+    /// The end of what `writer` has written.
+    pub(super) fn of(writer: &Writer) -> Tail {
+        let end = writer.end();
+        let salt = Salt::new(writer.uid, end.place.segment);
+        Tail { end, salt, segment_bytes: writer.options.segment_bytes }
+    }
+
+    /// Adds a batch and completes the headers of its frames. The batch gets a place in the same
+    /// segment if there is room, otherwise in the next one. A batch that is larger than a segment
+    /// gets a segment of its own. `flushed` is an earlier batch whose memory can be used again.
+    #[inline]
+    pub(super) fn add(
+        &mut self,
         mut payload: Payload,
         syncs: &Syncs,
-        segment_bytes: u64,
         (op, ack): (OpNo, Ack),
+        flushed: Option<Accepted>,
     ) -> Accepted {
-        let (mut place, Head { next, previous }) = (log_end.place, log_end.head);
+        let (mut place, Head { next, previous }) = (self.end.place, self.end.head);
         let len = payload.bytes().len() as u64;
-        if place.offset > FRAMES_OFFSET && place.offset.saturating_add(len) > segment_bytes {
+        if place.offset > FRAMES_OFFSET && place.offset.saturating_add(len) > self.segment_bytes {
             place = FramePlace { segment: place.segment.next(), offset: FRAMES_OFFSET };
+            self.salt = Salt::new(syncs.uid, place.segment);
         }
         let chain = Chain { next, previous, sync_point: syncs.durable() };
-        let Chain { next, previous, .. } = payload.seal(chain, Salt::new(syncs.uid, place.segment));
+        let Chain { next, previous, .. } = payload.seal(chain, self.salt);
         let end = FramePlace { offset: place.offset.saturating_add(len), ..place };
-        let end = Point { place: end, head: Head { next, previous } };
+        self.end = Point { place: end, head: Head { next, previous } };
         let (bytes, later_starts) = payload.into_parts();
-        Accepted { place, bytes: Arc::new(bytes), later_starts, end, op, ack }
+        let bytes = share(bytes, flushed.map(|flushed| flushed.bytes));
+        Accepted { place, bytes, later_starts, end: self.end, op, ack }
     }
+}
 
-    /// Makes the memory available to the next batch of this thread, unless readers share it.
-    pub(super) fn reuse(self) {
-        Arc::try_unwrap(self.bytes).into_iter().for_each(keep_for_reuse);
+/// Puts `bytes` into an `Arc`. If no reader shares `old`, this uses its `Arc`, and the next batch
+/// of this thread uses its bytes. So a log that writes steadily allocates nothing.
+fn share(bytes: Vec<u8>, old: Option<Arc<Vec<u8>>>) -> Arc<Vec<u8>> {
+    if let Some(mut shared) = old
+        && let Some(unused) = Arc::get_mut(&mut shared)
+    {
+        keep_for_reuse(std::mem::replace(unused, bytes));
+        return shared;
     }
+    Arc::new(bytes)
+}
 
+impl Accepted {
     /// Applies the records of all frames to `tables`.
     fn apply(&self, tables: &mut Tables) -> Result<(), ApplyError> {
         let mut start = 0;
-        for end in self.later_starts.iter().copied().chain([self.bytes.len()]) {
+        for frame in 0..=self.later_starts.len() {
+            let end = self.later_starts.get(frame).copied().unwrap_or(self.bytes.len());
             let records = self.bytes.get(start + FRAME_HEADER_BYTES..end).unwrap_or_default();
             let offset = self.place.offset.saturating_add(start as u64);
             let place = FramePlace { offset, ..self.place };
@@ -94,22 +123,25 @@ impl Accepted {
     }
 }
 
-/// The result of all batches in one flush: the last operation that is in the log, and the error of
-/// the operations after it. Empty until the flush has ended.
+/// The next failure of a flush: the last operation that is still in the log, and the error of the
+/// operations after it. All operations since the previous failure share it. It is empty as long as
+/// every flush succeeds.
 #[derive(Default)]
-pub(super) struct Outcome(OnceLock<(OpNo, Option<Error>)>);
+pub(super) struct Failure(OnceLock<(OpNo, Error)>);
 
-impl Outcome {
-    /// The result of the operation `op`; `None` until the flush has ended.
-    pub(super) fn of(&self, op: OpNo) -> Option<Result<(), Error>> {
-        let (through, error) = self.0.get()?;
-        let failed = error.as_ref().filter(|_| op > *through);
-        Some(failed.map_or(Ok(()), |error| Err(error.clone())))
+impl Failure {
+    /// The error of the operation `op`, if it has failed.
+    pub(super) fn of(&self, op: OpNo) -> Option<&Error> {
+        self.0.get().filter(|(last_good, _)| op > *last_good).map(|(_, error)| error)
     }
+}
 
-    fn set(&self, through: OpNo, error: Option<Error>) {
-        let _first_result_counts = self.0.set((through, error));
-    }
+/// What a caller needs to wait for the batch that it has submitted.
+pub(super) struct Receipt {
+    pub(super) op: OpNo,
+    /// What the acknowledgement waits for.
+    pub(super) ack: Ack,
+    pub(super) failure: Arc<Failure>,
 }
 
 /// Called when an operation has reached the requested mark or has failed.
@@ -119,7 +151,7 @@ pub(super) type Callback = Box<dyn FnOnce(Result<(), Error>) + Send>;
 pub(super) struct Watcher {
     pub(super) op: OpNo,
     pub(super) mark: Ack,
-    pub(super) outcome: Arc<Outcome>,
+    pub(super) failure: Arc<Failure>,
     pub(super) callback: Callback,
 }
 
@@ -164,7 +196,6 @@ pub(super) struct Pending {
 /// What does not change while a log is open.
 struct Rules {
     promise: Promise,
-    segment_bytes: u64,
     /// How much may wait to be written.
     queue_max: Amount,
     /// When this much waits, a flush begins at once. Otherwise it begins after `flush_delay`.
@@ -191,7 +222,6 @@ impl Rules {
         let bytes = if settings.flush == Flush::Immediate { COLLECT_BYTES } else { u64::MAX };
         Rules {
             promise,
-            segment_bytes: settings.segment_bytes,
             queue_max,
             flush_at: Amount { entries: entries.max(1), bytes: bytes.min(queue_max.bytes / 2) },
             flush_delay,
@@ -212,7 +242,7 @@ struct Checked {
     /// Number of groups that the batch removes.
     removed: u64,
     /// For each name that the batch assigns or frees: the group that then has this name.
-    owners: BTreeMap<GroupId, Option<GroupNo>>,
+    owners: Option<BTreeMap<GroupId, Option<GroupNo>>>,
 }
 
 /// Everything that the lock of a log guards.
@@ -227,8 +257,8 @@ pub(super) struct State {
     rules: Rules,
     /// Accepted batches that no flush has taken yet.
     waiting: Vec<Accepted>,
-    /// The result of the flush that will take the waiting batches.
-    outcome: Arc<Outcome>,
+    /// Where the waiting batches and those being flushed learn that they have failed.
+    failure: Arc<Failure>,
     /// The amount of data that waits.
     queued: Amount,
     /// The amount of data that is being flushed.
@@ -238,9 +268,13 @@ pub(super) struct State {
     /// Whether a waiting batch must be synced although flushes usually do not sync.
     urgent: bool,
     /// Flushed batches whose memory can be used again.
-    pub(super) reusable: Vec<Accepted>,
+    reusable: Vec<Accepted>,
     /// The end of the last batch that was accepted.
-    end: Point,
+    pub(super) tail: Tail,
+    /// A copy of [`Writer::oldest_file`].
+    pub(super) oldest_file: SegmentNo,
+    /// The last operation that removed entries or a group.
+    removal_op: OpNo,
     /// For each group, what accepted batches change, and the operations that its watermarks need.
     pub(super) groups: BTreeMap<GroupNo, (Pending, GroupOps)>,
     /// Groups whose removal may not be durable yet.
@@ -262,14 +296,11 @@ pub(super) struct State {
     /// When the last sync began.
     synced_at: Duration,
     pub(super) watchers: Vec<Watcher>,
-    /// Number of threads that could continue after the previous flush. The next flush waits for
-    /// their new batches, but only until `batches_expected_until`.
-    pub(super) expected_batches: usize,
-    pub(super) batches_expected_until: Duration,
-    /// Number of threads that wait for the progress of operations.
+    pub(super) group_commit: GroupCommit,
+    /// Number of threads that sleep until operations make progress.
     pub(super) sleepers: usize,
-    /// Number of those threads that wait for their own batch.
-    pub(super) sleeping_writers: usize,
+    /// Number of threads that sleep or poll while they wait for their own batch.
+    pub(super) waiting_writers: usize,
     /// Number of threads that wait for the writer or need it exclusively. As long as there are any,
     /// no batch is accepted.
     pub(super) pauses: u32,
@@ -295,7 +326,9 @@ impl State {
             next_group: GroupNo(tables.highest_group.0.saturating_add(1)),
             group_count: tables.groups.len() as u64,
             synced_at: clock.now(),
-            end: writer.end(),
+            tail: Tail::of(&writer),
+            oldest_file: writer.oldest_file,
+            removal_op: OpNo(0),
             syncs: Arc::clone(&writer.syncs),
             writer: Some(Box::new(writer)),
             rules: Rules::new(promise, &settings, options),
@@ -303,7 +336,7 @@ impl State {
             cache,
             clock,
             waiting: Vec::new(),
-            outcome: Arc::default(),
+            failure: Arc::default(),
             queued: Amount::default(),
             in_flight: Amount::default(),
             waiting_since: Duration::ZERO,
@@ -317,10 +350,9 @@ impl State {
             flushing: OpNo(0),
             syncing: OpNo(0),
             watchers: Vec::new(),
-            expected_batches: 0,
-            batches_expected_until: Duration::ZERO,
+            group_commit: GroupCommit::default(),
             sleepers: 0,
-            sleeping_writers: 0,
+            waiting_writers: 0,
             pauses: 0,
             closed: false,
             sleeping_until: [None; Chore::ALL.len()],
@@ -364,38 +396,38 @@ impl State {
     ///
     /// # Errors
     /// `Refused`, and nothing was changed; `Poisoned` when the batch cannot be applied.
-    pub(super) fn accept(&mut self, batch: Batch) -> Result<(OpNo, Ack, Arc<Outcome>), Error> {
+    pub(super) fn accept(&mut self, batch: &mut Batch) -> Result<Receipt, Error> {
         let op = OpNo(self.marks.accepted.0 + 1);
-        let is_vote = self.check(&batch, op)?;
-        let amount = Amount::of(&batch);
-        let Batch { payload, effects, entries, .. } = batch;
+        let is_vote = self.check(batch, op)?;
+        let amount = Amount::of(batch);
         let watermarks = [self.marks.durable, self.syncing, self.marks.written, self.flushing];
-        for (group, _) in self.undo.drain(..) {
-            let Some((pending, ops)) = self.groups.get_mut(&group) else { continue };
-            ops.push(op, &watermarks);
-            if is_vote {
-                pending.vote_op = op;
+        for Effect { group, change } in batch.effects.as_slice() {
+            if let Some((pending, ops)) = self.groups.get_mut(group) {
+                ops.push(op, &watermarks);
+                if is_vote {
+                    pending.vote_op = op;
+                }
             }
-        }
-        for Effect { group, change } in effects.into_iter() {
             match change {
                 Change::Name(id) => {
-                    self.names.insert(id, group);
+                    self.names.insert(id.clone(), *group);
                     self.next_group = self.next_group.max(GroupNo(group.0.saturating_add(1)));
                 }
                 Change::Remove => {
-                    self.names.retain(|_, number| *number != group);
-                    self.removed_groups.push(group);
+                    self.names.retain(|_, number| number != group);
+                    self.removed_groups.push(*group);
+                    self.removal_op = op;
                 }
+                Change::Truncate(_) | Change::Compact { .. } => self.removal_op = op,
                 _ => {}
             }
         }
         self.marks.accepted = op;
         let promise = &self.rules.promise;
-        let ack = promise.ack_of(entries, is_vote);
+        let ack = promise.ack_of(batch.entries, is_vote);
         self.urgent |= ack > promise.ack.max(promise.flush_to);
-        self.queue(payload, amount, (op, ack))?;
-        Ok((op, ack, Arc::clone(&self.outcome)))
+        self.queue(std::mem::take(&mut batch.payload), amount, (op, ack))?;
+        Ok(Receipt { op, ack, failure: Arc::clone(&self.failure) })
     }
 
     /// Checks the batch with the number `op` against everything that was accepted before it, and
@@ -409,22 +441,29 @@ impl State {
             return Err(TooLarge { what: "entry", len, limit }.into());
         }
         let mut checked = Checked::default();
-        let mut changed =
-            batch.effects.iter().try_for_each(|effect| self.check_effect(effect, op, &mut checked));
+        for effect in batch.effects.as_slice() {
+            if let Err(refusal) = self.check_effect(effect, op, &mut checked) {
+                return Err(self.undo(refusal));
+            }
+        }
         let groups = (self.group_count + checked.added).saturating_sub(checked.removed);
         let limit = self.rules.groups_max;
         // A log that already has more groups may keep them.
-        if changed.is_ok() && groups > limit.max(self.group_count) {
-            changed = Err(Refusal::TooManyGroups { limit });
+        if groups > limit.max(self.group_count) {
+            return Err(self.undo(Refusal::TooManyGroups { limit }));
         }
-        if changed.is_err() {
-            for (group, before) in self.undo.drain(..).rev() {
-                self.groups.entry(group).or_default().0 = before;
-            }
-        } else {
-            self.group_count = groups;
+        self.group_count = groups;
+        self.undo.clear();
+        Ok(checked.is_vote)
+    }
+
+    /// Takes back what the effects of a refused batch have changed.
+    #[cold]
+    fn undo(&mut self, refusal: Refusal) -> Refusal {
+        for (group, before) in self.undo.drain(..).rev() {
+            self.groups.entry(group).or_default().0 = before;
         }
-        changed.map(|()| checked.is_vote)
+        refusal
     }
 
     /// Checks one effect of the batch with the number `op`, and records what it changes.
@@ -436,14 +475,16 @@ impl State {
     ) -> Result<(), Refusal> {
         let (group, change) = (effect.group, &effect.change);
         let State { tables, groups, undo, marks, names, rules, .. } = self;
-        let known = groups.get(&group).map(|(pending, _)| pending);
+        let slot = groups.get_mut(&group).map(|(pending, _)| pending);
+        let known = slot.as_deref();
         let ends = known.and_then(|known| known.ends).unwrap_or_else(|| tables.ends(group));
         match change {
             Change::Name(id) => {
                 // Earlier effects of the same batch may have given the name to a group, or freed
                 // it.
                 let owner = tables.names.get(id).or_else(|| names.get(id)).copied();
-                let owner = checked.owners.insert(id.clone(), Some(group)).unwrap_or(owner);
+                let owners = checked.owners.get_or_insert_default();
+                let owner = owners.insert(id.clone(), Some(group)).unwrap_or(owner);
                 if let Some(group) = owner.filter(|owner| *owner != group) {
                     return Err(Refusal::GroupExists { group });
                 }
@@ -452,7 +493,7 @@ impl State {
             _ if !ends.exists => return Err(Refusal::UnknownGroup { group }),
             Change::Remove => {
                 let removed = tables.group(group).map(|removed| (removed.id.clone(), None));
-                checked.owners.extend(removed);
+                checked.owners.get_or_insert_default().extend(removed);
                 checked.removed += 1;
             }
             Change::Stable => checked.is_vote = true,
@@ -474,7 +515,10 @@ impl State {
             span.map(|span| span.shape.term)
         };
         let ends = ends.after(effect, term_at)?;
-        let pending = &mut groups.entry(group).or_default().0;
+        let pending = match slot {
+            Some(pending) => pending,
+            None => &mut groups.entry(group).or_default().0,
+        };
         undo.push((group, pending.clone()));
         pending.ends = Some(ends);
         match change {
@@ -490,13 +534,20 @@ impl State {
     /// of an entry, and only the terms of visible entries can be compared with it.
     fn needs_pending_term(&self, batch: &Batch) -> bool {
         let visible = self.marks.at(self.rules.promise.visible);
-        batch.effects.iter().any(|effect| {
+        batch.effects.as_slice().iter().any(|effect| {
             matches!(effect.change, Change::Compact { .. })
                 && self
                     .groups
                     .get(&effect.group)
                     .is_some_and(|(pending, _)| pending.entries_op > visible)
         })
+    }
+
+    /// Whether a purge must flush before it knows what to remove: an accepted batch removes entries
+    /// that readers still see, or batches wait and no other thread is about to flush them.
+    pub(super) fn purge_must_flush(&self) -> bool {
+        let is_unattended = !self.waiting.is_empty() && self.waiting_writers == 0;
+        is_unattended || self.removal_op > self.marks.at(self.rules.promise.visible)
     }
 
     /// Accepts records that the engine itself writes.
@@ -506,15 +557,14 @@ impl State {
     }
 
     /// Gives a batch its place, and adds it to the waiting ones.
+    #[inline(always)]
     fn queue(
         &mut self,
         payload: Payload,
         amount: Amount,
         (op, ack): (OpNo, Ack),
     ) -> Result<(), Error> {
-        let segment_bytes = self.rules.segment_bytes;
-        let accepted = Accepted::after(self.end, payload, &self.syncs, segment_bytes, (op, ack));
-        self.end = accepted.end;
+        let accepted = self.tail.add(payload, &self.syncs, (op, ack), self.reusable.pop());
         if self.waiting.is_empty() && !self.rules.flush_delay.is_zero() {
             self.waiting_since = self.clock.now();
         }
@@ -527,6 +577,7 @@ impl State {
     }
 
     /// Makes a batch visible to readers.
+    #[inline(always)]
     fn make_visible(&mut self, accepted: &Accepted) -> Result<(), Error> {
         if self.rules.promise.visible == Ack::Accepted || self.cache.keeps_written() {
             self.cache.push(accepted.place, &accepted.bytes);
@@ -538,9 +589,8 @@ impl State {
         accepted.apply(&mut self.tables).map_err(|_| self.syncs.apply_failed())
     }
 
-    /// Takes all waiting batches to flush them. Also returns where to store the result of the
-    /// flush.
-    pub(super) fn take(&mut self) -> (Vec<Accepted>, Arc<Outcome>) {
+    /// Takes all waiting batches to flush them.
+    pub(super) fn take(&mut self) -> Vec<Accepted> {
         self.in_flight = std::mem::take(&mut self.queued);
         self.urgent = false;
         self.flushing = self.marks.accepted;
@@ -548,8 +598,7 @@ impl State {
         // `waiting`.
         let empty =
             if self.reusable.is_empty() { std::mem::take(&mut self.reusable) } else { Vec::new() };
-        let taken = std::mem::replace(&mut self.waiting, empty);
-        (taken, std::mem::take(&mut self.outcome))
+        std::mem::replace(&mut self.waiting, empty)
     }
 
     /// Records the result of a flush: the first `done` batches are in the log and have reached the
@@ -557,7 +606,6 @@ impl State {
     pub(super) fn record_flush(
         &mut self,
         taken: &[Accepted],
-        outcome: &Outcome,
         done: usize,
         reached: Ack,
     ) -> Result<(), Error> {
@@ -575,22 +623,21 @@ impl State {
             self.record_sync(last);
         }
         if done.len() == taken.len() {
-            outcome.set(last, None);
             self.in_flight = Amount::default();
         }
-        if self.waiting.is_empty() {
+        if self.waiting.is_empty() && !self.names.is_empty() {
             self.names.clear();
         }
         Ok(())
     }
 
     /// Reports `error` to all batches that were taken but not written, and to all waiting ones. The
-    /// next batch is placed at `end`.
-    pub(super) fn fail_batches(&mut self, taken: &Outcome, error: &Error, end: Point) {
-        taken.set(self.marks.written, Some(error.clone()));
-        let (_, waiting) = self.take();
-        waiting.set(OpNo(0), Some(error.clone()));
-        (self.in_flight, self.end) = (Amount::default(), end);
+    /// next batch is placed at `tail`.
+    #[cold]
+    pub(super) fn fail_batches(&mut self, error: &Error, tail: Tail) {
+        std::mem::take(&mut self.failure).0.get_or_init(|| (self.marks.written, error.clone()));
+        self.take();
+        (self.in_flight, self.tail) = (Amount::default(), tail);
         for (pending, ops) in self.groups.values_mut() {
             *pending = Pending { vote_op: pending.vote_op, ..Pending::default() };
             ops.remove_after(self.marks.written);
@@ -621,13 +668,10 @@ impl State {
         Some(if is_due { Duration::ZERO } else { self.waiting_since.saturating_add(flush_delay) })
     }
 
-    /// Until when a flush should wait for new batches of the threads that could continue after the
-    /// previous flush: at most as long as the previous flush took. `None` if the flush should begin
-    /// now, for example because all these batches are here. So a single writer never waits.
+    /// Until when a flush that is due should wait for more batches; `None` if it should begin now.
     pub(super) fn batches_deadline(&mut self) -> Option<Duration> {
-        let is_expected = self.waiting.len() < self.expected_batches;
-        (is_expected && self.clock.now() < self.batches_expected_until)
-            .then_some(self.batches_expected_until)
+        let until = self.group_commit.collects_until(self.waiting.len());
+        until.filter(|until| self.clock.now() < *until)
     }
 
     /// When to sync, in the same form as [`State::flush_due`]: at the interval of the level, or at
@@ -669,11 +713,11 @@ impl State {
         &self,
         op: OpNo,
         mark: Ack,
-        outcome: &Outcome,
+        failure: &Failure,
     ) -> Option<Result<(), Error>> {
-        match outcome.of(op) {
-            Some(Err(error)) => Some(Err(error)),
-            _ => (self.marks.at(mark) >= op).then_some(Ok(())),
+        match failure.of(op) {
+            Some(error) => Some(Err(error.clone())),
+            None => (self.marks.at(mark) >= op).then_some(Ok(())),
         }
     }
 
@@ -682,7 +726,7 @@ impl State {
     pub(super) fn notifications(&mut self, broken: Option<&Error>) -> Vec<Notification> {
         let mut notifications = Vec::new();
         for watcher in std::mem::take(&mut self.watchers) {
-            let known = self.reached(watcher.op, watcher.mark, &watcher.outcome);
+            let known = self.reached(watcher.op, watcher.mark, &watcher.failure);
             match known.or_else(|| broken.map(|error| Err(error.clone()))) {
                 Some(result) => notifications.push((watcher.callback, result)),
                 None => self.watchers.push(watcher),

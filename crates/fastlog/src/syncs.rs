@@ -108,6 +108,7 @@ impl Syncs {
     }
 
     /// Ends all writing and syncing. Later calls keep the first cause.
+    #[cold]
     pub(super) fn poison(&self, cause: impl Into<Arc<IoError>>) -> Error {
         self.error(self.poison.get_or_init(|| cause.into()))
     }
@@ -118,6 +119,7 @@ impl Syncs {
         self.poison(IoError::new("apply", &self.files.dir, why))
     }
 
+    #[cold]
     fn error(&self, cause: &Arc<IoError>) -> Error {
         Error::Poisoned { durable: self.durable(), cause: Arc::clone(cause) }
     }

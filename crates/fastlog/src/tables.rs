@@ -193,7 +193,12 @@ impl Tables {
     ) -> Result<(), ApplyError> {
         let mut records = Records::new(payload);
         while let Some(record) = records.next_record()? {
-            self.apply_record(place, record)?;
+            match &record.op {
+                Op::Entries(entries) => self.append(record.group, entries.range, |index| {
+                    spans_of(place, entries, |span| index.push(&span))
+                })?,
+                _ => self.change_state(record)?,
+            }
         }
         if ends_batch {
             self.end_batch();
@@ -203,11 +208,15 @@ impl Tables {
 
     /// Ends a batch. If it had a base, this removes all groups that are not in the base.
     pub(super) fn end_batch(&mut self) {
-        let base = std::mem::replace(&mut self.base, BaseProgress::None);
-        self.is_whole |= matches!(base, BaseProgress::Replacing(_));
+        if !matches!(self.base, BaseProgress::None) {
+            self.is_whole |= matches!(self.base, BaseProgress::Replacing(_));
+            self.base = BaseProgress::None;
+        }
     }
 
-    fn apply_record(&mut self, place: FramePlace, record: Record<'_>) -> Result<(), ApplyError> {
+    /// Applies a record without entries.
+    #[inline(never)]
+    fn change_state(&mut self, record: Record<'_>) -> Result<(), ApplyError> {
         if matches!(self.base, BaseProgress::Skipping) {
             return Ok(());
         }
@@ -217,9 +226,7 @@ impl Tables {
             Op::Group { id, schema, note } => self.name_group(number, id, schema, note),
             Op::GroupRemoval => self.remove_group(number),
             Op::Bounds(bounds) => self.apply_bounds(number, bounds)?,
-            Op::Entries(entries) => self.append(number, entries.range, |index| {
-                spans_of(place, &entries, |span| index.push(&span))
-            })?,
+            Op::Entries(_) => {}
             Op::Truncation(first) => self.group_mut(number)?.truncate(first),
             Op::Compaction(through) => self.group_mut(number)?.compact(through, keeps),
             Op::SnapshotMarker(snapshot) => {
@@ -246,16 +253,21 @@ impl Tables {
     }
 
     /// The group that a record refers to.
+    #[inline]
     fn group_mut(&mut self, number: GroupNo) -> Result<&mut Group, ApplyError> {
-        // If the first records of a group are missing, its name is unknown. It gets a new name, so
-        // that readers find its entries.
         if !self.is_whole && !self.groups.contains_key(&number) {
-            let id = GroupId::named(&format!("lost-{}", number.0));
-            self.names.entry(id.clone()).or_insert(number);
-            self.groups.insert(number, Group { id, ..Group::default() });
+            // The first records of the group are missing, so its name is unknown. It gets a new
+            // name, so that readers find its entries.
+            self.name_lost_group(number);
         }
-        let group = self.groups.get_mut(&number);
-        group.ok_or(ApplyError::UnknownGroup(number))
+        self.groups.get_mut(&number).ok_or(ApplyError::UnknownGroup(number))
+    }
+
+    #[cold]
+    fn name_lost_group(&mut self, number: GroupNo) {
+        let id = GroupId::named(&format!("lost-{}", number.0));
+        self.names.entry(id.clone()).or_insert(number);
+        self.groups.insert(number, Group { id, ..Group::default() });
     }
 
     /// Adds the entries in `range`, which `push` puts into the index. They replace all entries of

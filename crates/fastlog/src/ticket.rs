@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::Error;
 use crate::core::Core;
 use crate::policy::Ack;
-use crate::state::{Outcome, Watcher};
+use crate::state::{Failure, Watcher};
 use crate::watermarks::OpNo;
 
 /// A batch that was accepted, as one operation of the log. Dropping the ticket changes nothing
@@ -23,7 +23,7 @@ pub struct Ticket {
     pub(super) core: Arc<Core>,
     pub(super) op: OpNo,
     pub(super) ack: Ack,
-    pub(super) outcome: Arc<Outcome>,
+    pub(super) failure: Arc<Failure>,
 }
 
 impl Ticket {
@@ -43,13 +43,7 @@ impl Ticket {
         if self.ack == Ack::Accepted {
             return Some(Ok(()));
         }
-        let known = self.outcome.of(self.op);
-        if known.is_none() {
-            // A caller that only asks again and again writes nothing itself, so a thread of the log
-            // must write the batch.
-            self.core.ensure_written(self.op);
-        }
-        known
+        self.core.outcome(self.op, self.ack, &self.failure)
     }
 
     /// Waits for the acknowledgement. The first thread that waits flushes for all.
@@ -57,7 +51,7 @@ impl Ticket {
     /// # Errors
     /// As [`FastLog::write`](crate::FastLog::write).
     pub fn wait(&self) -> Result<(), Error> {
-        match self.outcome.of(self.op) {
+        match self.failure.of(self.op) {
             None if self.ack == Ack::Accepted => Ok(()),
             _ => self.wait_for(self.ack),
         }
@@ -68,7 +62,7 @@ impl Ticket {
     /// # Errors
     /// As [`Ticket::wait`].
     pub fn wait_for(&self, mark: Ack) -> Result<(), Error> {
-        self.core.wait(None, self.op, mark, &self.outcome, None).unwrap_or(Err(Error::Closed))
+        self.core.wait(None, self.op, mark, &self.failure, None).unwrap_or(Err(Error::Closed))
     }
 
     /// Like [`Ticket::wait_for`], but returns `None` when [`FastLog::now`](crate::FastLog::now)
@@ -77,15 +71,15 @@ impl Ticket {
     /// # Errors
     /// As [`Ticket::wait`].
     pub fn wait_until(&self, mark: Ack, deadline: Duration) -> Option<Result<(), Error>> {
-        self.core.wait(None, self.op, mark, &self.outcome, Some(deadline))
+        self.core.wait(None, self.op, mark, &self.failure, Some(deadline))
     }
 
     /// Calls `callback` once the operation has reached `mark` or has failed: at once, or later in a
     /// thread of the log or in one that waits. The callback should be short and must not panic. It
     /// may use the log.
     pub fn when(&self, mark: Ack, callback: impl FnOnce(Result<(), Error>) + Send + 'static) {
-        let (op, outcome) = (self.op, Arc::clone(&self.outcome));
-        self.core.watch(Watcher { op, mark, outcome, callback: Box::new(callback) });
+        let (op, failure) = (self.op, Arc::clone(&self.failure));
+        self.core.watch(Watcher { op, mark, failure, callback: Box::new(callback) });
     }
 
     /// [`Ticket::when`] as a future.
@@ -110,8 +104,8 @@ impl Drop for Ticket {
     fn drop(&mut self) {
         // A thread of the log must write the batch now, because nobody may wait for it any more.
         // With `Ack::Accepted`, `submit` already woke that thread.
-        if self.ack != Ack::Accepted && self.outcome.of(self.op).is_none() {
-            self.core.ensure_written(self.op);
+        if self.ack != Ack::Accepted {
+            self.core.outcome(self.op, self.ack, &self.failure);
         }
     }
 }

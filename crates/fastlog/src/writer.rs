@@ -86,13 +86,10 @@ pub(super) struct Writer {
     dirty: bool,
     /// The oldest segment whose file may still exist. It is older than the oldest segment that the
     /// anchor names if a purge could not remove its file.
-    oldest_file: SegmentNo,
+    pub(super) oldest_file: SegmentNo,
     bypass: CacheBypass,
     /// Average size of the recent flushes.
     average_bytes: u64,
-    /// Size of the last flush, and whether it went past the cache.
-    flush_bytes: u64,
-    went_past_cache: bool,
 }
 
 impl Writer {
@@ -119,8 +116,6 @@ impl Writer {
             oldest_file: anchor.oldest,
             bypass: CacheBypass::new(options.past_cache),
             average_bytes: 0,
-            flush_bytes: 0,
-            went_past_cache: false,
         }
     }
 
@@ -145,9 +140,8 @@ impl Writer {
             return (0, self.syncs.check());
         }
         let mut done = 0;
-        self.went_past_cache = false;
-        self.flush_bytes = batches.iter().map(|batch| batch.bytes.len() as u64).sum();
-        self.average_bytes = (7 * self.average_bytes + self.flush_bytes) / 8;
+        let flush_bytes: u64 = batches.iter().map(|batch| batch.bytes.len() as u64).sum();
+        self.average_bytes = (7 * self.average_bytes + flush_bytes) / 8;
         let written = self.write_all(now, batches, durably, &mut done);
         match if durably && done > 0 { self.syncs.sync(now) } else { self.syncs.check() } {
             Ok(()) => (done, written),
@@ -212,6 +206,7 @@ impl Writer {
 
     /// Writes batches past the cache with one call that also makes them durable, if that is
     /// possible and faster. Returns whether it did.
+    #[inline(never)]
     fn write_past_cache(&mut self, now: Duration, batches: &[Accepted]) -> Result<bool, Error> {
         let (Some(active), Some(last)) = (&mut self.active, batches.last()) else {
             return Ok(false);
@@ -219,26 +214,25 @@ impl Writer {
         let (from, end) = (active.end, last.end.place.offset);
         let padded = end.next_multiple_of(PAGE_BYTES);
         let fits = last.place.segment == active.number && padded <= active.filled;
-        if !fits || !self.bypass.should_bypass(self.flush_bytes) || !self.syncs.is_all_synced() {
+        if !fits || !self.syncs.is_all_synced() || !self.bypass.should_bypass(end - from) {
             return Ok(false);
         }
         // The rest of the last page is unused. It is overwritten with zeros, so that the page does
         // not have to be read first.
-        let bytes = batches.iter().map(|batch| batch.bytes.as_slice());
-        let pieces: Vec<&[u8]> = bytes.chain([zeros(padded - end)]).collect();
+        let pieces = pieces(batches, padded - end);
         let through = last.end.head.last();
         if !self.syncs.write_past_cache(now, from, &active.file, &pieces, through)? {
             self.bypass.disable();
             return Ok(false);
         }
-        self.went_past_cache = true;
         (active.end, self.head) = (end, last.end.head);
         Ok(true)
     }
 
     /// Records how long the last flush took, including its sync.
+    #[inline(never)]
     pub(super) fn record_time(&mut self, time: Duration) {
-        self.bypass.record_time(self.flush_bytes, self.went_past_cache, time);
+        self.bypass.record_time(time);
     }
 
     /// Requests the next segment when the active one is a quarter full. Returns whether it did.
@@ -271,6 +265,7 @@ impl Writer {
     }
 
     /// Begins the next segment.
+    #[cold]
     pub(super) fn rotate(&mut self, now: Duration) -> Result<(), Error> {
         let WriterOptions { syncing, unsynced_max, .. } = self.options;
         if syncing == Syncing::Always {
@@ -426,6 +421,7 @@ impl Writer {
 impl Active {
     /// Writes batches that end at `end`. If the file is filled in advance, also writes zeros after
     /// them.
+    #[inline(always)]
     fn write(
         &mut self,
         batches: &[Accepted],
@@ -434,31 +430,34 @@ impl Active {
     ) -> Result<(), IoError> {
         // If not every batch is synced, the same call also writes the zeros. Then the system
         // allocates its cache for the file in larger pieces.
-        let adds_zeros =
-            self.writes_zeros && options.syncing != Syncing::Always && end > self.filled;
-        let target = if adds_zeros { end.next_multiple_of(ZEROS_BYTES) } else { end };
-        let target = target.min(options.segment_bytes).max(end);
-        let written = match batches {
-            [alone] if !adds_zeros => self.write_alone(&alone.bytes, options.syncing),
-            _ => {
-                let bytes = batches.iter().map(|batch| batch.bytes.as_slice());
-                let pieces: Vec<&[u8]> = bytes.chain([zeros(target - end)]).collect();
-                self.file.write_pieces(self.end, &pieces)
+        if end > self.filled && self.writes_zeros && options.syncing != Syncing::Always {
+            let target = end.next_multiple_of(ZEROS_BYTES).min(options.segment_bytes).max(end);
+            if self.write_with_zeros(batches, target - end).is_ok() {
+                self.filled = target;
+                return Ok(());
             }
-        };
-        if written.is_err() && adds_zeros {
             // There may be room enough without the zeros.
             self.writes_zeros = false;
-            return self.write(batches, end, options);
         }
-        written?;
-        self.filled = self.filled.max(target);
+        match batches {
+            [alone] if matches!(options.syncing, Syncing::Always | Syncing::AtTheEnd) => {
+                self.write_before_sync(&alone.bytes, options.syncing)?;
+            }
+            [alone] => self.file.write(self.end, &alone.bytes)?,
+            _ => self.write_with_zeros(batches, 0)?,
+        }
+        self.filled = self.filled.max(end);
         Ok(())
     }
 
-    /// Writes `bytes` after the last frame. If a sync follows, the disk already works while more is
-    /// written.
-    fn write_alone(&mut self, bytes: &[u8], syncing: Syncing) -> Result<(), IoError> {
+    /// Writes batches after the last frame, and `count` zeros after them, with one call.
+    fn write_with_zeros(&self, batches: &[Accepted], count: u64) -> Result<(), IoError> {
+        self.file.write_pieces(self.end, &pieces(batches, count))
+    }
+
+    /// Writes `bytes` after the last frame. A sync will follow, so the disk already works while more
+    /// is written.
+    fn write_before_sync(&mut self, bytes: &[u8], syncing: Syncing) -> Result<(), IoError> {
         let mut end = self.end;
         if syncing == Syncing::Always {
             // Everything before `end` was synced.
@@ -467,10 +466,7 @@ impl Active {
         for piece in bytes.chunks(WRITE_OUT_BYTES) {
             self.file.write(end, piece)?;
             end += piece.len() as u64;
-            let waiting = end - self.written_out;
-            // At the other levels, the system decides when the disk works.
-            let syncs_soon = matches!(syncing, Syncing::Always | Syncing::AtTheEnd);
-            if syncs_soon && waiting >= WRITE_OUT_BYTES as u64 {
+            if end - self.written_out >= WRITE_OUT_BYTES as u64 {
                 // The last page is not complete. It would be written twice.
                 let complete = end - end % PAGE_BYTES;
                 self.file.file.write_out(self.written_out, complete - self.written_out);
@@ -482,6 +478,7 @@ impl Active {
 
     /// Writes zeros up to one step after the last frame, unless flushes are large. The zeros only
     /// save time later, so an error is ignored.
+    #[cold]
     fn fill_ahead(&mut self, average_bytes: u64, options: &WriterOptions) {
         let (from, step) = (self.end, options.fill_step);
         if self.writes_zeros && step > 0 && average_bytes <= SMALL_FLUSH_BYTES_MAX {
@@ -514,6 +511,11 @@ pub(super) fn write_zeros(file: &NamedFile, from: u64, to: u64) -> Result<(), Io
         at = end;
     }
     Ok(())
+}
+
+/// The bytes of `batches`, and then `count` zeros.
+fn pieces(batches: &[Accepted], count: u64) -> Vec<&[u8]> {
+    batches.iter().map(|batch| batch.bytes.as_slice()).chain([zeros(count)]).collect()
 }
 
 /// `len` zeros, at most [`ZEROS_BYTES`].

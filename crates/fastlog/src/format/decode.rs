@@ -152,6 +152,7 @@ impl<'a> Records<'a> {
     ///
     /// # Errors
     /// The first invalid field. Do not call this again then.
+    #[inline(always)]
     pub fn next_record(&mut self) -> Result<Option<Record<'a>>, Malformed> {
         if self.at >= self.payload.len() {
             return Ok(None);
@@ -167,23 +168,20 @@ impl<'a> Records<'a> {
         let payload_to_end = self.payload.get(..end).ok_or(wrong_len)?;
         let mut reader = PayloadReader::starting(payload_to_end, header.at());
         let group = GroupNo(reader.number("group number")?);
-        let op = take_op(record_type, &mut reader)?.ok_or(unknown_type)?;
-        // Entries are decoded later, by `EntryWalk`.
-        if reader.bytes_left() != 0 && !matches!(op, Op::Entries(_)) {
-            return Err(reader.malformed("bytes after the record"));
-        }
+        let op = match record_type {
+            // The entries themselves are decoded later, by `EntryWalk`.
+            ENTRIES => Op::Entries(take_entries(&mut reader)?),
+            _ => take_op(record_type, reader)?.ok_or(unknown_type)?,
+        };
         self.at = end;
         Ok(Some(Record { group, span: start..end, op }))
     }
 }
 
-/// Decodes the body of a record; `None` if the type is unknown.
-fn take_op<'a>(
-    record_type: u8,
-    reader: &mut PayloadReader<'a>,
-) -> Result<Option<Op<'a>>, Malformed> {
-    Ok(Some(match record_type {
-        ENTRIES => Op::Entries(take_entries(reader)?),
+/// Decodes the body of a record without entries; `None` if the type is unknown.
+fn take_op(record_type: u8, mut body: PayloadReader<'_>) -> Result<Option<Op<'_>>, Malformed> {
+    let reader = &mut body;
+    let op = match record_type {
         TRUNCATION => Op::Truncation(LogIndex(reader.varint("first index removed")?)),
         COMPACTION => Op::Compaction(take_id(reader)?),
         SNAPSHOT_MARKER => Op::SnapshotMarker(take_snapshot(reader)?),
@@ -199,9 +197,15 @@ fn take_op<'a>(
         },
         BOUNDS => Op::Bounds(take_bounds(reader)?),
         _ => return Ok(None),
-    }))
+    };
+    if body.bytes_left() == 0 {
+        Ok(Some(op))
+    } else {
+        Err(body.malformed("bytes after the record"))
+    }
 }
 
+#[inline]
 fn take_entries<'a>(reader: &mut PayloadReader<'a>) -> Result<EntriesRecord<'a>, Malformed> {
     let malformed = reader.malformed("number of entries");
     let count = reader.varint("number of entries")?;

@@ -189,11 +189,12 @@ impl Payload {
     /// # Errors
     /// When the format cannot store one of them; none is added then.
     pub fn entries(&mut self, group: GroupNo, entries: &[Entry]) -> Result<(), TooLarge> {
-        self.reserve(entries)?;
+        let content_bytes = self.reserve(entries)?;
         let mut rest = entries;
         while let Some(first) = rest.first() {
             let room = FRAME_PAYLOAD_TARGET.saturating_sub(self.open_frame());
-            let (now, later) = rest.split_at(count_fitting(rest, room));
+            let count = if content_bytes <= room { rest.len() } else { count_fitting(rest, room) };
+            let (now, later) = rest.split_at(count);
             self.record(ENTRIES, group, |out| {
                 put_varint(out, now.len() as u64);
                 put_varint(out, first.index.0);
@@ -208,7 +209,8 @@ impl Payload {
         Ok(())
     }
 
-    fn reserve(&mut self, entries: &[Entry]) -> Result<(), TooLarge> {
+    /// Checks the entries and allocates memory for them. Returns the length of their contents.
+    fn reserve(&mut self, entries: &[Entry]) -> Result<usize, TooLarge> {
         let mut content_bytes = 0usize;
         for entry in entries {
             content_bytes = content_bytes.saturating_add(checked_len(entry)?);
@@ -227,7 +229,7 @@ impl Payload {
         }
         // If this fails, the memory is allocated while the entries are added.
         let _reserved = self.bytes.try_reserve(needed);
-        Ok(())
+        Ok(content_bytes)
     }
 
     /// Adds the removal of everything from `first_removed` on.

@@ -119,15 +119,20 @@ pub(super) fn put_entry(out: &mut Vec<u8>, entry: &Entry, previous: Option<Term>
     if let AppendTime::At(instant) = extra.appended_at {
         put_time(out, instant);
     }
-    for part in [&entry.payload, &extra.extensions].into_iter().flatten() {
-        put_varint(out, part.len() as u64);
+    if let Some(payload) = &entry.payload {
+        put_varint(out, payload.len() as u64);
+    }
+    if let Some(extensions) = &extra.extensions {
+        put_varint(out, extensions.len() as u64);
     }
     if !extra.note.is_empty() {
         put_varint(out, extra.note.len() as u64);
     }
     out.extend_from_slice(entry.payload_bytes());
-    out.extend_from_slice(entry.extensions_bytes());
-    out.extend_from_slice(&extra.note);
+    if extra.extensions.is_some() || !extra.note.is_empty() {
+        out.extend_from_slice(entry.extensions_bytes());
+        out.extend_from_slice(&extra.note);
+    }
 }
 
 fn put_time(out: &mut Vec<u8>, instant: AppendInstant) {
@@ -321,7 +326,7 @@ impl<'a> EntryWalk<'a> {
     }
 }
 
-#[inline]
+#[inline(always)]
 fn take_entry(
     reader: &mut PayloadReader<'_>,
     index: LogIndex,

@@ -1,0 +1,90 @@
+//! Helps writers share a sync. When a synced flush ends, the threads that waited for it usually
+//! submit their next batches at once. The next flush waits for these batches, because one sync for
+//! all costs no more than one for the first.
+
+use std::time::Duration;
+
+/// If a flush is not longer than this, it would cost a large part of its time to put the waiting
+/// threads to sleep and to wake them. So they poll: they yield the processor again and again.
+const POLLED_FLUSH_MAX: Duration = Duration::from_micros(250);
+/// Polling only saves time if at least this number of threads would have to be woken.
+const POLLING_WRITERS_MIN: usize = 4;
+/// If a polling thread gets the processor back this late, other work needs the processor. Sleeping
+/// is better then, because the system prefers a thread that wakes up to one that has yielded.
+const LATE: Duration = Duration::from_millis(1);
+/// After a delay, nobody polls for this multiple of the delay. So delays cost at most 2 % of the time.
+const PAUSE_FACTOR: u32 = 50;
+
+/// What the previous synced flush says about the next one.
+#[derive(Default)]
+pub(super) struct GroupCommit {
+    /// Number of threads that waited for the previous flush.
+    writers: usize,
+    /// When that flush ended, and how long it took.
+    ended: Duration,
+    took: Duration,
+    /// Nobody polls before this time.
+    paused_until: Duration,
+}
+
+impl GroupCommit {
+    /// Records a synced flush for which `writers` threads waited.
+    pub(super) fn record_flush(&mut self, writers: usize, ended: Duration, took: Duration) {
+        (self.writers, self.ended, self.took) = (writers, ended, took);
+    }
+
+    /// Until when the next flush should wait if it has `batches` batches: at most as long as the
+    /// previous flush took. `None` if all expected batches are here. So a single writer never waits.
+    pub(super) fn collects_until(&self, batches: usize) -> Option<Duration> {
+        (batches < self.writers).then(|| self.ended.saturating_add(self.took))
+    }
+
+    /// Until when a waiting writer should poll before it sleeps: long enough to collect and write
+    /// the next flush.
+    pub(super) fn polls_until(&self) -> Option<Duration> {
+        let is_worth_it = self.writers >= POLLING_WRITERS_MIN && self.took <= POLLED_FLUSH_MAX;
+        let polls = is_worth_it && self.ended >= self.paused_until;
+        polls.then(|| self.ended.saturating_add(3 * self.took))
+    }
+
+    /// Records that a thread wanted to poll from `begun` to `until` at most, and ended at `now`.
+    pub(super) fn record_poll(&mut self, begun: Duration, until: Duration, now: Duration) {
+        // A long flush may keep the processor, too, but then the thread has missed nothing.
+        let delay = now.saturating_sub(until).saturating_sub(self.took);
+        if self.ended > begun && delay >= LATE {
+            self.paused_until = now.saturating_add(delay.saturating_mul(PAUSE_FACTOR));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn us(microseconds: u64) -> Duration {
+        Duration::from_micros(microseconds)
+    }
+
+    #[test]
+    fn writers_poll_only_if_they_are_many_and_the_disk_is_fast() {
+        let mut group_commit = GroupCommit::default();
+        for (writers, took, until) in [(16, 100, Some(us(1300))), (3, 100, None), (16, 251, None)] {
+            group_commit.record_flush(writers, us(1000), us(took));
+            assert_eq!(group_commit.polls_until(), until, "{writers} writers, {took} us");
+        }
+    }
+
+    #[test]
+    fn nobody_polls_for_a_while_after_other_work_has_kept_the_processor() {
+        let mut group_commit = GroupCommit::default();
+        group_commit.record_flush(16, us(2900), us(2900));
+        group_commit.record_poll(us(0), us(0), us(3000));
+        group_commit.record_flush(16, us(3000), us(100));
+        assert!(group_commit.polls_until().is_some(), "the flush itself was slow");
+        group_commit.record_poll(us(0), us(0), us(3100));
+        group_commit.record_flush(16, us(152_000), us(100));
+        assert_eq!(group_commit.polls_until(), None);
+        group_commit.record_flush(16, us(153_100), us(100));
+        assert_eq!(group_commit.polls_until(), Some(us(153_400)));
+    }
+}
