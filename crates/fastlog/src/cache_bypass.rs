@@ -8,8 +8,8 @@ use crate::options::PastCache;
 
 /// Number of flushes that are measured each way before the faster way is chosen.
 const FLUSHES_MEASURED: usize = 16;
-/// If all of the first flushes that bypass the cache are slower than the median cached flush, the
-/// measurement already ends after this number of them.
+/// If all of the first flushes that bypass the cache are clearly slower than the median cached
+/// flush, the measurement already ends after this number of them.
 const FLUSHES_MEASURED_MIN: usize = 3;
 /// Number of flushes after which both ways are measured again.
 const MEASURE_AGAIN_AFTER: u32 = 4096;
@@ -50,11 +50,13 @@ impl Trial {
         if self.cached.len() < FLUSHES_MEASURED {
             return;
         }
-        let cached_median = median(&mut self.cached);
+        // The first flushes that bypass the cache must also remove old pages from it. So they may be
+        // a little slower.
+        let limit = median(&mut self.cached).saturating_mul(9) / 8;
         let fastest_bypassed = self.bypassed.iter().min().copied();
         self.choice = match self.bypassed.len() {
-            FLUSHES_MEASURED.. => Some(median(&mut self.bypassed) < cached_median),
-            FLUSHES_MEASURED_MIN.. if fastest_bypassed > Some(cached_median) => Some(false),
+            FLUSHES_MEASURED.. => Some(median(&mut self.bypassed) < limit),
+            FLUSHES_MEASURED_MIN.. if fastest_bypassed > Some(limit) => Some(false),
             _ => None,
         };
     }

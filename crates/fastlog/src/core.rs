@@ -539,7 +539,7 @@ impl Core {
         if needs_spare {
             self.wake_thread(&mut state, Chore::Spare);
         }
-        let to_free = state.keep_for_reuse(taken);
+        let to_free = state.keep_for_reuse(taken, waiting > 0);
         if !to_free.is_empty() {
             // Freeing this memory takes time, so the lock is released first.
             drop(state);

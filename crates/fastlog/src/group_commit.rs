@@ -12,8 +12,10 @@ const POLLING_WRITERS_MIN: usize = 4;
 /// If a polling thread gets the processor back this late, other work needs the processor. Sleeping
 /// is better then, because the system prefers a thread that wakes up to one that has yielded.
 const LATE: Duration = Duration::from_millis(1);
-/// After a delay, nobody polls for this multiple of the delay. So delays cost at most 2 % of the time.
-const PAUSE_FACTOR: u32 = 50;
+/// Polling pauses, so that such delays cost at most one part in this many of the time.
+const TIME_PER_DELAY: u32 = 50;
+/// The limit applies to this period, so a single delay causes no pause.
+const DELAY_PERIOD: Duration = Duration::from_secs(1);
 
 /// What the previous synced flush says about the next one.
 #[derive(Default)]
@@ -25,6 +27,8 @@ pub(super) struct GroupCommit {
     took: Duration,
     /// Nobody polls before this time.
     paused_until: Duration,
+    /// When the last delay ended. Threads that polled before that have suffered the same delay.
+    delayed_until: Duration,
 }
 
 impl GroupCommit {
@@ -51,8 +55,10 @@ impl GroupCommit {
     pub(super) fn record_poll(&mut self, begun: Duration, until: Duration, now: Duration) {
         // A long flush may keep the processor, too, but then the thread has missed nothing.
         let delay = now.saturating_sub(until).saturating_sub(self.took);
-        if self.ended > begun && delay >= LATE {
-            self.paused_until = now.saturating_add(delay.saturating_mul(PAUSE_FACTOR));
+        if delay >= LATE && self.ended > begun && begun >= self.delayed_until {
+            let from = self.paused_until.max(now.saturating_sub(DELAY_PERIOD));
+            self.paused_until = from.saturating_add(delay.saturating_mul(TIME_PER_DELAY));
+            self.delayed_until = now;
         }
     }
 }
@@ -74,17 +80,33 @@ mod tests {
         }
     }
 
+    /// Lets 16 writers poll for ten seconds. Each flush takes `took`, and the writers get the
+    /// processor `delay` after it. Returns how often they polled.
+    fn polls(took: Duration, delay: Duration) -> u32 {
+        let (mut group_commit, mut now, mut polls) = (GroupCommit::default(), us(5_000_000), 0);
+        while now < us(15_000_000) {
+            group_commit.record_flush(16, now, us(100));
+            let begun = now;
+            now += took;
+            if group_commit.polls_until().is_some() {
+                group_commit.record_flush(16, now, took);
+                now += delay;
+                (0..16)
+                    .for_each(|_| group_commit.record_poll(begun, begun + took.min(us(100)), now));
+                polls += 1;
+            }
+        }
+        polls
+    }
+
     #[test]
-    fn nobody_polls_for_a_while_after_other_work_has_kept_the_processor() {
-        let mut group_commit = GroupCommit::default();
-        group_commit.record_flush(16, us(2900), us(2900));
-        group_commit.record_poll(us(0), us(0), us(3000));
-        group_commit.record_flush(16, us(3000), us(100));
-        assert!(group_commit.polls_until().is_some(), "the flush itself was slow");
-        group_commit.record_poll(us(0), us(0), us(3100));
-        group_commit.record_flush(16, us(152_000), us(100));
-        assert_eq!(group_commit.polls_until(), None);
-        group_commit.record_flush(16, us(153_100), us(100));
-        assert_eq!(group_commit.polls_until(), Some(us(153_400)));
+    fn polling_pauses_if_other_work_keeps_the_processor() {
+        // 2 % of eleven seconds are 55 delays.
+        assert!((50..=60).contains(&polls(us(100), us(4100))));
+    }
+
+    #[test]
+    fn polling_does_not_pause_after_slow_flushes() {
+        assert_eq!(polls(us(5000), us(0)), 2000);
     }
 }

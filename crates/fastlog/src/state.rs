@@ -35,6 +35,9 @@ use raftlog_vfs::Held;
 const COLLECT_TIME: Duration = Duration::from_millis(1);
 /// If this many bytes wait, they are written at once, and not after [`COLLECT_TIME`].
 const COLLECT_BYTES: u64 = 1 << 20;
+/// A writer gets the memory of a flushed batch of this size back at once. It then needs this memory
+/// only once, and finds it in the processor's cache.
+const LARGE_BYTES: usize = 16 << 10;
 
 /// A batch that was accepted, with its place in the log.
 pub(super) struct Accepted {
@@ -647,8 +650,18 @@ impl State {
     }
 
     /// Keeps flushed batches for threads that submit new ones. Returns those that the caller must
-    /// free.
-    pub(super) fn keep_for_reuse(&mut self, flushed: Vec<Accepted>) -> Vec<Accepted> {
+    /// free. `is_writer` says whether the calling thread submits batches.
+    pub(super) fn keep_for_reuse(
+        &mut self,
+        mut flushed: Vec<Accepted>,
+        is_writer: bool,
+    ) -> Vec<Accepted> {
+        if is_writer
+            && let Some(last) = flushed.last_mut().filter(|last| last.bytes.len() >= LARGE_BYTES)
+            && let Some(unused) = Arc::get_mut(&mut last.bytes)
+        {
+            keep_for_reuse(std::mem::take(unused));
+        }
         if flushed.iter().map(|accepted| accepted.bytes.len()).sum::<usize>() > REUSABLE_BYTES_MAX {
             return flushed;
         }

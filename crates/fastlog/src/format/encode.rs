@@ -104,12 +104,16 @@ pub(crate) const REUSABLE_BYTES_MAX: usize = 8 << 20;
 /// than this size counts as if it had this size.
 const REUSABLE_BYTES_MIN: usize = 512;
 
-/// Gives the memory of a written batch to the next batch of this thread.
+/// Gives the memory of a written batch to the next batch of this thread, unless the thread has more
+/// already.
 pub(crate) fn keep_for_reuse(mut bytes: Vec<u8>) {
     if bytes.capacity() <= REUSABLE_BYTES_MAX {
         bytes.clear();
         // This fails only while the thread ends. Then the memory is freed.
-        let _kept = REUSABLE.try_with(|reusable| reusable.set(bytes));
+        let _kept = REUSABLE.try_with(|reusable| {
+            let kept = reusable.take();
+            reusable.set(if kept.capacity() > bytes.capacity() { kept } else { bytes });
+        });
     }
 }
 
