@@ -430,7 +430,8 @@ pub fn for_migrate(
             let flag = format!("--time-form {}", time_form_word(wanted));
             let hint = match context.arguments.iter().any(|argument| argument == "compact") {
                 false => context.rerun_with(&flag),
-                // `compact` does not have this flag, and a copy by `migrate` is as small.
+                // `compact` does not have this flag, so suggest `migrate`, which writes an equally
+                // small file.
                 true => {
                     let (path, new) = (quoted_path(&context.path), new_path(&context.path, ".new"));
                     format!("raftlog migrate {path} {new} --to boltdb {flag}")

@@ -12,9 +12,9 @@ const POLLING_WRITERS_MIN: usize = 4;
 /// If a polling thread gets the processor back this late, other work needs the processor. Sleeping
 /// is better then, because the system prefers a thread that wakes up to one that has yielded.
 const LATE: Duration = Duration::from_millis(1);
-/// Polling pauses, so that such delays cost at most one part in this many of the time.
+/// Threads stop polling for a while if such delays take more than `1 / TIME_PER_DELAY` of the time.
 const TIME_PER_DELAY: u32 = 50;
-/// The limit applies to this period, so a single delay causes no pause.
+/// The share of delays is measured over this period, so a single short delay causes no pause.
 const DELAY_PERIOD: Duration = Duration::from_secs(1);
 
 /// What the previous synced flush says about the next one.
@@ -53,7 +53,8 @@ impl GroupCommit {
 
     /// Records that a thread wanted to poll from `begun` to `until` at most, and ended at `now`.
     pub(super) fn record_poll(&mut self, begun: Duration, until: Duration, now: Duration) {
-        // A long flush may keep the processor, too, but then the thread has missed nothing.
+        // A slow flush may also keep the thread from running. But the thread has to wait for the
+        // flush anyway, so the time of the flush does not count as a delay.
         let delay = now.saturating_sub(until).saturating_sub(self.took);
         if delay >= LATE && self.ended > begun && begun >= self.delayed_until {
             let from = self.paused_until.max(now.saturating_sub(DELAY_PERIOD));
@@ -101,7 +102,8 @@ mod tests {
 
     #[test]
     fn polling_pauses_if_other_work_keeps_the_processor() {
-        // 2 % of eleven seconds are 55 delays.
+        // Delays may take 2 % of the ten seconds and of the `DELAY_PERIOD` before them. That is
+        // 220 ms, or 55 delays of 4 ms.
         assert!((50..=60).contains(&polls(us(100), us(4100))));
     }
 

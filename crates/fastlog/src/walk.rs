@@ -93,14 +93,14 @@ pub(super) struct Walk<'f> {
     pub(super) frame_bytes: u64,
     pub(super) frames: u64,
     pub(super) slot_faults: Vec<Fault>,
-    /// The first frame of every segment, and some of the others.
+    /// Sequence and place of the first frame of every segment, and of some later frames.
     pub(super) known_frames: Vec<(Sequence, FramePlace)>,
-    /// Offset after the last byte that is not zero, for each segment in which it was searched.
+    /// Caches, for some segments, the offset after the last byte that is not zero.
     pub(super) written_ends: BTreeMap<SegmentNo, u64>,
     /// Whether the next [`Walk::run`] continues inside a segment, and not at the beginning of one.
     pub(super) resumes: bool,
-    /// Bytes that later searches may checksum in vain, without finding a frame; `None` before the
-    /// first search.
+    /// After a stop, the walk searches for valid frames. This is how many more bytes these searches
+    /// may checksum without finding a frame; `None` before the first search.
     pub(super) search_budget: Option<u64>,
     /// Sections of later segments that threads have already read.
     pub(super) read_ahead: ReadAhead,

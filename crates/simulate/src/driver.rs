@@ -56,8 +56,8 @@ pub struct Run {
     log: Option<Arc<FastLog>>,
     /// How many operations had been submitted in total when the log was opened.
     opened_at: OpNumber,
-    /// How many operations failed since the log was opened. Only those count that the log had
-    /// numbered before they failed.
+    /// How many operations failed since the log was opened. An operation counts only if the log
+    /// gave it a number before it failed.
     failed_operations: usize,
     /// What went wrong without any crash.
     failed_checks: Vec<Wrong>,

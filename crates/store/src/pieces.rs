@@ -456,8 +456,8 @@ impl<'s, A: PieceFacts + Send + Sync, R: EntryReader<A>> Walk<'s, A, R> {
         Ok(found.located(self.reader.source(), payload))
     }
 
-    /// The entries without their contents. Those of a piece come as one run if they differ only in
-    /// their lengths.
+    /// The entries without their contents. If all entries of a piece have the same term and kind,
+    /// they are returned together, as one [`HeadRun`].
     pub fn runs(mut self) -> impl Iterator<Item = Result<HeadPiece, StoreError>> {
         from_fn(move || {
             if self.wanted.is_empty() && !self.is_ended {

@@ -10,8 +10,8 @@ use crate::report::{Paint, words};
 pub const LEGEND: &str = "limit: the same bytes with bare system calls, one write for each call to \
     the engine. At level 1 it syncs after each write, and writes into blocks that were written \
     before; each writer has its own thread. limit-joined: one thread writes and syncs the data of \
-    all writers. limit-direct: writes past the page cache, in whole blocks. fastlog: disk-first \
-    and immediate, unless the table says otherwise.";
+    all writers. limit-direct: bypasses the page cache, and writes whole blocks. fastlog: \
+    disk-first and immediate, unless the table says otherwise.";
 
 /// Notes are wrapped to this many columns.
 const NOTE_COLUMNS: usize = 96;

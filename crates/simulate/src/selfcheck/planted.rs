@@ -99,7 +99,8 @@ const ALSO_PLANTED: &[Planted] = &[
 ];
 
 /// Defences that are removed in [`PLANTED`]. If only the defence is removed, and there is no other
-/// bug, these checks must not fail. Otherwise they would not find the bug, but the missing defence.
+/// bug, these checks must not fail. Otherwise their failure in [`PLANTED`] would not prove that
+/// they find the bug: the missing defence alone could cause it.
 const DEFENCES: &[Planted] = &[
     planted(10, &[Bug::DamageIsTorn], STRICT, FailingReads, &[S12]),
     // At level 1 a segment is synced before the next one is begun.
@@ -107,8 +108,9 @@ const DEFENCES: &[Planted] = &[
     planted(28, &[Bug::NoChain], LOW, Crashes, &[S14]),
 ];
 
-/// Searches for a way to lose data. Returns how many images were tried until all of its checks had
-/// failed. If not all of them fail, the error has those that did.
+/// Turns on the bugs of `planted` and searches until each of its checks has failed. Returns how
+/// many images were tried. If one of these checks never fails, the error lists all checks that did
+/// fail, including those that `planted` does not name.
 fn search_bug(planted: &Planted) -> Result<u64, Vec<Check>> {
     let is_crash = matches!(planted.search, Search::Crashes | Search::RecycledSegments);
     let (mut images, mut failed_checks) = (0, Vec::new());

@@ -106,7 +106,7 @@ fn array_bytes(header: &PageHeader) -> usize {
 }
 
 /// Length of a page from its beginning to the end of its last key or value. `None` if `bytes`, the
-/// beginning of the page, does not contain all elements.
+/// beginning of the page, does not contain the whole array of elements.
 pub fn used_bytes(header: &PageHeader, bytes: &[u8]) -> Option<usize> {
     let array = Some(array_bytes(header)).filter(|array| *array <= bytes.len())?;
     let ends = (0..usize::from(header.count)).filter_map(|n| RawElement::of(header, bytes, n));

@@ -28,7 +28,8 @@ struct Examined<'p> {
     reached: Reached,
 }
 
-/// The segments with the names that etcd gave them, in the order of the log.
+/// The segments with the names that they need, in the order of the log. If the old names are lost,
+/// the numbers begin at 0 or 1, so they may differ from those that etcd gave.
 pub fn needed_names(
     fs: &dyn Fs,
     segments: &[PathBuf],

@@ -21,11 +21,11 @@ const PAGE_ENDS_MAX: usize = 4096;
 /// All contents that a file may have.
 #[derive(Default)]
 pub(super) struct PossibleContents {
-    /// The sizes that the file may have. A size can be there several times, with other pages for
-    /// each number of surviving shrinks.
+    /// The sizes that the file may have. The same size can appear several times, because the pages
+    /// of the file depend on how many shrinks survive.
     pub(super) sizes: Vec<PossibleSize>,
-    /// The pages of the file for each number of surviving shrinks, ascending. Missing pages are
-    /// zeros.
+    /// One set of pages for each possible number of surviving shrinks. Each set is sorted by page
+    /// number, and a page that is not in the set contains zeros.
     page_sets: Vec<Vec<PossiblePage>>,
     /// How many contents are possible.
     pub(super) count: u64,

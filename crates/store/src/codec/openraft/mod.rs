@@ -7,9 +7,9 @@
 //! | Entry | LogId, payload: Blank, Normal(value) or Membership(configs, nodes) | the same |
 //! | Vote | leader id (term, node), committed | leader id (term, voted for or none), committed |
 //!
-//! Values in msgpack and JSON describe their own structure. Values in postcard and bincode do not:
-//! an entry begins with term and index, which only the key can confirm, and the payload is not
-//! interpreted.
+//! Values in msgpack and JSON describe their own structure. Values in postcard and bincode do not,
+//! so almost any bytes can be read as a LogId. raftlog can only compare its index with the key
+//! under which the entry is stored. It reads the variant of the payload, but not its contents.
 //!
 //! A store also keeps records beside its entries: the vote, and the LogIds of a purge or commit.
 //! They may not exist yet, so some programs write them as an Option (in postcard and bincode a byte
