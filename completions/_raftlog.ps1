@@ -255,7 +255,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('--process', '--process', [CompletionResultType]::ParameterName, 'Instead of simulating, kill N real processes that write to --dir')
             [CompletionResult]::new('--dir', '--dir', [CompletionResultType]::ParameterName, 'Directory for --process (empty or new); for --disk measured, a directory on the disk to measure')
             [CompletionResult]::new('--child', '--child', [CompletionResultType]::ParameterName, 'Do the work of one process of --process, beginning with this operation')
-            [CompletionResult]::new('--jobs', '--jobs', [CompletionResultType]::ParameterName, 'Commands during which the power is cut: migrate-FORMAT, backup, restore, repair, or none [default: all]')
+            [CompletionResult]::new('--jobs', '--jobs', [CompletionResultType]::ParameterName, 'Commands during which the power is cut: migrate-FORMAT, backup, restore, repair, archive, or none [default: all]')
             [CompletionResult]::new('--report', '--report', [CompletionResultType]::ParameterName, 'Also write the result as an HTML page into a new file')
             [CompletionResult]::new('--replay', '--replay', [CompletionResultType]::ParameterName, 'Run one case again, such as 7f3a:118:37 or 7f3a+sync-eio@42:9, with the flags printed beside it')
             [CompletionResult]::new('--keep', '--keep', [CompletionResultType]::ParameterName, 'With --replay: write what the crash left into a new directory, as real files')

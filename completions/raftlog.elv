@@ -244,7 +244,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
             cand --process 'Instead of simulating, kill N real processes that write to --dir'
             cand --dir 'Directory for --process (empty or new); for --disk measured, a directory on the disk to measure'
             cand --child 'Do the work of one process of --process, beginning with this operation'
-            cand --jobs 'Commands during which the power is cut: migrate-FORMAT, backup, restore, repair, or none [default: all]'
+            cand --jobs 'Commands during which the power is cut: migrate-FORMAT, backup, restore, repair, archive, or none [default: all]'
             cand --report 'Also write the result as an HTML page into a new file'
             cand --replay 'Run one case again, such as 7f3a:118:37 or 7f3a+sync-eio@42:9, with the flags printed beside it'
             cand --keep 'With --replay: write what the crash left into a new directory, as real files'

@@ -658,7 +658,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l shape -d 'I
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l process -d 'Instead of simulating, kill N real processes that write to --dir' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l dir -d 'Directory for --process (empty or new); for --disk measured, a directory on the disk to measure' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l child -d 'Do the work of one process of --process, beginning with this operation' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l jobs -d 'Commands during which the power is cut: migrate-FORMAT, backup, restore, repair, or none [default: all]' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l jobs -d 'Commands during which the power is cut: migrate-FORMAT, backup, restore, repair, archive, or none [default: all]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l report -d 'Also write the result as an HTML page into a new file' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l replay -d 'Run one case again, such as 7f3a:118:37 or 7f3a+sync-eio@42:9, with the flags printed beside it' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l keep -d 'With --replay: write what the crash left into a new directory, as real files' -r -F

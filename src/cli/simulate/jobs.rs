@@ -35,12 +35,13 @@ const PURGED: &str = "/purged";
 /// Every job begins on a disk without an unfinished target, so there is none to replace.
 const REPLACE_PARTIAL: bool = false;
 
-const ALL: [TargetJob; 9] = [
+const ALL: [TargetJob; 10] = [
     migration("migrate-fastlog", |fs| migrate(fs, LOG, Format::FastLog, TARGET)),
     migration("migrate-redb", |fs| migrate(fs, LOG, Format::Redb, TARGET)),
     migration("migrate-boltdb", |fs| migrate(fs, LOG, Format::BoltDb, TARGET)),
     migration("migrate-raft-wal", |fs| migrate(fs, LOG, Format::RaftWal, TARGET)),
     migration("migrate-raft-fastlog", |fs| migrate(fs, LOG, Format::RaftFastlog, TARGET)),
+    migration("migrate-raft-engine", |fs| migrate(fs, LOG, Format::RaftEngine, TARGET)),
     TargetJob {
         name: "backup",
         source: LOG,
