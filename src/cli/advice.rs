@@ -213,7 +213,13 @@ pub fn restore_commands(path: &Path, outrun: &Outrun) -> Option<Vec<String>> {
             " --initial-cluster default={peer} --initial-advertise-peer-urls {peer}"
         ));
     }
-    Some(vec![restore, format!("raftlog verify {new}")])
+    // The store does not say which member it belongs to.
+    let warning = (outrun.members.len() > 1).then(|| {
+        "# only if this member is the voter; if it is a learner, remove it from the cluster and add \
+         it again"
+            .to_owned()
+    });
+    Some(warning.into_iter().chain([restore, format!("raftlog verify {new}")]).collect())
 }
 
 pub fn for_store(error: StoreError, context: &Context) -> Box<Failure> {
@@ -601,7 +607,8 @@ mod tests {
         let restore = Some("etcdutl snapshot restore");
         let mut outrun = Outrun { database: "snap/db".into(), members, restore };
         let commands = restore_commands(Path::new("node"), &outrun).expect("commands");
-        assert!(commands[0].contains("--initial-cluster default=http://b:2380 "), "{commands:?}");
+        assert!(commands[0].starts_with("# only if this member is the voter"), "{commands:?}");
+        assert!(commands[1].contains("--initial-cluster default=http://b:2380 "), "{commands:?}");
         outrun.members.push(member("c", Suffrage::Voter));
         assert_eq!(restore_commands(Path::new("node"), &outrun), None);
     }
