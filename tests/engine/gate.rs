@@ -64,6 +64,17 @@ impl GatedFs {
         self.gates.lock().reads.is_closed = true;
     }
 
+    /// Unblocks when the result is dropped. So the threads of a test end even if the test fails.
+    pub fn unblock_on_drop(&self) -> impl Drop {
+        struct Unblocks<'g>(&'g GatedFs);
+        impl Drop for Unblocks<'_> {
+            fn drop(&mut self) {
+                self.0.unblock();
+            }
+        }
+        Unblocks(self)
+    }
+
     /// Lets one sync pass. Later ones stay blocked.
     pub fn pass_one_sync(&self) {
         self.gates.lock().syncs.passes += 1;

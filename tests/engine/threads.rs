@@ -3,7 +3,7 @@
 use std::sync::mpsc::channel;
 
 use raftlog::fastlog::policy::{Ack, SYNC_INTERVAL};
-use raftlog::vfs::os::OsClock;
+use raftlog::vfs::os::{OsClock, processors};
 
 use super::*;
 
@@ -141,13 +141,19 @@ fn a_compaction_is_accepted_while_other_threads_append_all_the_time() {
     });
 }
 
-/// A clock that advances by a nanosecond each time it is read. On it, every flush is short.
+/// A clock that advances by a nanosecond each time it is read.
 #[derive(Default)]
-struct CountingClock(AtomicU64);
+struct CountingClock {
+    readings: AtomicU64,
+    skipped_ns: AtomicU64,
+}
+
+const FIRST_SYNC_NS: u64 = 20_000;
 
 impl Clock for CountingClock {
     fn monotonic(&self) -> Duration {
-        Duration::from_nanos(self.0.fetch_add(1, Ordering::Relaxed))
+        let readings = self.readings.fetch_add(1, Ordering::Relaxed);
+        Duration::from_nanos(readings + self.skipped_ns.load(Ordering::Relaxed))
     }
 
     fn wall(&self) -> Duration {
@@ -157,41 +163,53 @@ impl Clock for CountingClock {
     fn sleep(&self, _duration: Duration) {}
 }
 
-/// Writers that share short syncs poll, and read the clock all the time while they do.
-#[test]
-fn writers_that_poll_go_to_sleep_when_the_disk_hangs_and_lose_nothing() {
-    const WRITERS: usize = 8;
+/// Lets many writers share a short sync, and blocks the next sync. Returns how often the clock was
+/// read until all writers were asleep. A writer that polls reads the clock all the time.
+fn readings_until_writers_sleep(follow_load: bool) -> u64 {
+    let writers = 4 * u64::from(processors().expect("procfs"));
     let gated = GatedFs::new(SimFs::new(Profile::StrictPosix));
     let clock = Arc::new(CountingClock::default());
-    let with_threads = Options { stepping: Stepping::Thread, follow_load: true, ..options() };
+    // Without spares and with one segment, only the writers sync.
+    let (stepping, segment_bytes) = (Stepping::Thread, Some(64 << 20));
+    let with_threads = Options { stepping, follow_load, spares: false, segment_bytes, ..options() };
     let (vfs, time) = (Arc::new(gated.clone()), Arc::clone(&clock));
     let log = FastLog::create(vfs, time, Path::new("/log"), &with_threads).expect("created");
-    let create = |number: usize| log.create_group(&GroupId::named(&number.to_string()));
-    let groups: Vec<_> = (0..WRITERS).map(|number| create(number).expect("made")).collect();
-    let readings = || clock.0.load(Ordering::Relaxed);
+    let create = |number: u64| log.create_group(&GroupId::named(&number.to_string()));
+    let groups: Vec<_> = (0..writers).map(|number| create(number).expect("made")).collect();
+    let readings = || clock.readings.load(Ordering::Relaxed);
+    let all_sleep = || {
+        let before = readings();
+        std::thread::sleep(Duration::from_millis(20));
+        readings() == before
+    };
     gated.block_syncs();
-    std::thread::scope(|scope| {
+    let count = std::thread::scope(|scope| {
+        let _unblocks = gated.unblock_on_drop();
         for group in &groups {
             let write = |index| log.write(append(*group, &[entry(index, 10)])).expect("written");
-            scope.spawn(move || (1..=100).for_each(write));
+            scope.spawn(move || (1..=20).for_each(write));
         }
-        // The first flush ends only when all writers wait. So they poll during the second one.
-        wait_until("all writers", || log.watermarks().accepted.0 == 2 * WRITERS as u64);
-        let written = log.watermarks().written;
+        wait_until("all writers", || log.watermarks().accepted.0 == 2 * writers);
+        wait_until("the first sync", || gated.waiting_syncs() == 1 && all_sleep());
+        let (written, before) = (log.watermarks().written, readings());
+        clock.skipped_ns.store(FIRST_SYNC_NS, Ordering::Relaxed);
         gated.pass_one_sync();
-        wait_until("a second flush", || {
-            log.watermarks().written > written && gated.waiting_syncs() > 0
+        wait_until("the second sync", || {
+            log.watermarks().written > written && gated.waiting_syncs() == 1
         });
-        let all_sleep = (0..1000).any(|_| {
-            let before = readings();
-            std::thread::sleep(Duration::from_millis(20));
-            readings() == before
-        });
-        gated.unblock();
-        assert!(all_sleep);
+        assert!((0..1000).any(|_| all_sleep()), "the writers still poll");
+        readings() - before
     });
     let log = open_on(Arc::new(gated.after_power_cut()), &options());
     for group in groups {
-        assert_eq!(log.entries(group, IndexRange::ALL).count(), 100);
+        assert_eq!(log.entries(group, IndexRange::ALL).count(), 20);
     }
+    count
+}
+
+#[test]
+fn many_writers_poll_after_a_short_sync_and_go_to_sleep_when_the_disk_hangs() {
+    // They poll for three times the length of the first sync.
+    assert!(readings_until_writers_sleep(true) > 2 * FIRST_SYNC_NS);
+    assert!(readings_until_writers_sleep(false) < FIRST_SYNC_NS);
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::format::{FRAME_PAYLOAD_TARGET, GroupNo, Payload, count_fitting};
+use crate::format::{FRAME_PAYLOAD_TARGET, GroupNo, Payload, REUSABLE_BYTES_MAX, count_fitting};
 use crate::open::{Opened, Opener};
 use crate::policy::Ack;
 use crate::state::{Accepted, Tail, check_size};
@@ -18,7 +18,7 @@ use raftlog_vfs::{Clock, Held, Vfs};
 /// Writes a new store. The store is complete once [`BulkWriter::seal`] has returned.
 pub struct BulkWriter {
     writer: Writer,
-    /// The last batch, whose memory is used again.
+    /// The last batch, whose memory is used again unless it is very large.
     written: Option<Accepted>,
     group: GroupNo,
     /// The index before the next entry; `None` if the next entry may have any index.
@@ -113,7 +113,7 @@ impl BulkWriter {
         // Nobody waits for this batch, so it needs no operation number.
         let batch = tail.add(payload, syncs, (OpNo(0), Ack::Written), self.written.take());
         self.writer.write(Duration::ZERO, std::slice::from_ref(&batch), false).1?;
-        self.written = Some(batch);
+        self.written = Some(batch).filter(|batch| batch.bytes.len() <= REUSABLE_BYTES_MAX);
         Ok(())
     }
 

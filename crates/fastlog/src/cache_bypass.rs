@@ -1,12 +1,12 @@
 //! Decides whether a flush bypasses the system's cache. This is faster on some disks and slower on
-//! others. So the log measures both ways while it is used, and then keeps the faster one for some
-//! time.
+//! others. So the log measures both ways while it is used, and then bypasses the cache for some
+//! time, unless that was clearly slower.
 
 use std::time::Duration;
 
 use crate::options::PastCache;
 
-/// Number of flushes that are measured each way before the faster way is chosen.
+/// Number of flushes that are measured each way before one way is chosen.
 const FLUSHES_MEASURED: usize = 16;
 /// If all of the first flushes that bypass the cache are clearly slower than the median cached
 /// flush, the measurement already ends after this number of them.
@@ -70,6 +70,11 @@ fn median(times: &mut [Duration]) -> Duration {
 impl CacheBypass {
     pub(super) fn new(option: PastCache) -> CacheBypass {
         CacheBypass { option, trials: Default::default(), current: None }
+    }
+
+    /// Whether any flush may bypass the cache.
+    pub(super) fn is_allowed(&self) -> bool {
+        self.option != PastCache::Never
     }
 
     /// Whether to bypass the cache for a flush of this size. The cached way is measured first, then
@@ -139,6 +144,14 @@ mod tests {
         let bypassed = flush(&mut bypass, 100, MEASURE_AGAIN_AFTER, [100, 200]);
         assert_eq!(bypassed, MEASURE_AGAIN_AFTER - 1000 + 3, "three measured flushes are enough");
         assert_eq!(flush(&mut bypass, 100, 1000, [100, 200]), 0);
+    }
+
+    #[test]
+    fn the_cache_is_used_only_if_it_is_clearly_faster() {
+        for (bypassed_us, bypassed) in [(110, 84), (115, 3)] {
+            let mut bypass = CacheBypass::new(PastCache::Measured);
+            assert_eq!(flush(&mut bypass, 100, 100, [100, bypassed_us]), bypassed);
+        }
     }
 
     #[test]

@@ -50,8 +50,6 @@ pub(super) struct Core {
     progress: Condvar,
     /// Changes whenever `progress` wakes its threads, so that a thread can poll without the lock.
     wakeups: AtomicU64,
-    /// Whether writers may poll while they wait for a short flush.
-    may_poll: bool,
     /// Wakes the log's own threads.
     chores: Chores,
     syncs: Arc<Syncs>,
@@ -113,7 +111,6 @@ impl Core {
             state: Mutex::new(State::new(opened, cache, time, promise, options)),
             progress: Condvar::new(),
             wakeups: AtomicU64::new(0),
-            may_poll: options.follow_load && options.stepping == Stepping::Thread,
             chores: Chores::default(),
             syncs,
             spares,
@@ -298,7 +295,7 @@ impl Core {
                 return None;
             }
             // A reader may also wait for an operation that nobody has submitted yet.
-            let is_writer = op <= state.marks.accepted;
+            let has_batch = op <= state.marks.accepted;
             if leaves_work {
                 // The log's threads look for watchers to know what they have to flush or sync. This
                 // watcher needs no callback, because this thread notices the progress itself.
@@ -306,7 +303,7 @@ impl Core {
                     let (failure, callback) = (Arc::clone(failure), Box::new(|_| {}));
                     self.add_watcher(&mut state, Watcher { op, mark, failure, callback });
                 }
-                locked = Some(self.sleep(state, deadline, is_writer));
+                locked = Some(self.sleep(state, deadline, has_batch));
                 continue;
             }
             if state.marks.written >= op {
@@ -327,7 +324,7 @@ impl Core {
                 until = state.batches_deadline();
                 if until.is_none() {
                     // After an error, the next round finds out whether `op` is affected.
-                    if self.flush(state, 1).is_ok() && is_writer && mark <= self.promise.flush_to {
+                    if self.flush(state, 1).is_ok() && has_batch && mark <= self.promise.flush_to {
                         return Some(Ok(()));
                     }
                     continue;
@@ -345,23 +342,23 @@ impl Core {
                     let _reported_to_those_concerned = self.step();
                     None
                 }
-                until => Some(self.sleep(state, until, is_writer)),
+                until => Some(self.sleep(state, until, has_batch)),
             };
         }
     }
 
-    /// Sleeps until operations have made progress, or until the time `until`. `is_writer` says
+    /// Sleeps until operations have made progress, or until the time `until`. `has_batch` says
     /// whether the thread waits for its own batch, and so will probably submit another one.
     #[inline(never)]
     fn sleep<'c>(
         &'c self,
         mut state: Locked<'c>,
         until: Option<Duration>,
-        is_writer: bool,
+        has_batch: bool,
     ) -> Locked<'c> {
-        let polls_until = state.group_commit.polls_until().filter(|_| is_writer && self.may_poll);
+        let polls_until = state.group_commit.polls_until().filter(|_| has_batch);
         let now = if until.or(polls_until).is_some() { state.clock.now() } else { Duration::ZERO };
-        state.waiting_writers += usize::from(is_writer);
+        state.waiting_submitters += usize::from(has_batch);
         if let Some(end) = polls_until.filter(|end| now < *end) {
             let end = until.map_or(end, |until| until.min(end));
             state = self.poll(state, end.saturating_sub(now));
@@ -378,7 +375,7 @@ impl Core {
             };
             state.sleepers -= 1;
         }
-        state.waiting_writers -= usize::from(is_writer);
+        state.waiting_submitters -= usize::from(has_batch);
         state
     }
 
@@ -432,10 +429,10 @@ impl Core {
 
     /// Wakes all waiting threads. Must be called after every change that they may wait for.
     fn wake(&self, state: Locked<'_>) {
-        let (has_sleepers, has_writers) = (state.sleepers > 0, state.waiting_writers > 0);
+        let (has_sleepers, has_submitters) = (state.sleepers > 0, state.waiting_submitters > 0);
         // The woken threads need the lock at once.
         drop(state);
-        if has_writers {
+        if has_submitters {
             self.wakeups.fetch_add(1, Ordering::Relaxed);
         }
         if has_sleepers {
@@ -492,7 +489,7 @@ impl Core {
 
     /// Writes all accepted batches, and syncs them if the mode or one of the batches requires it.
     /// `waiting` is 1 if the calling thread waits for one of these batches, and otherwise 0. The
-    /// thread does the work itself, so `State::waiting_writers` does not count it.
+    /// thread does the work itself, so `State::waiting_submitters` does not count it.
     #[inline(always)]
     fn flush(&self, mut state: Locked<'_>, waiting: usize) -> Result<(), Error> {
         let Some(mut guard) = self.take_writer(&mut state) else { return Ok(()) };
@@ -531,10 +528,10 @@ impl Core {
             state.fail_batches(error, Tail::of(writer));
         }
         if durably {
-            let (ended, writers) = (state.clock.now(), state.waiting_writers + waiting);
+            let (ended, threads) = (state.clock.now(), state.waiting_submitters + waiting);
             let took = ended.saturating_sub(begun);
             writer.record_time(took);
-            state.group_commit.record_flush(writers, ended, took);
+            state.group_commit.record_flush(threads, ended, took);
         }
         if needs_spare {
             self.wake_thread(&mut state, Chore::Spare);
@@ -585,7 +582,7 @@ impl Core {
         // archive. So this lock is released until then.
         let has_archive = lock(&self.archive).is_some();
         // Each group may purge after its snapshot, and most of these purges can remove nothing.
-        // They must not stop the writers. With an archive, a purge may still have to record its path.
+        // They must not stop the threads that wait for a flush. With an archive, a purge may still have to record its path.
         if !has_archive && let Some(nothing) = self.purge_without_effect() {
             return self.check_open(&self.state()).map(|()| nothing);
         }

@@ -1,4 +1,4 @@
-//! Helps writers share a sync. When a synced flush ends, the threads that waited for it usually
+//! Helps threads share a sync. When a synced flush ends, the threads that waited for it usually
 //! submit their next batches at once. The next flush waits for these batches, because one sync for
 //! all costs no more than one for the first.
 
@@ -6,22 +6,26 @@ use std::time::Duration;
 
 /// If a flush is not longer than this, it would cost a large part of its time to put the waiting
 /// threads to sleep and to wake them. So they poll: they yield the processor again and again.
-const POLLED_FLUSH_MAX: Duration = Duration::from_micros(250);
-/// Polling only saves time if at least this number of threads would have to be woken.
-const POLLING_WRITERS_MIN: usize = 4;
+const POLLED_FLUSH_MAX: Duration = Duration::from_micros(500);
+/// Threads poll only if there are at least this many of them for each processor. With more
+/// processors, polling would waste more processor time and save less.
+const THREADS_PER_PROCESSOR: usize = 4;
 /// If a polling thread gets the processor back this late, other work needs the processor. Sleeping
 /// is better then, because the system prefers a thread that wakes up to one that has yielded.
 const LATE: Duration = Duration::from_millis(1);
 /// Threads stop polling for a while if such delays take more than `1 / TIME_PER_DELAY` of the time.
 const TIME_PER_DELAY: u32 = 50;
-/// The share of delays is measured over this period, so a single short delay causes no pause.
+/// The share of delays is measured over this period, so a single short delay causes no pause. A
+/// pause is never longer than this period.
 const DELAY_PERIOD: Duration = Duration::from_secs(1);
 
 /// What the previous synced flush says about the next one.
 #[derive(Default)]
 pub(super) struct GroupCommit {
+    /// From this number of waiting threads on, they poll; `None` if they never do.
+    polls_from: Option<usize>,
     /// Number of threads that waited for the previous flush.
-    writers: usize,
+    threads: usize,
     /// When that flush ended, and how long it took.
     ended: Duration,
     took: Duration,
@@ -32,22 +36,30 @@ pub(super) struct GroupCommit {
 }
 
 impl GroupCommit {
-    /// Records a synced flush for which `writers` threads waited.
-    pub(super) fn record_flush(&mut self, writers: usize, ended: Duration, took: Duration) {
-        (self.writers, self.ended, self.took) = (writers, ended, took);
+    /// `processors` is `None` if threads must not poll.
+    pub(super) fn new(processors: Option<u32>) -> GroupCommit {
+        let processors = processors.and_then(|count| usize::try_from(count).ok());
+        let polls_from = processors.map(|count| count.saturating_mul(THREADS_PER_PROCESSOR));
+        GroupCommit { polls_from, ..GroupCommit::default() }
+    }
+
+    /// Records a synced flush for which `threads` threads waited.
+    pub(super) fn record_flush(&mut self, threads: usize, ended: Duration, took: Duration) {
+        (self.threads, self.ended, self.took) = (threads, ended, took);
     }
 
     /// Until when the next flush should wait if it has `batches` batches: at most as long as the
-    /// previous flush took. `None` if all expected batches are here. So a single writer never waits.
+    /// previous flush took. `None` if all expected batches are here. So a single thread never
+    /// waits.
     pub(super) fn collects_until(&self, batches: usize) -> Option<Duration> {
-        (batches < self.writers).then(|| self.ended.saturating_add(self.took))
+        (batches < self.threads).then(|| self.ended.saturating_add(self.took))
     }
 
-    /// Until when a waiting writer should poll before it sleeps: long enough to collect and write
+    /// Until when a waiting thread should poll before it sleeps: long enough to collect and write
     /// the next flush.
     pub(super) fn polls_until(&self) -> Option<Duration> {
-        let is_worth_it = self.writers >= POLLING_WRITERS_MIN && self.took <= POLLED_FLUSH_MAX;
-        let polls = is_worth_it && self.ended >= self.paused_until;
+        let are_many = self.polls_from.is_some_and(|from| self.threads >= from);
+        let polls = are_many && self.took <= POLLED_FLUSH_MAX && self.ended >= self.paused_until;
         polls.then(|| self.ended.saturating_add(3 * self.took))
     }
 
@@ -58,7 +70,8 @@ impl GroupCommit {
         let delay = now.saturating_sub(until).saturating_sub(self.took);
         if delay >= LATE && self.ended > begun && begun >= self.delayed_until {
             let from = self.paused_until.max(now.saturating_sub(DELAY_PERIOD));
-            self.paused_until = from.saturating_add(delay.saturating_mul(TIME_PER_DELAY));
+            let until = from.saturating_add(delay.saturating_mul(TIME_PER_DELAY));
+            self.paused_until = until.min(now.saturating_add(DELAY_PERIOD));
             self.delayed_until = now;
         }
     }
@@ -74,8 +87,8 @@ mod tests {
 
     #[test]
     fn writers_poll_only_if_they_are_many_and_the_disk_is_fast() {
-        let mut group_commit = GroupCommit::default();
-        for (writers, took, until) in [(16, 100, Some(us(1300))), (3, 100, None), (16, 251, None)] {
+        let mut group_commit = GroupCommit::new(Some(2));
+        for (writers, took, until) in [(16, 100, Some(us(1300))), (7, 100, None), (16, 501, None)] {
             group_commit.record_flush(writers, us(1000), us(took));
             assert_eq!(group_commit.polls_until(), until, "{writers} writers, {took} us");
         }
@@ -84,7 +97,7 @@ mod tests {
     /// Lets 16 writers poll for ten seconds. Each flush takes `took`, and the writers get the
     /// processor `delay` after it. Returns how often they polled.
     fn polls(took: Duration, delay: Duration) -> u32 {
-        let (mut group_commit, mut now, mut polls) = (GroupCommit::default(), us(5_000_000), 0);
+        let (mut group_commit, mut now, mut polls) = (GroupCommit::new(Some(2)), us(5_000_000), 0);
         while now < us(15_000_000) {
             group_commit.record_flush(16, now, us(100));
             let begun = now;
@@ -105,6 +118,15 @@ mod tests {
         // Delays may take 2 % of the ten seconds and of the `DELAY_PERIOD` before them. That is
         // 220 ms, or 55 delays of 4 ms.
         assert!((50..=60).contains(&polls(us(100), us(4100))));
+    }
+
+    #[test]
+    fn polling_goes_on_soon_after_the_process_was_stopped_for_a_minute() {
+        let mut group_commit = GroupCommit::new(Some(2));
+        group_commit.record_flush(16, us(200), us(100));
+        group_commit.record_poll(us(100), us(400), us(60_000_000));
+        group_commit.record_flush(16, us(61_000_000), us(100));
+        assert!(group_commit.polls_until().is_some());
     }
 
     #[test]

@@ -72,8 +72,8 @@ impl Memory {
 pub enum PastCache {
     /// Never.
     Never,
-    /// If that is faster. Both ways are measured while the log is used, and again from time to
-    /// time.
+    /// Unless that is clearly slower. Both ways are measured while the log is used, and again from
+    /// time to time.
     Measured,
     /// Whenever it is possible.
     Always,

@@ -26,17 +26,18 @@ use crate::tables::{ApplyError, Tables};
 use crate::walk::{Head, Point};
 use crate::watermarks::{GroupOps, OpNo, Watermarks};
 use crate::writer::Writer;
-use crate::{Error, Options, Refusal};
+use crate::{Error, Options, Refusal, Stepping};
 use raftlog_model::{Durability, GroupId, HardState, LogIndex};
 use raftlog_vfs::Held;
+use raftlog_vfs::os::processors;
 
 /// Time for which batches wait so that several are written together. This is only done at level -1
 /// with memory first, where a crash may take acknowledged entries of any age.
 const COLLECT_TIME: Duration = Duration::from_millis(1);
 /// If this many bytes wait, they are written at once, and not after [`COLLECT_TIME`].
 const COLLECT_BYTES: u64 = 1 << 20;
-/// A writer gets the memory of a flushed batch of this size back at once. It then needs this memory
-/// only once, and finds it in the processor's cache.
+/// A thread that has flushed a batch of this size gets its memory back at once. Its next batch then
+/// uses the same memory, which is still in the processor's cache.
 const LARGE_BYTES: usize = 16 << 10;
 
 /// A batch that was accepted, with its place in the log.
@@ -99,7 +100,7 @@ impl Tail {
 }
 
 /// Puts `bytes` into an `Arc`. If no reader shares `old`, this uses its `Arc`, and the next batch
-/// of this thread uses its bytes. So a log that writes steadily allocates nothing.
+/// of this thread uses its bytes. So batches of similar sizes need no new memory.
 fn share(bytes: Vec<u8>, old: Option<Arc<Vec<u8>>>) -> Arc<Vec<u8>> {
     if let Some(mut shared) = old
         && let Some(unused) = Arc::get_mut(&mut shared)
@@ -126,9 +127,8 @@ impl Accepted {
     }
 }
 
-/// The next failure of a flush: the last operation that is still in the log, and the error of the
-/// operations after it. All operations since the previous failure share it. It is empty as long as
-/// every flush succeeds.
+/// Tells operations that they have failed. All operations since the previous failed flush share this
+/// value. When a flush fails, it stores the last operation that is still in the log, and the error.
 #[derive(Default)]
 pub(super) struct Failure(OnceLock<(OpNo, Error)>);
 
@@ -240,6 +240,8 @@ struct Checked {
     /// Whether its acknowledgement must wait like that of a vote: it changes a term, a vote or a
     /// stable key, or repeats one that is not durable yet.
     is_vote: bool,
+    /// Whether it removes or replaces entries.
+    removes_entries: bool,
     /// Number of groups that the batch adds.
     added: u64,
     /// Number of groups that the batch removes.
@@ -276,7 +278,7 @@ pub(super) struct State {
     pub(super) tail: Tail,
     /// A copy of [`Writer::oldest_file`].
     pub(super) oldest_file: SegmentNo,
-    /// The last operation that removed entries or a group.
+    /// The last operation that removed or replaced entries.
     removal_op: OpNo,
     /// For each group, what accepted batches change, and the operations that its watermarks need.
     pub(super) groups: BTreeMap<GroupNo, (Pending, GroupOps)>,
@@ -303,7 +305,7 @@ pub(super) struct State {
     /// Number of threads that sleep until operations make progress.
     pub(super) sleepers: usize,
     /// Number of threads that sleep or poll while they wait for their own batch.
-    pub(super) waiting_writers: usize,
+    pub(super) waiting_submitters: usize,
     /// Number of threads that wait for the writer or need it exclusively. As long as there are any,
     /// no batch is accepted.
     pub(super) pauses: u32,
@@ -325,6 +327,7 @@ impl State {
         options: &Options,
     ) -> State {
         let Opened { writer, tables, settings, lock, .. } = opened;
+        let may_poll = options.follow_load && options.stepping == Stepping::Thread;
         State {
             next_group: GroupNo(tables.highest_group.0.saturating_add(1)),
             group_count: tables.groups.len() as u64,
@@ -353,9 +356,9 @@ impl State {
             flushing: OpNo(0),
             syncing: OpNo(0),
             watchers: Vec::new(),
-            group_commit: GroupCommit::default(),
+            group_commit: GroupCommit::new(may_poll.then(processors).flatten()),
             sleepers: 0,
-            waiting_writers: 0,
+            waiting_submitters: 0,
             pauses: 0,
             closed: false,
             sleeping_until: [None; Chore::ALL.len()],
@@ -419,9 +422,7 @@ impl State {
                 Change::Remove => {
                     self.names.retain(|_, number| number != group);
                     self.removed_groups.push(*group);
-                    self.removal_op = op;
                 }
-                Change::Truncate(_) | Change::Compact { .. } => self.removal_op = op,
                 _ => {}
             }
         }
@@ -456,6 +457,9 @@ impl State {
             return Err(self.undo(Refusal::TooManyGroups { limit }));
         }
         self.group_count = groups;
+        if checked.removes_entries {
+            self.removal_op = op;
+        }
         self.undo.clear();
         Ok(checked.is_vote)
     }
@@ -498,7 +502,13 @@ impl State {
                 let removed = tables.group(group).map(|removed| (removed.id.clone(), None));
                 checked.owners.get_or_insert_default().extend(removed);
                 checked.removed += 1;
+                checked.removes_entries = true;
             }
+            Change::Append(range) => {
+                checked.removes_entries |=
+                    ends.bounds.is_some_and(|old| range.first() <= old.last());
+            }
+            Change::Truncate(_) | Change::Compact { .. } => checked.removes_entries = true,
             Change::Stable => checked.is_vote = true,
             Change::Hard(hard) => {
                 let in_tables = || tables.group(group).map(|group| &group.hard);
@@ -549,7 +559,7 @@ impl State {
     /// Whether a purge must flush before it knows what to remove: an accepted batch removes entries
     /// that readers still see, or batches wait and no other thread is about to flush them.
     pub(super) fn purge_must_flush(&self) -> bool {
-        let is_unattended = !self.waiting.is_empty() && self.waiting_writers == 0;
+        let is_unattended = !self.waiting.is_empty() && self.waiting_submitters == 0;
         is_unattended || self.removal_op > self.marks.at(self.rules.promise.visible)
     }
 
@@ -650,14 +660,15 @@ impl State {
     }
 
     /// Keeps flushed batches for threads that submit new ones. Returns those that the caller must
-    /// free. `is_writer` says whether the calling thread submits batches.
+    /// free. `submits` says whether the calling thread submits batches.
     pub(super) fn keep_for_reuse(
         &mut self,
         mut flushed: Vec<Accepted>,
-        is_writer: bool,
+        submits: bool,
     ) -> Vec<Accepted> {
-        if is_writer
+        if submits
             && let Some(last) = flushed.last_mut().filter(|last| last.bytes.len() >= LARGE_BYTES)
+            && last.bytes.capacity() <= REUSABLE_BYTES_MAX
             && let Some(unused) = Arc::get_mut(&mut last.bytes)
         {
             keep_for_reuse(std::mem::take(unused));

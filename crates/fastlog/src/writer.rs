@@ -170,7 +170,7 @@ impl Writer {
                 let path = self.files.segment_path(end.segment);
                 return Err(self.syncs.poison(IoError::new("write", path, why).at(end.offset)));
             }
-            if durably && self.write_past_cache(now, rest)? {
+            if durably && self.bypass.is_allowed() && self.write_past_cache(now, rest)? {
                 *done = batches.len();
                 return Ok(());
             }

@@ -28,7 +28,9 @@ use crate::{
 };
 
 pub use file::open_direct;
-pub use machine::{ignores_signal, memory_bytes, peak_memory_bytes, processor, reader_has_left};
+pub use machine::{
+    ignores_signal, memory_bytes, peak_memory_bytes, processor, processors, reader_has_left,
+};
 
 const NS_PER_SECOND: i128 = 1_000_000_000;
 

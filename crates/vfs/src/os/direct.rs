@@ -17,7 +17,7 @@ const PAGE_BYTES: usize = 4096;
 /// Buffers consist of huge pages. A disk reads a huge page as one piece of memory, which is up to
 /// twice as fast as reading the same bytes from many small pages.
 const HUGE_PAGE_BYTES: usize = 2 << 20;
-/// The most that one call writes. Only those pages of a buffer take memory that a write has used.
+/// The most that one call writes. A huge page takes memory only after a write has used it.
 const BUFFER_BYTES: usize = 4 * HUGE_PAGE_BYTES;
 
 /// The buffers that no write uses now. All files share them, because the system may need a long
