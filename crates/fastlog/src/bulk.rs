@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::format::{FRAME_PAYLOAD_TARGET, GroupNo, Payload, REUSABLE_BYTES_MAX, count_fitting};
 use crate::open::{Opened, Opener};
 use crate::policy::Ack;
-use crate::state::{Accepted, Tail, check_size};
+use crate::tail::{Accepted, Tail, check_size};
 use crate::watermarks::OpNo;
 use crate::writer::Writer;
 use crate::{Error, Fill, Options, Refusal, Stepping};

@@ -9,17 +9,17 @@
 //! processor predicts jumps and returns badly, so each of them costs time.
 
 mod chores;
+mod purge;
 
-use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-use crate::archive::{self, Archive, PurgedSegment};
+use crate::archive::Archive;
 use crate::batch::Batch;
 use crate::cache::{Block, FrameCache, load_needed};
 use crate::core::chores::{Chores, earlier};
-use crate::format::{EntryView, GroupNo, LogUid, Payload, SegmentNo, Settings};
+use crate::format::{EntryView, GroupNo, LogUid, Settings};
 use crate::index::{Chunk, Shape};
 use crate::monotonic_clock::MonotonicClock;
 use crate::open::Opened;
@@ -27,14 +27,15 @@ use crate::policy::{Ack, Durability, Promise};
 use crate::read::{Lookup, RangeReader, Source};
 use crate::segment::{Files, FramePlace};
 use crate::spare::Spares;
-use crate::state::{Accepted, Failure, Receipt, State, Tail, Watcher};
+use crate::state::{Failure, Receipt, State, Watcher};
 use crate::syncs::Syncs;
 use crate::tables::Group;
+use crate::tail::{Accepted, Tail};
 use crate::threads::{Condvar, Mutex, MutexGuard, lock};
 use crate::ticket::Ticket;
 use crate::watermarks::OpNo;
 use crate::writer::Writer;
-use crate::{Error, Memory, Options, Purged, Stepping};
+use crate::{Error, Memory, Options, Stepping};
 use raftlog_model::{Entry, EntryExtra, GroupId, IndexRange, IoError, LogIndex};
 use raftlog_vfs::Clock;
 
@@ -264,7 +265,7 @@ impl Core {
             return Ok(());
         }
         // Without a deadline, this never returns `None`.
-        self.wait(Some(state), op, ack, &failure, None).unwrap_or_else(|| Err(Error::Closed))
+        self.wait(Some(state), op, ack, &failure, None).unwrap_or(Err(Error::Closed))
     }
 
     /// Waits until `op` has reached `mark` or has failed; returns `None` if `deadline` comes first.
@@ -574,144 +575,6 @@ impl Core {
         self.return_writer(state, guard);
         flushed?;
         self.sync_written()
-    }
-
-    /// See [`FastLog::purge`](crate::FastLog::purge).
-    pub(super) fn purge(&self) -> Result<Purged, Error> {
-        // The sync below runs callbacks, which may call `purge` and then need the lock of the
-        // archive. So this lock is released until then.
-        let has_archive = lock(&self.archive).is_some();
-        // Each group may purge after its snapshot, and most of these purges can remove nothing.
-        // They must not stop the threads that wait for a flush. With an archive, a purge may still have to record its path.
-        if !has_archive && let Some(nothing) = self.purge_without_effect() {
-            return self.check_open(&self.state()).map(|()| nothing);
-        }
-        // All segments before the newest one are full. They are synced before they are archived.
-        // Otherwise a power cut could take the end of an archived segment from the log, and the log
-        // would continue with other entries than its archive.
-        let newest = self.syncs.with_anchor(|anchor| anchor.current().newest);
-        let mut archived = if has_archive { self.sync() } else { Ok(()) };
-        let archive = lock(&self.archive);
-        // The first segment that must stay because it is not archived. Without an archive, there is
-        // none.
-        let mut unarchived = SegmentNo(u64::MAX);
-        if let Some(archive) = archive.as_deref() {
-            unarchived = self.syncs.with_anchor(|anchor| anchor.current().oldest);
-            archived =
-                archived.and_then(|()| self.archive_segments(archive, newest, &mut unarchived));
-        }
-        // `purge_with` writes a base, which records the state of every group at the end of the log.
-        // So no batch may be accepted meanwhile.
-        let (mut state, mut guard) = self.wait_for_writer();
-        state.pauses += 1;
-        let (state, flushed) = self.flush_with(state, &mut guard, 0);
-        drop(state);
-        let purged = flushed.and_then(|()| self.purge_with(&mut guard, unarchived));
-        drop(archive);
-        let mut state = self.state();
-        state.oldest_file =
-            guard.writer.as_ref().map_or(state.oldest_file, |writer| writer.oldest_file);
-        state.pauses -= 1;
-        self.return_writer(state, guard);
-        archived.and(purged)
-    }
-
-    /// The result of a purge, if it is already clear that it can remove no segment.
-    fn purge_without_effect(&self) -> Option<Purged> {
-        let (oldest, active) = {
-            let state = self.state();
-            (!state.purge_must_flush())
-                .then_some((state.oldest_file, state.tail.end.place.segment))?
-        };
-        let needed = self.oldest_needed().0.filter(|(segment, _)| *segment < active);
-        let is_needed = needed.map_or(active, |(segment, _)| segment) <= oldest;
-        is_needed.then(|| Purged { segments: 0, needed_by: needed.map(|(_, group)| group) })
-    }
-
-    /// Hands the segments that no group needs to the archive, from `next` on and before `newest`.
-    /// Then sets `next` to the first segment that the archive does not have. Writers continue
-    /// meanwhile.
-    fn archive_segments(
-        &self,
-        archive: &dyn Archive,
-        newest: SegmentNo,
-        next: &mut SegmentNo,
-    ) -> Result<(), Error> {
-        let needed = self.oldest_needed().0.map_or(newest, |(segment, _)| segment.min(newest));
-        if let Some(directory) = archive.directory() {
-            // The log itself does not need this path, so an error must not stop the purge: if the
-            // disk is full, the purge makes room.
-            let _written_by_a_later_purge = archive::record_path(&self.files, directory);
-        }
-        while *next < needed {
-            let segment = self.files.segment(*next)?;
-            let (path, file) = (segment.path.as_ref(), segment.file.as_ref());
-            archive.keep(&PurgedSegment { uid: self.uid, number: *next, path, file })?;
-            *next = next.next();
-        }
-        Ok(())
-    }
-
-    /// The oldest segment with an entry, and the group of this entry. Also returns the number of
-    /// groups.
-    fn oldest_needed(&self) -> (Option<(SegmentNo, GroupNo)>, u32) {
-        let (mut needed, mut count) = (None, 0);
-        let Ok(()) = self.each_group(|number, group| {
-            count += 1;
-            let first = group.bounds.and_then(|bounds| group.entries.span(bounds.first()));
-            let first = first.map(|span| (span.frame.segment, number));
-            needed = [needed, first].into_iter().flatten().min();
-            Ok::<(), Infallible>(())
-        });
-        (needed, count)
-    }
-
-    /// Removes the segments before `unarchived` that no group needs.
-    fn purge_with(
-        &self,
-        guard: &mut WriterGuard<'_>,
-        unarchived: SegmentNo,
-    ) -> Result<Purged, Error> {
-        let Some(writer) = &mut guard.writer else { return Ok(Purged::default()) };
-        let active = writer.end().place.segment;
-        let (needed, count) = self.oldest_needed();
-        let needed = needed.filter(|(segment, _)| *segment < active);
-        let needed_by = needed.map(|(_, group)| group);
-        let oldest = needed.map_or(active, |(segment, _)| segment).min(unarchived);
-        if oldest <= self.syncs.with_anchor(|anchor| anchor.current().oldest) {
-            // A previous purge may have failed to remove all of its segments.
-            return Ok(Purged { segments: writer.remove_old()?, needed_by });
-        }
-        let (mut base, mut last) = (Payload::default(), GroupNo(0));
-        base.base(oldest, count);
-        self.each_group(|number, group| {
-            last = number;
-            let (state, stable) = group.state();
-            let written = base.state(number, &group.id, &state, &stable);
-            written.map(|()| base.bounds(number, group.bounds))
-        })?;
-        let mut state = self.state();
-        let highest = state.tables.highest_group;
-        if last < highest {
-            // The group with the highest number was removed. This record keeps its number from
-            // being used again.
-            base.group_removal(highest);
-        }
-        state.accept_own(base)?;
-        let (mut state, flushed) = self.flush_with(state, guard, 0);
-        let now = state.clock.now();
-        drop(state);
-        flushed?;
-        let Some(writer) = &mut guard.writer else { return Ok(Purged::default()) };
-        let segments = writer.purge(now, oldest);
-        let mut state = self.state();
-        state.cache.remove_before(oldest);
-        let written = state.marks.written;
-        // The purge has synced everything, unless the sync has failed.
-        if self.syncs.check().is_ok() {
-            state.record_sync(written);
-        }
-        Ok(Purged { segments: segments?, needed_by })
     }
 
     /// Writes all accepted batches if that is possible, and accepts no more. If `seals` is set,

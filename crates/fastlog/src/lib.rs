@@ -46,6 +46,7 @@ mod spare;
 mod state;
 mod syncs;
 mod tables;
+mod tail;
 mod tail_search;
 #[cfg(test)]
 mod tests;

@@ -12,8 +12,8 @@ use crate::format::{
 };
 use crate::segment::{Files, FramePlace, NamedFile};
 use crate::spare::{Spare, Spares};
-use crate::state::Accepted;
 use crate::syncs::{Syncs, Unsynced};
+use crate::tail::Accepted;
 use crate::walk::{Head, Point};
 use crate::{Error, PastCache};
 use raftlog_model::IoError;

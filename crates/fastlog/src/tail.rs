@@ -1,0 +1,110 @@
+//! Gives each batch its place at the end of the log. A running log and the
+//! [`BulkWriter`](crate::BulkWriter) both do that here.
+
+use std::sync::Arc;
+
+use crate::format::{
+    BATCH_BYTES_MAX, Chain, FRAME_HEADER_BYTES, FRAMES_OFFSET, Payload, Salt, TooLarge,
+    keep_for_reuse,
+};
+use crate::policy::Ack;
+use crate::segment::FramePlace;
+use crate::syncs::Syncs;
+use crate::tables::{ApplyError, Tables};
+use crate::walk::{Head, Point};
+use crate::watermarks::OpNo;
+use crate::writer::Writer;
+
+/// A batch that was accepted, with its place in the log.
+pub(super) struct Accepted {
+    /// Where its first frame begins.
+    pub(super) place: FramePlace,
+    /// Its frames, as they are written.
+    pub(super) bytes: Arc<Vec<u8>>,
+    /// Where each frame but the first begins, as offsets into `bytes`.
+    pub(super) later_starts: Vec<usize>,
+    /// The end of the log after this batch.
+    pub(super) end: Point,
+    /// Its number; 0 for a batch that the engine itself writes.
+    pub(super) op: OpNo,
+    /// What its acknowledgement waits for.
+    pub(super) ack: Ack,
+}
+
+/// The end of a log, where the next batch is placed.
+pub(super) struct Tail {
+    pub(super) end: Point,
+    /// The salt of the segment in which the log ends.
+    salt: Salt,
+    segment_bytes: u64,
+}
+
+impl Tail {
+    /// The end of what `writer` has written.
+    pub(super) fn of(writer: &Writer) -> Tail {
+        let end = writer.end();
+        let salt = Salt::new(writer.uid, end.place.segment);
+        Tail { end, salt, segment_bytes: writer.options.segment_bytes }
+    }
+
+    /// Adds a batch and completes the headers of its frames. The batch gets a place in the same
+    /// segment if there is room, otherwise in the next one. A batch that is larger than a segment
+    /// gets a segment of its own. `flushed` is an earlier batch whose memory can be used again.
+    #[inline]
+    pub(super) fn add(
+        &mut self,
+        mut payload: Payload,
+        syncs: &Syncs,
+        (op, ack): (OpNo, Ack),
+        flushed: Option<Accepted>,
+    ) -> Accepted {
+        let (mut place, Head { next, previous }) = (self.end.place, self.end.head);
+        let len = payload.bytes().len() as u64;
+        if place.offset > FRAMES_OFFSET && place.offset.saturating_add(len) > self.segment_bytes {
+            place = FramePlace { segment: place.segment.next(), offset: FRAMES_OFFSET };
+            self.salt = Salt::new(syncs.uid, place.segment);
+        }
+        let chain = Chain { next, previous, sync_point: syncs.durable() };
+        let Chain { next, previous, .. } = payload.seal(chain, self.salt);
+        let end = FramePlace { offset: place.offset.saturating_add(len), ..place };
+        self.end = Point { place: end, head: Head { next, previous } };
+        let (bytes, later_starts) = payload.into_parts();
+        let bytes = share(bytes, flushed.map(|flushed| flushed.bytes));
+        Accepted { place, bytes, later_starts, end: self.end, op, ack }
+    }
+}
+
+/// Puts `bytes` into an `Arc`. If no reader shares `old`, this uses its `Arc`, and the next batch
+/// of this thread uses its bytes. So batches of similar sizes need no new memory.
+fn share(bytes: Vec<u8>, old: Option<Arc<Vec<u8>>>) -> Arc<Vec<u8>> {
+    if let Some(mut shared) = old
+        && let Some(unused) = Arc::get_mut(&mut shared)
+    {
+        keep_for_reuse(std::mem::replace(unused, bytes));
+        return shared;
+    }
+    Arc::new(bytes)
+}
+
+impl Accepted {
+    /// Applies the records of all frames to `tables`.
+    pub(super) fn apply(&self, tables: &mut Tables) -> Result<(), ApplyError> {
+        let mut start = 0;
+        for frame in 0..=self.later_starts.len() {
+            let end = self.later_starts.get(frame).copied().unwrap_or(self.bytes.len());
+            let records = self.bytes.get(start + FRAME_HEADER_BYTES..end).unwrap_or_default();
+            let offset = self.place.offset.saturating_add(start as u64);
+            let place = FramePlace { offset, ..self.place };
+            tables.apply(place, records, end == self.bytes.len())?;
+            start = end;
+        }
+        Ok(())
+    }
+}
+
+/// Refuses a batch that is too large for the format.
+pub(super) fn check_size(payload: &Payload) -> Result<(), TooLarge> {
+    let len = payload.bytes().len();
+    let limit = usize::try_from(BATCH_BYTES_MAX).unwrap_or(usize::MAX);
+    if len > limit { Err(TooLarge { what: "batch", len, limit }) } else { Ok(()) }
+}
