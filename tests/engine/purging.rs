@@ -92,34 +92,25 @@ fn a_purge_that_can_remove_nothing_does_not_wait_for_writers() {
 }
 
 #[test]
-fn a_purge_waits_for_a_flush_that_removes_entries() {
-    let removals: [fn(&mut Batch, GroupNo); 4] = [
-        |batch, group| {
-            let through = LogId { index: LogIndex(20), term: Term(1) };
-            batch.compact(group, through, AppliedAndSynced::through(LogIndex(20)));
-        },
-        |batch, group| batch.truncate(group, LogIndex(1)),
-        |batch, group| batch.append(group, &[entry(1, 10)]).expect("fits"),
-        |batch, group| batch.remove_group(group),
-    ];
-    for (number, remove) in removals.into_iter().enumerate() {
-        let gated = GatedFs::new(SimFs::new(Profile::StrictPosix));
-        let log = open_on(Arc::new(gated.clone()), &options());
-        let group = log.create_group(&GroupId::Unnamed).expect("made");
-        for index in 1..=20 {
-            log.write(append(group, &[entry(index, 1000)])).expect("written");
-        }
-        let mut batch = Batch::new();
-        remove(&mut batch, group);
-        gated.block_syncs();
-        std::thread::scope(|scope| {
-            scope.spawn(|| log.write(batch).expect("removed"));
-            wait_until("the sync of the removal", || gated.waiting_syncs() == 1);
-            let purge = scope.spawn(|| log.purge().expect("purged"));
-            // A purge that does not wait ends within this time.
-            std::thread::sleep(Duration::from_millis(20));
-            gated.unblock();
-            assert_eq!(purge.join().expect("ended").segments, 2, "removal {number}");
-        });
+fn a_purge_waits_for_a_compaction_that_was_submitted_before() {
+    let gated = GatedFs::new(SimFs::new(Profile::StrictPosix));
+    let log = open_on(Arc::new(gated.clone()), &options());
+    let group = log.create_group(&GroupId::Unnamed).expect("made");
+    for index in 1..=20 {
+        log.write(append(group, &[entry(index, 1000)])).expect("written");
     }
+    let mut batch = Batch::new();
+    let through = LogId { index: LogIndex(20), term: Term(1) };
+    batch.compact(group, through, AppliedAndSynced::through(LogIndex(20)));
+    let ticket = log.submit(batch).expect("accepted");
+    gated.block_syncs();
+    std::thread::scope(|scope| {
+        scope.spawn(|| ticket.wait().expect("compacted"));
+        wait_until("the compaction's sync", || gated.waiting_syncs() == 1);
+        let purge = scope.spawn(|| log.purge().expect("purged"));
+        // A purge that does not wait ends within this time.
+        std::thread::sleep(Duration::from_millis(20));
+        gated.unblock();
+        assert_eq!(purge.join().expect("ended").segments, 2);
+    });
 }

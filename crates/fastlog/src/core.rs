@@ -252,7 +252,8 @@ impl Core {
 
     /// See [`FastLog::submit`](crate::FastLog::submit).
     pub(super) fn submit(self: &Arc<Self>, mut batch: Batch) -> Result<Ticket, Error> {
-        let (state, Receipt { op, ack, failure }) = self.accept(&mut batch)?;
+        let (mut state, Receipt { op, ack, failure }) = self.accept(&mut batch)?;
+        state.last_ticket = state.last_ticket.max(op);
         drop(state);
         Ok(Ticket { core: Arc::clone(self), op, ack, failure })
     }

@@ -151,8 +151,6 @@ struct Checked {
     /// Whether its acknowledgement must wait like that of a vote: it changes a term, a vote or a
     /// stable key, or repeats one that is not durable yet.
     is_vote: bool,
-    /// Whether it removes or replaces entries.
-    removes_entries: bool,
     /// Number of groups that the batch adds.
     added: u64,
     /// Number of groups that the batch removes.
@@ -189,8 +187,8 @@ pub(super) struct State {
     pub(super) tail: Tail,
     /// A copy of [`Writer::oldest_file`].
     pub(super) oldest_file: SegmentNo,
-    /// The last operation that removed or replaced entries.
-    removal_op: OpNo,
+    /// The last operation for which a caller got a ticket.
+    pub(super) last_ticket: OpNo,
     /// For each group, what accepted batches change, and the operations that its watermarks need.
     pub(super) groups: BTreeMap<GroupNo, (Pending, GroupOps)>,
     /// Groups whose removal may not be durable yet.
@@ -245,7 +243,7 @@ impl State {
             synced_at: clock.now(),
             tail: Tail::of(&writer),
             oldest_file: writer.oldest_file,
-            removal_op: OpNo(0),
+            last_ticket: OpNo(0),
             syncs: Arc::clone(&writer.syncs),
             writer: Some(Box::new(writer)),
             rules: Rules::new(promise, &settings, options),
@@ -368,9 +366,6 @@ impl State {
             return Err(self.undo(Refusal::TooManyGroups { limit }));
         }
         self.group_count = groups;
-        if checked.removes_entries {
-            self.removal_op = op;
-        }
         self.undo.clear();
         Ok(checked.is_vote)
     }
@@ -413,13 +408,7 @@ impl State {
                 let removed = tables.group(group).map(|removed| (removed.id.clone(), None));
                 checked.owners.get_or_insert_default().extend(removed);
                 checked.removed += 1;
-                checked.removes_entries = true;
             }
-            Change::Append(range) => {
-                checked.removes_entries |=
-                    ends.bounds.is_some_and(|old| range.first() <= old.last());
-            }
-            Change::Truncate(_) | Change::Compact { .. } => checked.removes_entries = true,
             Change::Stable => checked.is_vote = true,
             Change::Hard(hard) => {
                 let in_tables = || tables.group(group).map(|group| &group.hard);
@@ -465,13 +454,6 @@ impl State {
                     .get(&effect.group)
                     .is_some_and(|(pending, _)| pending.entries_op > visible)
         })
-    }
-
-    /// Whether a purge must flush before it knows what to remove: an accepted batch removes entries
-    /// that readers still see, or batches wait and no other thread is about to flush them.
-    pub(super) fn purge_must_flush(&self) -> bool {
-        let is_unattended = !self.waiting.is_empty() && self.waiting_submitters == 0;
-        is_unattended || self.removal_op > self.marks.at(self.rules.promise.visible)
     }
 
     /// Accepts records that the engine itself writes.

@@ -54,7 +54,8 @@ impl Core {
     fn purge_without_effect(&self) -> Option<Purged> {
         let (oldest, active) = {
             let state = self.state();
-            (!state.purge_must_flush())
+            // The caller may have submitted a compaction without waiting for it.
+            (state.last_ticket <= state.marks.written)
                 .then_some((state.oldest_file, state.tail.end.place.segment))?
         };
         let needed = self.oldest_needed().0.filter(|(segment, _)| *segment < active);
