@@ -4,6 +4,8 @@
 //! Ghosts are deleted entries that raft-fastlog brings back when it loads a file. So a file has two
 //! readings: `meant` is the log without ghosts, and `loader` is the log that raft-fastlog loads.
 
+#![allow(clippy::print_stdout)]
+
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
