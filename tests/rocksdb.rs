@@ -565,3 +565,11 @@ fn a_guessed_number_of_a_column_family_is_not_used_by_another_family() {
         assert!(said.contains(&guessed), "{said}");
     }
 }
+
+/// RocksDB can keep values in blob files, which raftlog does not read.
+#[test]
+fn a_database_with_blob_files_is_unsupported_and_not_damaged() {
+    let dir = tempfile::tempdir().expect("directory");
+    let said = verified(&unpack(("blobs", "blobs"), dir.path()), 15);
+    assert!(said.contains("blob files") && !said.contains("R119"), "{said}");
+}

@@ -33,6 +33,8 @@ pub struct Family {
     pub comparator: Option<String>,
     /// Its live tables by number.
     pub tables: BTreeMap<u64, TableFile>,
+    /// Whether it keeps values in blob files, and not in its tables.
+    pub has_blob_files: bool,
 }
 
 impl Family {
@@ -84,6 +86,7 @@ struct Edit {
     is_dropped: bool,
     removed: Vec<u64>,
     added: Vec<TableFile>,
+    adds_blob_file: bool,
     /// How many more edits belong to the same group. The group is only valid if all of them exist.
     remaining_in_group: Option<u64>,
 }
@@ -108,10 +111,15 @@ mod tag {
     pub const FAMILY_DROPPED: u64 = 202;
     pub const FAMILY_MAX: u64 = 203;
     pub const GROUP: u64 = 300;
+    pub const BLOB_FILE_ADDED: u64 = 400;
+    /// Values in a blob file that are no longer used.
+    pub const BLOB_GARBAGE: u64 = 401;
     /// A field whose tag has this bit contains a single string. Readers may ignore the field.
     pub const IGNORED: u64 = 1 << 13;
     /// The end of a table's properties.
     pub const END: u64 = 1;
+    /// The end of a blob file's properties.
+    pub const BLOB_END: u64 = 0;
     /// The property with the directory of a table.
     pub const PATH: u64 = 65;
 }
@@ -220,6 +228,7 @@ impl Manifest {
             family.comparator = edit.comparator;
         }
         family.log_number = family.log_number.max(edit.log_number.unwrap_or(0));
+        family.has_blob_files |= edit.adds_blob_file;
         for number in edit.removed {
             family.tables.remove(&number);
         }
@@ -294,14 +303,17 @@ impl Edit {
                 tag::GROUP => {
                     edit.remaining_in_group = Some(number(&mut cursor, "edits that follow")?)
                 }
+                kind @ (tag::BLOB_FILE_ADDED | tag::BLOB_GARBAGE) => {
+                    edit.adds_blob_file |= kind == tag::BLOB_FILE_ADDED;
+                    skip_blob_file(&mut cursor, kind)?;
+                }
                 other if other & tag::IGNORED != 0 => {
                     string(&mut cursor, "field of the MANIFEST")?;
                 }
                 other => {
                     return Err(FaultKind::Field {
                         what: "tag in the MANIFEST",
-                        expected: "a tag that RocksDB 10 writes for a database without blob files"
-                            .to_owned(),
+                        expected: "a tag that RocksDB 10 writes".to_owned(),
                         found: other.to_string(),
                     });
                 }
@@ -309,6 +321,21 @@ impl Edit {
         }
         Ok(edit)
     }
+}
+
+/// Skips the description of a blob file. `kind` is the tag before it.
+fn skip_blob_file(cursor: &mut Cursor<'_>, kind: u64) -> Result<(), FaultKind> {
+    for what in ["number of a blob file", "number of blobs", "size of blobs"] {
+        cursor.varint(what, Overlong::Accept)?;
+    }
+    if kind == tag::BLOB_FILE_ADDED {
+        string(cursor, "checksum method of a blob file")?;
+        string(cursor, "checksum of a blob file")?;
+    }
+    while cursor.varint("property of a blob file", Overlong::Accept)? != tag::BLOB_END {
+        string(cursor, "property of a blob file")?;
+    }
+    Ok(())
 }
 
 /// Reads an added table. `kind` is the tag before it, which shows the form.

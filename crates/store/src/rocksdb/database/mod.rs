@@ -120,6 +120,10 @@ impl Database {
         {
             return Err(unsupported_key_order(dir, family));
         }
+        if let Some((_, family, _)) = requested.iter().find(|(_, family, _)| family.has_blob_files)
+        {
+            return Err(unsupported_blob_files(dir, family));
+        }
         let first_log =
             requested.iter().map(|(_, family, _)| family.log_number).min().unwrap_or(u64::MAX);
         let first_log = first_log.max(manifest.log_number_min);
@@ -433,6 +437,18 @@ fn unsupported_key_order(dir: &Path, family: &Family) -> StoreError {
         ),
         way_out: "raftlog reads only databases whose keys are in the order of their bytes. Read \
                   this one with the program that wrote it"
+            .to_owned(),
+    }
+}
+
+fn unsupported_blob_files(dir: &Path, family: &Family) -> StoreError {
+    let name = family.name.escape_debug();
+    StoreError::Unsupported {
+        path: dir.to_owned(),
+        what: format!("the column family {name} keeps values in blob files"),
+        way_out:
+            "raftlog does not read blob files. Read this database with the program that wrote \
+                  it"
             .to_owned(),
     }
 }
