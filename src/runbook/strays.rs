@@ -334,7 +334,8 @@ fn choose_own(
     let is_a = match (only_a, only_b) {
         _ if keep == Some(&a.name) => true,
         _ if keep == Some(&b.name) => false,
-        // Both logs have every command. The longer one also has the later votes.
+        // Both logs have every command. The one whose last entry is newer, by term and then by
+        // index, also has the later votes.
         (0, 0) => a.last_id()?.map(term_and_index) > b.last_id()?.map(term_and_index),
         (0, _) => false,
         (_, 0) => true,
@@ -358,8 +359,8 @@ fn term_and_index(id: LogId) -> (u64, u64) {
 }
 
 /// Counts the lone commands of `group` in two logs: those that only `a` has, and those that only
-/// `b` has. Commands before the first common entry do not count, because the other log had them
-/// and compacted them.
+/// `b` has. If both logs have the same write at their first common index, earlier commands do not
+/// count, because the other log had them and compacted them.
 fn count_lone_commands(
     a: &FoundLog,
     b: &FoundLog,
@@ -511,8 +512,8 @@ fn refuse_unreadable_format(procedure: Name, log: &FoundLog) -> Result<(), Store
     Err(StoreError::Unsupported { path: log.path.clone(), what, way_out })
 }
 
-/// The process that has the log at `path` open. The log is not locked to find out, because Vault
-/// gives up if one of its files stays locked for a second.
+/// The process that has the log at `path` open. This function only probes the locks and keeps none,
+/// because Vault gives up if one of its files stays locked for a second.
 ///
 /// # Errors
 /// When the system refuses.

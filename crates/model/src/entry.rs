@@ -1,5 +1,5 @@
-//! An entry of a Raft log, as all formats together can store it. A field that a format does not
-//! have is empty.
+//! An entry of a Raft log, with every field that any format can store. A field that a format does
+//! not have is empty.
 
 use crate::{IndexRange, LogId, LogIndex, Place, SharedBytes, Term};
 
@@ -169,7 +169,7 @@ impl Entry {
         LogId { index: self.index, term: self.term }
     }
 
-    /// The entry without its data, which is stored at `place`.
+    /// The entry without its data. `place` says where the entry is stored.
     pub fn head(&self, place: Option<Place>) -> EntryHead {
         EntryHead {
             index: self.index,

@@ -3,9 +3,9 @@
 //! A FastLog directory holds segments, the files with the entries, and an anchor, the file with the
 //! settings of the log.
 //!
-//! Opening a store reads and checks everything once, and keeps an index with about 24 bytes for
-//! each entry. The index answers requests for entries without their contents. Requests for contents
-//! read and check the files again.
+//! Opening a store reads and checks everything once, and keeps an index with about 20 bytes for
+//! each entry, or much less if the entries were written in large batches. A request that needs no
+//! contents is answered from the index. A request for contents reads and checks the files again.
 
 mod driver;
 mod salvage;
@@ -122,7 +122,8 @@ pub fn is_part(head: &[u8]) -> bool {
     head.starts_with(&ANCHOR_MAGIC) || head.starts_with(&SEGMENT_MAGIC)
 }
 
-/// A FastLog directory, opened for reading. No writer can open it at the same time.
+/// A FastLog directory, opened for reading. Unless it was opened with `live`, no writer can open it
+/// at the same time.
 pub struct FastLogStore {
     view: LogView,
     dir: PathBuf,

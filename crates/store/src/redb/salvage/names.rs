@@ -1,9 +1,10 @@
 //! Finds names for logs whose row in the list of tables is damaged.
 //!
-//! redb copies a page to change it, so older versions of the list may still be in the file. A table
-//! in an older list is the same log if it has the same command at the same index and no other table
-//! does. If there is no such table, the name of the group is lost. The log then gets a new name,
-//! which the report mentions.
+//! redb copies a page to change it, so older versions of the list may still be in the file. A log
+//! without a name matches a table of an older list if both have the same command at the same index.
+//! The log takes the name of that table if it matches no other table, and no other log matches that
+//! table. Otherwise the name of the group is lost. The log then gets a new name, which the report
+//! mentions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -72,8 +73,8 @@ pub fn complete_tables(
     if found.len() > 1 && is_unnamed {
         let has_one_log = like.schema.known && completed.layout.logs.names.around.is_none();
         let lost_tables = table_count.saturating_sub(completed.newest.len() as u64);
-        // The found logs are parts of one log whose root page is lost if the file has only one log,
-        // or if they fit together and are more than the missing tables.
+        // The found logs may be parts of one log that lost its root page. Assume so if the file has
+        // only one log, or if they fit together and outnumber the missing tables.
         if has_one_log || found.len() as u64 > lost_tables && named_logs.are_parts(&found)? {
             completed.add_parts(found);
             // If the pages in use are not known, records may be old and lack the newest vote.
@@ -235,7 +236,7 @@ impl CompletedTables {
             // an operator can name them.
             let before = format!("{}-", names.bare.as_deref().unwrap_or("log"));
             names.around = Some((before.into(), "".into()));
-            // The name without a group stays only if a table has it.
+            // Keep the table name of the unnamed group only if a table with this name exists.
             names.bare = names.bare.take().filter(|_| is_bare_taken);
         }
         let (names, taken) = (&self.layout.logs.names, self.names());
