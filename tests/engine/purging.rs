@@ -81,7 +81,8 @@ fn a_purge_that_can_remove_nothing_does_not_wait_for_writers() {
     gated.block_syncs();
     let (sender, receiver) = std::sync::mpsc::channel();
     let purged = std::thread::scope(|scope| {
-        scope.spawn(|| log.write(append(group, &[entry(21, 10)])).expect("written"));
+        let ticket = log.submit(append(group, &[entry(21, 10)])).expect("accepted");
+        scope.spawn(move || ticket.wait().expect("written"));
         wait_until("the writer's sync", || gated.waiting_syncs() == 1);
         scope.spawn(|| sender.send(log.purge().expect("purged")));
         let purged = receiver.recv_timeout(Duration::from_secs(60));

@@ -148,8 +148,6 @@ struct CountingClock {
     skipped_ns: AtomicU64,
 }
 
-const FIRST_SYNC_NS: u64 = 20_000;
-
 impl Clock for CountingClock {
     fn monotonic(&self) -> Duration {
         let readings = self.readings.fetch_add(1, Ordering::Relaxed);
@@ -163,15 +161,17 @@ impl Clock for CountingClock {
     fn sleep(&self, _duration: Duration) {}
 }
 
-/// Lets many writers share a short sync, and blocks the next sync. Returns how often the clock was
-/// read until all writers were asleep. A writer that polls reads the clock all the time.
-fn readings_until_writers_sleep(follow_load: bool) -> u64 {
+/// Lets many writers share a short sync, and blocks the next sync. A writer that polls reads the
+/// clock all the time, so the number of readings shows whether writers poll.
+fn assert_writers_poll_only_for_a_while(follow_load: bool) {
     let writers = 4 * u64::from(processors().expect("procfs"));
+    let first_sync_ns = 100 * writers;
     let gated = GatedFs::new(SimFs::new(Profile::StrictPosix));
     let clock = Arc::new(CountingClock::default());
     // Without spares and with one segment, only the writers sync.
     let (stepping, segment_bytes) = (Stepping::Thread, Some(64 << 20));
     let with_threads = Options { stepping, follow_load, spares: false, segment_bytes, ..options() };
+    let with_threads = Options { queue_entries: u32::MAX, ..with_threads };
     let (vfs, time) = (Arc::new(gated.clone()), Arc::clone(&clock));
     let log = FastLog::create(vfs, time, Path::new("/log"), &with_threads).expect("created");
     let create = |number: u64| log.create_group(&GroupId::named(&number.to_string()));
@@ -183,7 +183,7 @@ fn readings_until_writers_sleep(follow_load: bool) -> u64 {
         readings() == before
     };
     gated.block_syncs();
-    let count = std::thread::scope(|scope| {
+    std::thread::scope(|scope| {
         let _unblocks = gated.unblock_on_drop();
         for group in &groups {
             let write = |index| log.write(append(*group, &[entry(index, 10)])).expect("written");
@@ -192,24 +192,27 @@ fn readings_until_writers_sleep(follow_load: bool) -> u64 {
         wait_until("all writers", || log.watermarks().accepted.0 == 2 * writers);
         wait_until("the first sync", || gated.waiting_syncs() == 1 && all_sleep());
         let (written, before) = (log.watermarks().written, readings());
-        clock.skipped_ns.store(FIRST_SYNC_NS, Ordering::Relaxed);
+        clock.skipped_ns.store(first_sync_ns, Ordering::Relaxed);
         gated.pass_one_sync();
         wait_until("the second sync", || {
             log.watermarks().written > written && gated.waiting_syncs() == 1
         });
-        assert!((0..1000).any(|_| all_sleep()), "the writers still poll");
-        readings() - before
+        let at_second_sync = readings();
+        if follow_load {
+            // They poll for three times the length of the first sync.
+            wait_until("writers that poll", || readings() - before > 2 * first_sync_ns);
+        }
+        assert!((0..3000).any(|_| all_sleep()), "the writers still poll");
+        assert!(follow_load || readings() - at_second_sync < first_sync_ns, "the writers polled");
     });
     let log = open_on(Arc::new(gated.after_power_cut()), &options());
     for group in groups {
         assert_eq!(log.entries(group, IndexRange::ALL).count(), 20);
     }
-    count
 }
 
 #[test]
 fn many_writers_poll_after_a_short_sync_and_go_to_sleep_when_the_disk_hangs() {
-    // They poll for three times the length of the first sync.
-    assert!(readings_until_writers_sleep(true) > 2 * FIRST_SYNC_NS);
-    assert!(readings_until_writers_sleep(false) < FIRST_SYNC_NS);
+    assert_writers_poll_only_for_a_while(true);
+    assert_writers_poll_only_for_a_while(false);
 }

@@ -35,9 +35,9 @@ pub mod raft_wal;
 pub mod redb_made;
 pub mod schema;
 
-/// Copies the binary into `directory`, where another user may run it. `cp` makes the copy in a process
-/// of its own. If this process made it, a program that another test starts meanwhile would inherit
-/// the open file, and a file that is open for writing cannot be run.
+/// Copies the binary into `directory`, where another user may run it. `cp` makes the copy in a
+/// process of its own. If this process made it, a program that another test starts meanwhile would
+/// inherit the open file, and a file that is open for writing cannot be run.
 pub fn copied_binary(directory: &Path) -> PathBuf {
     let binary = directory.join("raftlog");
     let copied = Command::new("cp").arg(env!("CARGO_BIN_EXE_raftlog")).arg(&binary).status();
@@ -167,9 +167,9 @@ pub fn expected_dump(archive: &str, name: &str) -> Option<Vec<serde_json::Value>
     Some(text.lines().map(|line| serde_json::from_str(line).expect("JSON line")).collect())
 }
 
-/// Held while a program starts. Until it runs, a new program has all files of this process open,
-/// also those that another test has closed meanwhile. A raftlog that started at the same time would
-/// report that such a file is in use.
+/// Held while [`run`] starts raftlog. Until it runs, a new program has all files of this process
+/// open, also those that another test has closed meanwhile. A raftlog that started at the same time
+/// would report that such a file is in use.
 static STARTING: Mutex<()> = Mutex::new(());
 
 /// Runs the real binary with `arguments`, without a terminal.

@@ -117,6 +117,13 @@ impl Batch {
         self.effects.as_slice().is_empty()
     }
 
+    /// Whether the batch truncates, compacts or removes a group.
+    pub(super) fn removes_entries(&self) -> bool {
+        self.effects.as_slice().iter().any(|effect| {
+            matches!(effect.change, Change::Truncate(_) | Change::Compact { .. } | Change::Remove)
+        })
+    }
+
     /// Appends entries with consecutive indexes. Existing entries from the first of these indexes
     /// on are removed, because in Raft a leader overwrites conflicting entries.
     ///

@@ -113,7 +113,7 @@ impl BulkWriter {
         // Nobody waits for this batch, so it needs no operation number.
         let batch = tail.add(payload, syncs, (OpNo(0), Ack::Written), self.written.take());
         self.writer.write(Duration::ZERO, std::slice::from_ref(&batch), false).1?;
-        self.written = Some(batch).filter(|batch| batch.bytes.len() <= REUSABLE_BYTES_MAX);
+        self.written = Some(batch).filter(|batch| batch.bytes.capacity() <= REUSABLE_BYTES_MAX);
         Ok(())
     }
 

@@ -50,8 +50,8 @@ impl Trial {
         if self.cached.len() < FLUSHES_MEASURED {
             return;
         }
-        // The first flushes that bypass the cache must also remove old pages from it. So they may be
-        // a little slower.
+        // The first flushes that bypass the cache must also remove old pages from it. So they may
+        // be a little slower.
         let limit = median(&mut self.cached).saturating_mul(9) / 8;
         let fastest_bypassed = self.bypassed.iter().min().copied();
         self.choice = match self.bypassed.len() {

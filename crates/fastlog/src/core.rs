@@ -5,8 +5,8 @@
 //! of these steps is a mark ([`Ack`]). The [`Writer`] is a part of the state. The thread that takes
 //! it writes the batches of all waiting threads; this is a flush.
 //!
-//! The way of an append is inlined, and rare cases are marked as cold. After a system call, the
-//! processor predicts jumps and returns badly, so each of them costs time.
+//! The functions that an append passes are inlined, and rare cases are marked as cold. After a
+//! system call, the processor often mispredicts jumps and returns.
 
 mod chores;
 mod purge;
@@ -49,7 +49,8 @@ pub(super) struct Core {
     state: Mutex<State>,
     /// Wakes the threads that wait for the progress of operations.
     progress: Condvar,
-    /// Changes whenever `progress` wakes its threads, so that a thread can poll without the lock.
+    /// Changes after progress if a thread waits for its batch. Polling threads watch it without the
+    /// lock.
     wakeups: AtomicU64,
     /// Wakes the log's own threads.
     chores: Chores,
@@ -253,7 +254,9 @@ impl Core {
     /// See [`FastLog::submit`](crate::FastLog::submit).
     pub(super) fn submit(self: &Arc<Self>, mut batch: Batch) -> Result<Ticket, Error> {
         let (mut state, Receipt { op, ack, failure }) = self.accept(&mut batch)?;
-        state.last_ticket = state.last_ticket.max(op);
+        if batch.removes_entries() {
+            state.submitted_removal = state.submitted_removal.max(op);
+        }
         drop(state);
         Ok(Ticket { core: Arc::clone(self), op, ack, failure })
     }

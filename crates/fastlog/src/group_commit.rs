@@ -7,8 +7,8 @@ use std::time::Duration;
 /// If a flush is not longer than this, it would cost a large part of its time to put the waiting
 /// threads to sleep and to wake them. So they poll: they yield the processor again and again.
 const POLLED_FLUSH_MAX: Duration = Duration::from_micros(500);
-/// Threads poll only if there are at least this many of them for each processor. With more
-/// processors, polling would waste more processor time and save less.
+/// Threads poll only if there are at least this many for each processor. With fewer, polling would
+/// keep many processors busy and save little.
 const THREADS_PER_PROCESSOR: usize = 4;
 /// If a polling thread gets the processor back this late, other work needs the processor. Sleeping
 /// is better then, because the system prefers a thread that wakes up to one that has yielded.
@@ -31,7 +31,8 @@ pub(super) struct GroupCommit {
     took: Duration,
     /// Nobody polls before this time.
     paused_until: Duration,
-    /// When the last delay ended. Threads that polled before that have suffered the same delay.
+    /// When the last counted delay ended. A poll that began earlier saw the same delay, so it is
+    /// not counted again.
     delayed_until: Duration,
 }
 
@@ -63,7 +64,7 @@ impl GroupCommit {
         polls.then(|| self.ended.saturating_add(3 * self.took))
     }
 
-    /// Records that a thread wanted to poll from `begun` to `until` at most, and ended at `now`.
+    /// Records a poll that began at `begun`, should have ended by `until`, and ended at `now`.
     pub(super) fn record_poll(&mut self, begun: Duration, until: Duration, now: Duration) {
         // A slow flush may also keep the thread from running. But the thread has to wait for the
         // flush anyway, so the time of the flush does not count as a delay.

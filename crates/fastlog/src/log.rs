@@ -291,8 +291,8 @@ impl FastLog {
     }
 
     /// Removes segments that are no longer needed. Before that, copies them into the archive, if
-    /// there is one. Also writes and syncs the current state of every group, because the removed
-    /// segments may hold the only record of it.
+    /// there is one. If it removes segments, it first writes and syncs the state of every group,
+    /// because they may hold the only record of it.
     ///
     /// # Errors
     /// `Io`, `Poisoned`. Segments that could not be archived are kept.

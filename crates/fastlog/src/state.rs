@@ -34,12 +34,13 @@ use raftlog_vfs::os::processors;
 const COLLECT_TIME: Duration = Duration::from_millis(1);
 /// If this many bytes wait, they are written at once, and not after [`COLLECT_TIME`].
 const COLLECT_BYTES: u64 = 1 << 20;
-/// A thread that has flushed a batch of this size gets its memory back at once. Its next batch then
-/// uses the same memory, which is still in the processor's cache.
+/// If the last batch of a flush has at least this size, the flushing thread keeps its buffer. The
+/// thread's next batch then uses memory that is still in the processor's cache.
 const LARGE_BYTES: usize = 16 << 10;
 
-/// Tells operations that they have failed. All operations since the previous failed flush share this
-/// value. When a flush fails, it stores the last operation that is still in the log, and the error.
+/// Tells operations that they have failed. All operations since the previous failed flush share
+/// this value. When a flush fails, it stores the last operation that is still in the log, and the
+/// error.
 #[derive(Default)]
 pub(super) struct Failure(OnceLock<(OpNo, Error)>);
 
@@ -187,8 +188,8 @@ pub(super) struct State {
     pub(super) tail: Tail,
     /// A copy of [`Writer::oldest_file`].
     pub(super) oldest_file: SegmentNo,
-    /// The last operation for which a caller got a ticket.
-    pub(super) last_ticket: OpNo,
+    /// The last operation that removes entries and for which its caller got a ticket.
+    pub(super) submitted_removal: OpNo,
     /// For each group, what accepted batches change, and the operations that its watermarks need.
     pub(super) groups: BTreeMap<GroupNo, (Pending, GroupOps)>,
     /// Groups whose removal may not be durable yet.
@@ -243,7 +244,7 @@ impl State {
             synced_at: clock.now(),
             tail: Tail::of(&writer),
             oldest_file: writer.oldest_file,
-            last_ticket: OpNo(0),
+            submitted_removal: OpNo(0),
             syncs: Arc::clone(&writer.syncs),
             writer: Some(Box::new(writer)),
             rules: Rules::new(promise, &settings, options),
@@ -456,6 +457,14 @@ impl State {
         })
     }
 
+    /// Whether a purge must flush first. Its caller may have submitted a compaction without waiting
+    /// for it. A purge also flushes waiting batches if no other thread is about to do that.
+    pub(super) fn purge_must_flush(&self) -> bool {
+        let nobody_flushes = self.writer.is_some() && self.waiting_submitters == 0;
+        self.submitted_removal > self.marks.at(self.rules.promise.visible)
+            || (nobody_flushes && !self.waiting.is_empty())
+    }
+
     /// Accepts records that the engine itself writes.
     pub(super) fn accept_own(&mut self, payload: Payload) -> Result<(), Error> {
         check_size(&payload)?;
@@ -500,8 +509,7 @@ impl State {
         self.in_flight = std::mem::take(&mut self.queued);
         self.urgent = false;
         self.flushing = self.marks.accepted;
-        // Threads may have taken all batches from `reusable`. Then its memory is used for
-        // `waiting`.
+        // If `reusable` is empty, its allocation becomes the new `waiting`.
         let empty =
             if self.reusable.is_empty() { std::mem::take(&mut self.reusable) } else { Vec::new() };
         std::mem::replace(&mut self.waiting, empty)
@@ -566,7 +574,9 @@ impl State {
         {
             keep_for_reuse(std::mem::take(unused));
         }
-        if flushed.iter().map(|accepted| accepted.bytes.len()).sum::<usize>() > REUSABLE_BYTES_MAX {
+        if flushed.iter().map(|accepted| accepted.bytes.capacity()).sum::<usize>()
+            > REUSABLE_BYTES_MAX
+        {
             return flushed;
         }
         std::mem::replace(&mut self.reusable, flushed)

@@ -74,8 +74,8 @@ impl Tail {
     }
 }
 
-/// Puts `bytes` into an `Arc`. If no reader shares `old`, this uses its `Arc`, and the next batch
-/// of this thread uses its bytes. So batches of similar sizes need no new memory.
+/// Puts `bytes` into an `Arc`. If no reader shares `old`, its `Arc` is used again, and its buffer
+/// is kept for this thread's next batch.
 fn share(bytes: Vec<u8>, old: Option<Arc<Vec<u8>>>) -> Arc<Vec<u8>> {
     if let Some(mut shared) = old
         && let Some(unused) = Arc::get_mut(&mut shared)

@@ -455,8 +455,8 @@ impl Active {
         self.file.write_pieces(self.end, &pieces(batches, count))
     }
 
-    /// Writes `bytes` after the last frame. A sync will follow, so the disk already works while more
-    /// is written.
+    /// Writes `bytes` after the last frame. A sync will follow, so the disk already works while
+    /// more is written.
     fn write_before_sync(&mut self, bytes: &[u8], syncing: Syncing) -> Result<(), IoError> {
         let mut end = self.end;
         if syncing == Syncing::Always {

@@ -1,5 +1,6 @@
 //! Removes the segments that no group needs. A purge first hands them to the archive, if there is
-//! one. Then it writes a base, which repeats the state of every group and so replaces them.
+//! one. Then it writes a base: a batch with the state of every group, which makes the old segments
+//! unnecessary.
 
 use std::convert::Infallible;
 
@@ -12,11 +13,12 @@ use crate::{Error, Purged};
 impl Core {
     /// See [`FastLog::purge`](crate::FastLog::purge).
     pub(crate) fn purge(&self) -> Result<Purged, Error> {
-        // The sync below runs callbacks, which may call `purge` and then need the lock of the
-        // archive. So this lock is released until then.
+        // The sync below runs callbacks, which may call `purge`. So the archive stays unlocked
+        // until the sync has ended.
         let has_archive = lock(&self.archive).is_some();
-        // Each group may purge after its snapshot, and most of these purges can remove nothing.
-        // They must not stop the threads that wait for a flush. With an archive, a purge may still have to record its path.
+        // A node may call `purge` after each group's snapshot, and most of these calls can remove
+        // nothing. They return here, without pausing the log. A log with an archive goes on,
+        // because it may still have to record the archive's path.
         if !has_archive && let Some(nothing) = self.purge_without_effect() {
             return self.check_open(&self.state()).map(|()| nothing);
         }
@@ -26,8 +28,8 @@ impl Core {
         let newest = self.syncs.with_anchor(|anchor| anchor.current().newest);
         let mut archived = if has_archive { self.sync() } else { Ok(()) };
         let archive = lock(&self.archive);
-        // The first segment that must stay because it is not archived. Without an archive, there is
-        // none.
+        // The first segment that is not archived and so must stay. Without an archive, no segment
+        // has to stay for this reason.
         let mut unarchived = SegmentNo(u64::MAX);
         if let Some(archive) = archive.as_deref() {
             unarchived = self.syncs.with_anchor(|anchor| anchor.current().oldest);
@@ -54,8 +56,7 @@ impl Core {
     fn purge_without_effect(&self) -> Option<Purged> {
         let (oldest, active) = {
             let state = self.state();
-            // The caller may have submitted a compaction without waiting for it.
-            (state.last_ticket <= state.marks.written)
+            (!state.purge_must_flush())
                 .then_some((state.oldest_file, state.tail.end.place.segment))?
         };
         let needed = self.oldest_needed().0.filter(|(segment, _)| *segment < active);

@@ -23,11 +23,9 @@ pub fn processor() -> Option<String> {
     Some(line.split_once(':')?.1.trim().to_owned())
 }
 
-/// On how many processors this process may run at once. A quota of processor time does not count.
+/// On how many processors this thread may run. A quota of processor time does not count.
 pub fn processors() -> Option<u32> {
-    let text = fs::read_to_string("/proc/self/status").ok()?;
-    let mask = text.lines().find_map(|line| line.strip_prefix("Cpus_allowed:"))?;
-    Some(mask.chars().filter_map(|digit| digit.to_digit(16)).map(u32::count_ones).sum())
+    rustix::thread::sched_getaffinity(None).ok().map(|allowed| allowed.count())
 }
 
 /// Whether this process ignores `signal`, for example because of `nohup`; `None` if unknown.

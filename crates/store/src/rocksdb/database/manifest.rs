@@ -159,7 +159,8 @@ pub fn current(fs: &dyn Fs, dir: &Path) -> Result<PathBuf, StoreError> {
 /// Reads the MANIFEST at `path`.
 ///
 /// # Errors
-/// `Fault` if RocksDB would refuse the file, or if an edit has a tag that this reader does not know.
+/// `Fault` if RocksDB would refuse the file, or if an edit has a tag that this reader does not
+/// know.
 pub fn read(fs: &dyn Fs, path: &Path) -> Result<Manifest, StoreError> {
     let source = match Source::open(fs, path) {
         Err(StoreError::Io(error)) if error.source.kind() == std::io::ErrorKind::NotFound => {
