@@ -6,6 +6,7 @@ mod earlier_names;
 mod guide;
 #[allow(unused_imports)]
 mod paths;
+mod stores;
 
 use std::path::Path;
 use std::sync::Arc;

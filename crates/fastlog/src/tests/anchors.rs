@@ -59,6 +59,21 @@ fn an_empty_copy_survives_a_power_cut() {
     }
 }
 
+#[test]
+fn every_segment_of_a_copy_survives_a_power_cut() {
+    let fs = SimFs::new(Profile::StrictPosix);
+    let vfs = Arc::new(fs.clone());
+    let writer = BulkWriter::create(vfs, Path::new("/log"), &options(), Duration::ZERO);
+    let mut writer = writer.expect("created");
+    writer.begin_group(&GroupId::Unnamed, &Default::default()).expect("begun");
+    (1..=20).for_each(|index| writer.append(&[entry(index, 1, 1000)]).expect("written"));
+    assert!(writer.seal().expect("sealed").files > 3);
+    for image in fs.disk().images(Tries::default()).distinct() {
+        let log = sim_log(&SimFs::on(image.disk), &options()).expect("opens");
+        assert_eq!(log.entries(GroupNo(1), IndexRange::ALL).flatten().count(), 20);
+    }
+}
+
 /// At level 0 (`Mid`), a killed process leaves segments whose names are not durable. When the log
 /// is opened again, its anchor names the newest of them.
 #[test]
