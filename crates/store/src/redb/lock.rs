@@ -22,13 +22,21 @@ const WRITERS: Bound<u64> = Bound::Included((1 << 62) + 1);
 /// `WHOLE_FILE_READER_BYTE` in redb's `src/db.rs`.
 const READERS: Bound<u64> = Bound::Included((1 << 62) + 3);
 
-/// The lock of the whole file, and the lock of a byte, which is released when the file is closed.
+/// The lock of the whole file, and the lock of a byte.
 struct Locks {
     _whole: Option<Box<dyn Held>>,
-    _byte: FileBackend,
+    byte: FileBackend,
 }
 
 impl Held for Locks {}
+
+impl Drop for Locks {
+    fn drop(&mut self) {
+        // While another thread starts a process, the new process briefly has a copy of this
+        // descriptor. If this descriptor were only closed, the copy would keep the lock.
+        let _closing_the_file_unlocks_too = self.byte.close();
+    }
+}
 
 /// Waits until no program writes the file at `path`, and keeps writers out. `None` if the file
 /// system has no locks.
@@ -60,7 +68,7 @@ pub fn lock(opening: &Opening<'_>, path: &Path) -> Result<Option<Box<dyn Held>>,
         }
     })?;
     Ok(match byte {
-        Some(_byte) => Some(Box::new(Locks { _whole: whole, _byte })),
+        Some(byte) => Some(Box::new(Locks { _whole: whole, byte })),
         None => whole,
     })
 }
