@@ -1,5 +1,5 @@
-//! A directory with one redb file for each group, read as one store. The name of a file says which
-//! group it holds.
+//! A directory with one redb file for each group, read as one store. The group's name is part of
+//! the file name.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -16,7 +16,7 @@ use crate::{
 use raftlog_model::{Code, Fault, GroupId, IndexRange, LogState, Place, Severity};
 use raftlog_vfs::{FileKind, Fs, Held};
 
-/// Why a file of a directory cannot be read as one of its groups.
+/// Error message for a file whose groups do not match its file name.
 pub const HOLDS_OTHER_GROUPS: &str =
     "this file holds other groups than its name says; run the command on this file alone";
 
@@ -85,7 +85,7 @@ impl Beside {
 /// What is in the file of a group.
 enum Contents {
     Store(Box<RedbStore>),
-    /// The file is empty: the group has nothing yet.
+    /// The file is empty: the group has no entries or state yet.
     Empty(LogState),
     /// Nothing can be read because of this damage.
     Damaged(Fault),
@@ -99,7 +99,7 @@ impl Contents {
         }
     }
 
-    /// The damage that leaves nothing to read.
+    /// The fault that makes the whole file unreadable, if there is one.
     fn damage(&self, group: &GroupId) -> Option<Fault> {
         match self {
             Contents::Damaged(fault) => Some(fault.clone().in_group(group)),
@@ -109,8 +109,8 @@ impl Contents {
 }
 
 impl RedbDirectory {
-    /// Opens the `files` of the directory `dir`, each with its lock. A file name says which group
-    /// is in the file. An empty file is a group without entries.
+    /// Opens the `files` of the directory `dir`, each with its lock. The file name determines the
+    /// group. An empty file is a group without entries.
     ///
     /// # Errors
     /// The error of [`RedbStore::open`] if no file can be read, `Ambiguous` if the files have
@@ -160,7 +160,7 @@ impl RedbDirectory {
         self.beside = beside;
     }
 
-    /// Why this is a Raft log, one line each.
+    /// The reasons why the directory was recognised as a Raft log, one per line.
     pub fn evidence(&self) -> Vec<String> {
         let stores = || self.members.values().filter_map(Contents::store);
         let mut lines = vec![format!("{} files, one for each group", self.members.len())];

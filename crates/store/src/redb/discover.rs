@@ -3,9 +3,9 @@
 //! a log: term, vote and similar values.
 //!
 //! The search only reads a sample of the rows; `verify` reads all of them. The name of a table
-//! alone proves nothing. Some encodings, such as postcard, also decode data that is no log. A table
-//! in such an encoding only counts as a log if there is a second sign, such as a vote that fits it.
-//! `proof` lists these signs.
+//! alone proves nothing. Some encodings, such as postcard, also decode data that is not a log, so a
+//! table in such an encoding needs further evidence, such as a matching vote. See `proof` for the
+//! rules.
 
 mod given;
 mod groups;
@@ -153,7 +153,7 @@ fn describe_log(table: &Table, codec: ValueCodec) -> String {
     format!("{}: looks like a log in {}", table.describe(), codec.as_str())
 }
 
-/// What an operator can do if no log was found, one line each.
+/// Lines of advice for the operator if no log was found.
 fn advice(maybe_logs: &[(Table, ValueCodec, Doubt)]) -> Vec<String> {
     let codecs = ValueCodec::ALL.iter().filter(|codec| **codec != ValueCodec::Raw);
     let names: Vec<&str> = codecs.map(|codec| codec.as_str()).collect();
@@ -184,7 +184,7 @@ fn advice(maybe_logs: &[(Table, ValueCodec, Doubt)]) -> Vec<String> {
     maybe_logs.chain(options).collect()
 }
 
-/// What shows that tables belong to a known schema.
+/// The evidence that tables belong to a known schema.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Evidence {
     /// The rows are entries whose index is the key of the row.
@@ -197,7 +197,7 @@ enum Evidence {
     None,
 }
 
-/// Examines whether the `assigned` tables belong to the schema that has their names.
+/// Checks whether the contents of the `assigned` tables match the schema that their names suggest.
 fn evidence_for(pages: &Pages, assigned: &AssignedTables) -> Result<Evidence, StoreError> {
     if assigned.groups.is_empty() || !assigned.wrong_types.is_empty() {
         return Ok(Evidence::None);
@@ -247,8 +247,8 @@ fn evidence_for(pages: &Pages, assigned: &AssignedTables) -> Result<Evidence, St
     Ok(if has_other_rows { Evidence::None } else { Evidence::NamesOnly })
 }
 
-/// Finds the use of each table, if the tables of the log have the name pattern `names`, which no
-/// known schema has. `logs` are the tables that are proven to be logs.
+/// Assigns a role to each table, for log tables whose name pattern `names` is in no known schema.
+/// `logs` are the tables that are proven to be logs.
 fn assign_by_pattern(
     pages: &Pages,
     tables: &[Table],
@@ -264,7 +264,7 @@ fn assign_by_pattern(
     let (with_records, buffer) = (groups_with_records(tables), PageBuffer::default());
     let (mut own, mut others) = (Vec::new(), Vec::new());
     for table in tables {
-        // A table whose name fits the pattern, but whose rows are no entries, is not part of the
+        // A table whose name fits the pattern, but whose rows are not entries, is not part of the
         // log.
         let fits_pattern = names.group(&table.name).is_some();
         let has_no_entry = match as_log(table, codec) {
@@ -296,8 +296,8 @@ fn assign_by_pattern(
     Ok(assigned)
 }
 
-/// Finds the groups that share tables, by reading the keys of these tables once. `buffer` limits
-/// how much is read. Its clones share the limit.
+/// Finds the groups that share tables, by reading the keys of these tables once. `buffer` and its
+/// clones share a limit on how much is read.
 pub fn split_groups(
     pages: &Pages,
     assigned: &mut AssignedTables,

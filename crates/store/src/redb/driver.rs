@@ -1,4 +1,4 @@
-//! What raftlog does with redb databases that hold Raft logs: the [`Driver`] of this format.
+//! The [`Driver`] for Raft logs in redb databases: detection, opening, salvage and writing.
 
 use std::path::Path;
 

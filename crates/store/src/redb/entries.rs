@@ -1,6 +1,6 @@
-//! Reads the entries of one log in a redb file in the order of their indexes, each with its place
-//! and its faults. Several groups can share a table. Then each key contains the number of a group,
-//! and the entries of the other groups are skipped.
+//! Reads the entries of one log in a redb file in the order of their indexes, each with its
+//! location in the file and its faults. Several groups can share a table. Then each key contains
+//! the number of a group, and the entries of the other groups are skipped.
 
 use crate::codec::entry_faults;
 use crate::redb::page::Leaf;
@@ -104,7 +104,7 @@ impl Iterator for EntryWalk<'_> {
                 if group > log.group_number || is_own && index > Some(self.range.last()) {
                     self.is_done = true;
                 } else if index.is_none() || is_own && index >= Some(self.range.first()) {
-                    // A key without an index is a fault, which `entry_at` returns.
+                    // For a key without an index, `entry_at` returns a fault.
                     return Some(entry_at(self.pages, (&self.group, log), leaf, row));
                 }
                 continue;
@@ -158,11 +158,12 @@ pub fn entry_at(
     Ok(Located { entry: decoded.entry, place: Some(place), faults })
 }
 
-/// Like [`EntryWalk`], but without payloads. If a whole table was read, and the file records
-/// another number of rows for it, the last result is a fault.
+/// Like [`EntryWalk`], but without payloads. If a whole table was read, and its stored row count is
+/// wrong, the last item is a fault.
 pub struct HeadWalk<'p> {
     walk: EntryWalk<'p>,
-    /// The recorded number of rows and its place. `None` if not all rows are read.
+    /// The stored row count, and the location of the table's root page. `None` if not all rows are
+    /// read.
     recorded: Option<(u64, Place)>,
     /// Number of rows that were read.
     rows: u64,
@@ -183,7 +184,7 @@ impl<'p> HeadWalk<'p> {
         HeadWalk { walk: EntryWalk::new(pages, log, group, range), recorded, rows: 0 }
     }
 
-    /// The fault for a table that has another number of rows than the file records.
+    /// The fault for a table whose stored row count differs from the rows that were read.
     fn row_count_fault(&mut self) -> Option<Result<LocatedHead, StoreError>> {
         let (expected, place) = self.recorded.take()?;
         let found = self.rows;
@@ -200,7 +201,7 @@ impl Iterator for HeadWalk<'_> {
         let Some(next) = self.walk.next() else { return self.row_count_fault() };
         self.rows += 1;
         match &next {
-            // This row cannot be decoded, but it counts.
+            // This row cannot be decoded, but it is included in the row count.
             Err(StoreError::Fault(fault)) if fault.code == Code::R122 => {}
             // An unknown number of rows could not be read.
             Err(_) => self.recorded = None,

@@ -1,4 +1,4 @@
-//! The bytes of a redb file, file formats 2 and 3. All integers are little-endian.
+//! The on-disk layout of redb's file formats 2 and 3. All integers are little-endian.
 //!
 //! Header, the first 320 bytes of page 0, covered by no checksum:
 //!
@@ -33,9 +33,9 @@
 //! Leaf page: u8 1; count u16 at 2; from 4 the key ends (u32 each, unless keys have a fixed width),
 //! the value ends (likewise), keys, values. Branch page: u8 2; number of keys n u16 at 2; from 8
 //! the n + 1 checksums u128 of its children, their n + 1 page numbers u64, the key ends (unless
-//! fixed), keys. Ends are offsets in the page. Child i holds the keys above key i - 1, up to and
-//! including key i. The checksum of a page is stored in its parent. It covers the page up to the
-//! end of the last value (leaf) or key (branch).
+//! fixed), keys. An end is the offset in the page at which a key or value ends. Child i holds the
+//! keys above key i - 1, up to and including key i. The checksum of a page is stored in its parent.
+//! It covers the page up to the end of the last value (leaf) or key (branch).
 //!
 //! Table definition, the value of a table's name in the table tree: kind u8 (3 normal, 4 multimap),
 //! row count u64, presence u8 and root (32 bytes), presence u8 and fixed key width u32, presence u8
@@ -75,21 +75,20 @@ const SLOT_CHECKSUM_AT: usize = 112;
 
 pub const LEAF: u8 = 1;
 pub const BRANCH: u8 = 2;
-/// Offset of the key or value ends in a leaf.
+/// Where the array of end offsets begins in a leaf.
 pub const LEAF_ENDS_AT: usize = 4;
 /// Offset of the children's checksums in a branch.
 pub const BRANCH_SUMS_AT: usize = 8;
 /// Bytes of a child's checksum.
 pub const SUM_BYTES: usize = 16;
 pub const PAGE_NUMBER_BYTES: usize = 8;
-/// Bytes of a key's or value's end.
+/// Size of the end offset of a key or value.
 pub const END_BYTES: usize = 4;
 /// Bytes of a root: page number, checksum, row count.
 pub const ROOT_BYTES: usize = 32;
 
-/// Says why the first bytes of a file show that it is a redb file; `None` if they do not. They show
-/// it by the magic number or, if the magic number is damaged, by a commit slot with a correct
-/// checksum.
+/// Recognises a redb file by its first bytes, and returns the evidence: the magic number or, if
+/// that is damaged, a commit slot with a correct checksum.
 pub fn recognise(head: &[u8]) -> Option<String> {
     if head.starts_with(&MAGIC) {
         return Some("magic number of redb at byte 0".to_owned());
@@ -140,7 +139,7 @@ impl fmt::Debug for PageNumber {
     }
 }
 
-/// A page as its parent names it: number and checksum.
+/// A parent's reference to a page: page number and checksum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Child {
     pub page: PageNumber,
@@ -178,7 +177,7 @@ pub struct Slot {
     pub freed: Option<Root>,
     pub transaction: u64,
     pub stored_checksum: u128,
-    /// Checksum that the contents of the slot have.
+    /// The checksum computed from the contents of the slot.
     pub computed_checksum: u128,
 }
 

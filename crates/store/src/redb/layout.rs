@@ -234,7 +234,7 @@ impl ValueForm {
         }
     }
 
-    /// The part of the stored bytes that is the value. A `Vec<u8>` begins with its length: one byte
+    /// The range of the value within the stored bytes. A `Vec<u8>` begins with its length: one byte
     /// if below 254, else 254 or 255 and the length in two or four bytes, little-endian. `None` if
     /// the length is wrong.
     pub fn content(self, stored: &[u8]) -> Option<Range<usize>> {
@@ -333,9 +333,9 @@ pub struct RecordTables {
     pub names: Names,
     pub key: KeyForm,
     pub value: ValueForm,
-    /// Tells the keys of several tables apart. A stable key consists of the label, a slash and the
-    /// key of the row. Without a label, the stable key is the key of the row. If a log has only one
-    /// row in the table, the stable key is the label.
+    /// A prefix that distinguishes the keys of several tables. A stable key consists of the label,
+    /// a slash and the key of the row. Without a label, the stable key is the key of the row. If a
+    /// log has only one row in the table, the stable key is the label.
     pub label: Cow<'static, str>,
 }
 
@@ -365,8 +365,8 @@ impl RecordTables {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Layout {
     pub logs: LogTables,
-    /// The record tables. The one without a label is last, because it takes every key that the
-    /// others do not. Copies of the log in other formats store this field by its name.
+    /// The record tables. The one without a label is last, because it is the fallback for all other
+    /// keys. The field name is serialised in the note that a copy in another format keeps.
     pub confs: Cow<'static, [RecordTables]>,
 }
 

@@ -1,6 +1,6 @@
-//! The locks of redb. Older releases lock the whole file with `flock`. redb 4.5 and newer lock
-//! single bytes far after the end of the file, and each byte has its own meaning. The two kinds do
-//! not see each other.
+//! Locks a redb file against writers. Older redb releases lock the whole file with `flock`. redb
+//! 4.5 and newer lock single bytes far beyond the end of the file, and each byte has its own
+//! meaning. The two kinds of lock do not exclude each other, so raftlog takes both.
 //!
 //! Every program that may write locks the byte [`WRITERS`]. A reader locks the byte [`READERS`].
 //! While this byte is locked, no program opens the file for writing.

@@ -1,13 +1,13 @@
 //! Raft logs in redb databases. This module reads the pages of a file itself, so that it can check
-//! every checksum and read damaged files; it writes through the redb packages.
+//! every checksum and read damaged files; it writes through the redb crates.
 //!
 //! A commit is a finished transaction of the database. Some tables contain the entries of a log.
 //! Others, the record tables, contain its records: term, vote and similar values.
 //!
-//! `format` knows the bytes of a file, `page` checks one page, and `pages` walks a tree of pages.
+//! `format` defines the on-disk layout, `page` checks one page, and `pages` walks a tree of pages.
 //! `commit` chooses which of the two commits in a file is read. `schemas` lists the tables of known
-//! projects. `discover` finds the log if no schema is given. `schema` says what each table of a
-//! file is for.
+//! projects. `discover` finds the log if no schema is given. `schema` assigns a role to each table
+//! of a file.
 
 mod commit;
 mod directory;

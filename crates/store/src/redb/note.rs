@@ -1,6 +1,7 @@
-//! The note that a log from a redb file keeps when it is copied to another format. With this note,
-//! raftlog can write the log back to the same tables, file format and file names. A schema is a
-//! named set of tables and an encoding, and the note only holds what the schema does not say.
+//! A note is metadata that travels with a log from a redb file when the log is copied to another
+//! format. It lets raftlog write the log back to the same tables, file format and file names. A
+//! schema is a named set of tables and an encoding, and the note only holds what does not follow
+//! from the schema.
 
 use serde::{Deserialize, Serialize};
 
@@ -95,7 +96,7 @@ impl RedbNote {
         serde_json::from_slice(note).unwrap_or_default()
     }
 
-    /// The bytes of the note; none if there is nothing to say.
+    /// The bytes of the note; empty if all fields have their defaults.
     pub fn write(&self) -> SharedBytes {
         let bytes = match *self == RedbNote::default() {
             true => Vec::new(),

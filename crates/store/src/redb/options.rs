@@ -1,9 +1,9 @@
-//! What an operator can specify for a redb file: where its log is, and the file format of a target.
+//! The operator's options for redb files: where its log is, and the file format of a target.
 
 use crate::codec::ValueCodec;
 
 /// Which tables of a redb file are a Raft log, and how its entries are encoded. If a field is
-/// `None`, raftlog finds it out from the contents of the file.
+/// `None`, raftlog detects it from the contents of the file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RedbSchema {
     /// Name of a schema.

@@ -1,5 +1,5 @@
-//! Finds out from which redb files the logs of a store came, even if the store has another format
-//! now.
+//! Determines the schema, file format and file names of the redb files that a store's logs
+//! originally came from, even if the store has since been converted to another format.
 
 use crate::redb::layout::{Layout, Names};
 use crate::redb::note::RedbNote;
@@ -25,7 +25,7 @@ pub struct RedbOrigin {
 /// all have the same schema.
 ///
 /// # Errors
-/// If the state of a group cannot be read for another reason than damage.
+/// If the state of a group cannot be read for a reason other than damage.
 pub fn origin(
     store: &dyn Store,
     chosen: Option<&GroupId>,

@@ -16,10 +16,10 @@ use raftlog_model::{FaultKind, SharedBytes};
 /// Offset of the number of keys in a page.
 const KEY_COUNT_AT: usize = 2;
 
-/// What the pages of one tree have in common.
+/// The key and value widths and the key order, which all pages of one tree share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shape {
-    /// How messages name a page of this tree.
+    /// What messages call a page of this tree.
     pub what: &'static str,
     /// Width of all keys, if it is fixed.
     pub key_width: Option<usize>,
@@ -52,8 +52,8 @@ pub struct Branch {
     keys: Positions,
 }
 
-/// Positions of all keys or of all values in a page. Both are called values here. They lie one
-/// after another.
+/// Positions of all keys or of all values in a page, which are stored contiguously. The comments
+/// below say "value" for both.
 #[derive(Clone, Copy, Debug)]
 struct Positions {
     start: usize,
@@ -69,7 +69,7 @@ enum Sizes {
 }
 
 impl Positions {
-    /// End of the n-th value; `None` if its record is outside the page or overflows.
+    /// End of the n-th value; `None` if the stored offset cannot be read, or on overflow.
     fn end(&self, bytes: &[u8], n: usize) -> Option<usize> {
         match self.sizes {
             Sizes::Recorded { at } => {
@@ -133,7 +133,7 @@ fn is_branch(bytes: &[u8]) -> Result<bool, FaultKind> {
 }
 
 /// The number of bytes of a page that are in use, which are the bytes that the checksum covers.
-/// `None` if `bytes` do not reach far enough into the page to show this.
+/// `None` if `bytes` is too short to determine it.
 pub fn used_bytes(bytes: &[u8], shape: &Shape) -> Option<usize> {
     let count = usize::from(u16_at(bytes, KEY_COUNT_AT)?);
     let last_part = match bytes.first()? {
@@ -171,7 +171,8 @@ fn leaf_positions(bytes: &[u8], rows: usize, shape: &Shape) -> Option<(Positions
 }
 
 /// Checks the page at `offset_bytes`. `child` is the number and checksum that its parent stores.
-/// Until the checksum is confirmed, only counts and ends are used, and these are checked first.
+/// Until the checksum is confirmed, only counts and end offsets are used, and these are
+/// bounds-checked first.
 pub fn check_page(
     bytes: SharedBytes,
     offset_bytes: u64,
@@ -225,7 +226,7 @@ fn verify_checksum(
 }
 
 impl Leaf {
-    /// Number and checksum, as its parent has them.
+    /// Number and checksum, as its parent stores them.
     pub fn child(&self) -> Child {
         Child { page: self.page, checksum: self.checksum }
     }

@@ -22,8 +22,7 @@ pub type Walk<'p> = btree::Walk<ShapedTree<'p>>;
 pub type Visit = btree::Visit<Leaf, Branch, Child>;
 pub type Damaged = btree::Damaged<Child>;
 
-/// A tree whose pages have the same [`Shape`]: types of keys and values, and whatever follows from
-/// them.
+/// A tree in a redb file, and the [`Shape`] of its pages.
 pub struct ShapedTree<'p> {
     pages: &'p Pages,
     shape: Shape,

@@ -5,15 +5,16 @@
 //! describes one commit.
 //!
 //! The checksum of a page is stored in its parent. So everything that the tree of the newest commit
-//! reaches without damage is certain. In place of damaged parts, raftlog searches for entries
+//! reaches without damage is certain. For the damaged parts, raftlog searches for entries
 //!
-//! 1. on the page itself: a single wrong byte is found by trying, and proven by the checksum;
+//! 1. on the page itself: a single wrong byte is found by brute force, and proven by the checksum;
 //! 2. in the children of a damaged branch page, if they match the checksums that it stores;
 //! 3. in the previous commit, because the newest commit never overwrites its pages;
-//! 4. in every leaf page whose checksum is in some branch page, even a damaged or unused one. redb
-//!    copies a page to change it and leaves the old copy, so redb wrote such a leaf page at some
-//!    time. [`Recovered::add_proven`] decides whether its entries still belong to the log. This is
-//!    only done if the file holds one log, because a page does not say which log it belongs to.
+//! 4. in every leaf page whose checksum is in some branch page, even a damaged or unused one. Such
+//!    a leaf is authentic but may be outdated, because redb is copy-on-write and leaves old copies
+//!    in the file. [`Recovered::add_proven`] decides whether its entries still belong to the log.
+//!    This is only done if the file holds one log, because a page does not record which log it
+//!    belongs to.
 //!
 //! Pages that no sound page of the newest commit refers to are called orphans.
 //!
@@ -64,7 +65,7 @@ pub struct RedbSalvage {
     groups: BTreeMap<GroupId, SalvagedGroup>,
     /// Names and numbers of rows of the tables that belong to no log.
     others: Vec<(String, u64)>,
-    /// Places where one wrong byte was corrected.
+    /// The pages and commit slots in which one wrong byte was corrected.
     mended: Vec<Place>,
     /// Damage in the header and in the size of the file. A repair writes a new file without this
     /// damage.
@@ -168,8 +169,8 @@ impl RedbSalvage {
         Err(lost(", and no list of tables names a log").into())
     }
 
-    /// Searches `pages` for everything that is left of the log that was found in the commit
-    /// `newest`.
+    /// Searches `pages` for everything that is left of the logs in the `found` tables. `newest` is
+    /// the newest readable commit.
     fn of(
         pages: Pages,
         newest: &Slot,
@@ -287,20 +288,20 @@ impl Search<'_> {
             // since.
             recovered.begin = Some(begin).filter(|_| salvaged.state == StateTaken::Newest);
         }
-        // The number of rows of a table with many groups says nothing about one of them.
+        // The number of rows of a table with many groups does not apply to a single group.
         let recorded_rows =
             |log: &&GroupLog| log.group_number.is_none().then_some(log.table.definition.rows);
         let rows = log.filter(|_| self.has_last_commit).as_ref().and_then(recorded_rows);
         if !recovered.known.is_undamaged() {
-            // Pages do not say to which log they belong, so only the pages of a single log can be
-            // used.
+            // A page does not record its table, so orphans are only used if the file has a single
+            // log.
             let only_log = log.or(older).filter(|_| is_only_log);
             let added = self.fill_holes(older, only_log, rows, &mut recovered, &mut salvaged)?;
             unreached.extend(added);
         }
         count_unchecked(newest_tables, newest_entries, older, &mut salvaged);
         recovered.report_missing(rows, &mut salvaged);
-        // If an old copy of a page is in the place of the newest one, the log can be outdated
+        // If the newest version of a page was replaced by an old copy, the log can be outdated
         // although it has no hole. Then its number of entries differs from the recorded number of
         // rows.
         let is_outdated = log
@@ -316,10 +317,10 @@ impl Search<'_> {
         Ok(SalvagedGroup { log, unreached, state, salvaged })
     }
 
-    /// Searches other places for the missing entries of a log: its table `older` in the previous
-    /// commit, and all pages that look like those of its table `only_log`. The caller only passes
-    /// `only_log` if the file holds no other log, because a page does not say to which log it
-    /// belongs. `rows` is the recorded number of entries, if it is known.
+    /// Searches for the missing entries of a log in its table `older` of the previous commit, and
+    /// in all pages that look like those of its table `only_log`. The caller only passes `only_log`
+    /// if the file holds no other log, because a page does not record its table. `rows` is the
+    /// recorded number of entries, if it is known.
     fn fill_holes(
         &self,
         older: Option<&GroupLog>,
@@ -334,8 +335,8 @@ impl Search<'_> {
         let only_log = only_log.filter(is_provable);
         let first = recovered.known.first();
         let is_state_newest = salvaged.state == StateTaken::Newest;
-        // Whether something shows where the log begins, so that older entries are not taken for a
-        // part of it.
+        // Whether there is a lower bound for the first index, which keeps purged entries out of the
+        // log.
         let mut is_bounded = salvaged.state != StateTaken::Lost;
         // Purged entries must not come back, even if the record of the purge is lost.
         if only_log.is_some() && !is_state_newest {
@@ -379,8 +380,8 @@ impl Search<'_> {
         Ok(from_older)
     }
 
-    /// Recovers a log whose root page is lost. The root page named several parts of the log, which
-    /// were found without it. Their order is not recorded.
+    /// Recovers a log whose root page is lost. Its parts (the subtrees below that page) were found
+    /// by searching the file, in no particular order.
     fn read_parts(
         &self,
         log: &GroupLog,

@@ -1,4 +1,5 @@
-//! Says what each table of a redb file is for, by the names and types of a schema.
+//! Assigns each table of a redb file its role (entries, records such as term and vote, or neither)
+//! and its group, according to the table names and types of a schema.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -84,7 +85,7 @@ pub struct GroupTables {
     pub record_tables: Vec<(RecordTables, Table)>,
 }
 
-/// The tables of a file by their use.
+/// The tables of a file, by group and role.
 #[derive(Clone)]
 pub struct AssignedTables {
     pub schema: &'static Schema,
@@ -145,9 +146,9 @@ impl AssignedTables {
         }
     }
 
-    /// Makes a group for each of `numbers`, which the keys of shared tables contain. If the groups
-    /// share the table with the entries, a record table without group numbers belongs to no
-    /// group.
+    /// Creates a group for each of `numbers`, the group numbers found in the keys of shared tables.
+    /// If the groups share the table with the entries, a record table without group numbers belongs
+    /// to no group.
     pub fn split_groups(&mut self, numbers: &BTreeSet<u64>) {
         let Some(GroupTables { log, record_tables }) = self.groups.remove(&GroupId::Unnamed) else {
             return;

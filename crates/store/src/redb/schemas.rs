@@ -45,8 +45,8 @@ impl Schema {
         self.profile.schema
     }
 
-    /// The tables for a log that was never in a redb file. A schema that stands for an encoding
-    /// names no table for the vote and other records, so they get the table `conf`.
+    /// The tables for a log that was never in a redb file. A schema that is not `known` has no
+    /// record table, so the vote and other records go into the table `conf`.
     pub fn layout_of_new(&self) -> Layout {
         let confs =
             if self.known { self.layout.confs.clone() } else { Cow::Borrowed(&ANY_CONF[..]) };
@@ -202,8 +202,8 @@ const fn schema(
         known: true,
         file_a_group: matches!(codec, ValueCodec::Nodedb),
         redb_format,
-        // When sorock reads an entry, it takes the term of the previous entry for that of the entry
-        // itself. So a log may get entries whose terms are too low.
+        // When sorock reads an entry, it uses the term of the previous entry as the entry's own, so
+        // a log may get entries whose terms are too low.
         terms_may_fall: matches!(codec, ValueCodec::Sorock),
         takes_any: matches!(codec, ValueCodec::RaftLog),
     }
@@ -217,8 +217,8 @@ const fn profile(schema: &'static str, codec: ValueCodec, many_groups: bool) -> 
     Profile {
         format: Format::Redb,
         schema,
-        // All schemas except that of hashicorp only take logs that were read in the same schema, so
-        // they can hold everything in these logs.
+        // All schemas except that of hashicorp only accept logs that were read in the same schema,
+        // so they can hold everything in these logs.
         holds: Holds {
             many_groups,
             holes: true,
@@ -237,7 +237,7 @@ const fn profile(schema: &'static str, codec: ValueCodec, many_groups: bool) -> 
         index_min: 0,
         // openraft's logs begin at 0.
         index_usual_min: if is_of_hashicorp { INDEX_USUAL_MIN } else { 0 },
-        // The largest value that redb takes.
+        // The largest value that redb accepts.
         entry_bytes_max: 3 << 30,
         memberships: if is_of_hashicorp { &HASHICORP_MEMBERSHIPS } else { &[] },
     }
@@ -277,8 +277,8 @@ pub fn of_codec(codec: ValueCodec) -> &'static Schema {
     OF_ENCODINGS.iter().find(|schema| schema.codec == codec).unwrap_or(default())
 }
 
-/// The schema of the known project with this encoding. `None` if other programs may store the same
-/// values.
+/// The schema of the known project that this encoding identifies. `None` if other programs may use
+/// the same encoding.
 pub fn told_by(codec: ValueCodec) -> Option<&'static Schema> {
     let is_common = codec.is_weak() || matches!(codec, ValueCodec::Openraft(..));
     KNOWN.into_iter().find(|schema| !is_common && schema.codec == codec)

@@ -1,4 +1,4 @@
-//! Writes a redb file through the redb packages, into a file of the VFS.
+//! Writes a redb file with the redb crates, through the virtual file system (VFS).
 //!
 //! In the default schema, values have the bytes that raft-boltdb would write. In another schema,
 //! values are written as they were read. A transaction has a limited size, so that memory does not

@@ -158,7 +158,7 @@ impl RedbStore {
         })
     }
 
-    /// Why this is a Raft log, and how the file was closed; one line each.
+    /// The reasons why the file was recognised as a Raft log, and how it was closed; one per line.
     pub fn evidence(&self) -> &[String] {
         &self.evidence
     }
@@ -196,7 +196,8 @@ impl RedbStore {
     }
 }
 
-/// Whether the redb file at `path` holds a Raft log. Damage that hides the answer counts as yes.
+/// Whether the redb file at `path` holds a Raft log. Also `true` if damage makes it impossible to
+/// tell.
 pub fn holds_log(fs: &dyn Fs, path: &Path, given: &RedbSchema) -> Result<bool, StoreError> {
     match RedbStore::open(fs, path, given, None) {
         Err(StoreError::NotFound { .. }) => Ok(false),
@@ -220,7 +221,7 @@ pub fn is_file_a_group(
 }
 
 /// The tables of a redb file without a Raft log, with their numbers of rows. Empty if the file has
-/// a log, is damaged, or is no redb file.
+/// a log, is damaged, or is not a redb file.
 pub fn tables_without_log(
     fs: &dyn Fs,
     path: &Path,
@@ -271,7 +272,8 @@ pub fn describe_group(group: &GroupId) -> String {
     }
 }
 
-/// Says why this is a Raft log. `closing` says how the file was closed.
+/// Lists the reasons why the file was recognised as a Raft log. `closing` describes how the file
+/// was closed.
 fn evidence(commit: &Slot, closing: String, assigned: &AssignedTables) -> Vec<String> {
     const TABLES_MAX: usize = 4;
     let mut lines = vec![format!("redb file format {}", commit.version), closing];
@@ -429,8 +431,8 @@ impl Store for RedbStore {
             progress(page.checked_bytes)
         })?;
         let Some(found) = found else { return Ok(checked) };
-        // The heads of sound logs are kept. Without a finding for each damaged page, it is not
-        // known which logs are sound.
+        // Cache the heads of sound logs. If some damaged pages have no finding of their own, it is
+        // not known which logs are sound.
         if let Some(heads) = heads.filter(|_| found.unreported_damage == 0) {
             self.heads.get_or_init(|| heads.into_known(&found.faults));
         }

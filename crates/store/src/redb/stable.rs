@@ -1,5 +1,5 @@
-//! Reads the stable keys of a group and interprets them. Stable keys are the vote, the term and
-//! other records beside the entries. A redb file has them in tables of their own.
+//! Reads the stable keys of a group and interprets them. Stable keys hold the state besides the
+//! entries: term, vote and other records. A redb file keeps them in separate record tables.
 
 use crate::StoreError;
 use crate::btree::PageBuffer;
@@ -82,8 +82,8 @@ impl StateRecord {
     }
 }
 
-/// Reads the stable keys of `group` from its record tables. Also returns what is wrong with them.
-/// Tables that are read with clones of the same `buffer` share its limit.
+/// Reads the stable keys of `group` from its record tables. Also returns their faults. Tables that
+/// are read with clones of the same `buffer` share its limit.
 pub fn read(
     pages: &Pages,
     record_tables: &[(RecordTables, Table)],
@@ -146,7 +146,7 @@ pub fn read(
     Ok((stable, faults))
 }
 
-/// Interprets the records of one table, and returns what is wrong with them.
+/// Interprets the records of one table, and returns their faults too.
 pub fn read_table(
     pages: &Pages,
     table: &(RecordTables, Table),
@@ -174,13 +174,13 @@ fn key_in_group<'k>(
     is_in_group.then_some(rest)
 }
 
-/// What is wrong with the record of a stable key, in a store that has no separate tables for
+/// The fault, if any, in the value of a stable key, in a store that has no separate tables for
 /// records, such as RocksDB.
 pub fn record_fault(key: &[u8], value: &[u8], codec: ValueCodec) -> Option<Fault> {
     fault_of(StateRecord::of(key, &[]), value, codec)
 }
 
-/// What is wrong with a record (R125), if the encoding of the entries defines its form.
+/// The fault (R125) for a record that does not decode, if the codec defines a format for records.
 fn fault_of(record: Option<StateRecord>, value: &[u8], codec: ValueCodec) -> Option<Fault> {
     // Applications write snapshots in their own forms, so these are not checked.
     let record = record.filter(|record| *record != StateRecord::Snapshot)?;
@@ -224,7 +224,8 @@ pub fn state_of_keys(
     state
 }
 
-/// Interprets the stable keys of a state, which come from `record_tables`, and adds what they mean.
+/// Interprets the stable keys of a state, which come from `record_tables`, and fills in the hard
+/// state, the last purged entry and the snapshot.
 pub fn interpret(state: &mut LogState, codec: ValueCodec, record_tables: &[RecordTables]) {
     if codec == ValueCodec::RaftLog {
         state.hard = hard_state(&state.stable);

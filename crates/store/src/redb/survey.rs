@@ -1,4 +1,5 @@
-//! Checks everything that a commit uses, each page once.
+//! Walks all trees of a commit (a finished transaction) in a redb file, checks each page once, and
+//! counts pages, tables and rows.
 
 use std::ops::ControlFlow;
 
@@ -13,17 +14,16 @@ use crate::redb::tables::{
 use crate::{Level, StoreError, note};
 use raftlog_model::{Code, Fault, FaultKind, Severity};
 
-/// Maximum number of damaged pages that are reported one by one. Tests have a limit that they can
-/// exceed.
+/// Maximum number of damaged pages that are reported one by one. In tests the limit is low, so that
+/// they can exceed it.
 const FAULTS_MAX: usize = if cfg!(test) { 1 } else { 1 << 16 };
 
 /// Result of checking a commit.
 #[derive(Default)]
 pub struct Survey {
-    /// What is wrong, in the order in which it was found.
+    /// The faults, in the order in which they were found.
     pub faults: Vec<Fault>,
-    /// Whether a page is damaged. redb does not use a commit with a damaged page. It looks for no
-    /// other faults.
+    /// Whether a page is damaged. This is the only kind of fault for which redb rejects a commit.
     pub damaged: bool,
     /// Number of further damaged pages, for which there are no findings.
     pub unreported_damage: u64,
@@ -68,8 +68,8 @@ pub struct ReadPage<'v> {
 }
 
 /// Checks the trees of `commit`: table tree, tables, redb's own tables, and the freed tree. `roles`
-/// says what the tables are for. With [`Level::Quick`] most leaves are not read. `each_page` gets
-/// every page; if it stops the check, the result is `None`.
+/// identifies the log and record tables. With [`Level::Quick`] most leaves are not read.
+/// `each_page` is called for every page that is read; if it returns `Break`, the result is `None`.
 pub fn survey(
     pages: &Pages,
     commit: &Slot,
@@ -86,7 +86,7 @@ pub fn survey(
     }
 }
 
-/// A check that is running. Its steps fail with `Stopped` if `each_page` stops it.
+/// The state of a running check. Its steps fail with `Stopped` if `each_page` stops it.
 struct Surveyor<'a> {
     pages: &'a Pages,
     roles: &'a TableRoles,
@@ -309,8 +309,8 @@ mod tests {
         let commit = Slot { user, ..Slot::unknown(3) };
 
         let roles = TableRoles::default();
-        let go_on = &mut |_: ReadPage<'_>| ControlFlow::Continue(());
-        let found = survey(&pages, &commit, &roles, Level::Full, go_on);
+        let keep_going = &mut |_: ReadPage<'_>| ControlFlow::Continue(());
+        let found = survey(&pages, &commit, &roles, Level::Full, keep_going);
         let found = found.unwrap().unwrap();
         assert!(found.damaged);
         assert_eq!((found.tables, found.pages), (u64::from(TABLES), 2));

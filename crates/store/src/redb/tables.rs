@@ -27,7 +27,8 @@ pub const FREED_TREE: Shape = Shape {
     order: None,
 };
 
-// How findings name pages. They call a record table a conf table, as in `--redb-conf-table`.
+// What findings call these pages. A record table is called a conf table there, as in
+// `--redb-conf-table`.
 pub const LOG_PAGE_NAME: &str = "a page of a log table";
 pub const CONF_PAGE_NAME: &str = "a page of a conf table";
 
@@ -75,7 +76,7 @@ impl Table {
     }
 }
 
-/// The tables in a leaf of the table tree, and what is wrong with the leaf.
+/// The tables in a leaf of the table tree, and a fault for each row that cannot be parsed.
 pub fn tables_in(leaf: &Leaf, pages: &Pages) -> (Vec<Table>, Vec<Fault>) {
     let (mut tables, mut faults) = (Vec::new(), Vec::new());
     for row in 0..leaf.row_count() {
@@ -104,8 +105,8 @@ pub fn tables_in(leaf: &Leaf, pages: &Pages) -> (Vec<Table>, Vec<Fault>) {
     (tables, faults)
 }
 
-/// Every table below `root` that can be read, sorted by name, and what cannot be read. In a sound
-/// file, no two tables have the same root page. If many tables do, only the first ones are
+/// Every table below `root` that can be read, sorted by name, and the faults for the rest. In a
+/// sound file, no two tables have the same root page. If many tables do, only the first ones are
 /// returned, so that the root pages of all tables together are at most twice as long as the file.
 pub fn read_tables(
     pages: &Pages,

@@ -283,9 +283,9 @@ fn a_full_check_keeps_the_heads_of_entries_unless_the_log_is_damaged() {
         assert_eq!((&before.0, before.1), (&after.0, after.1));
         assert_eq!((before.2, after.2), (61, 2), "a run of each term");
     }
-    // Damage entry 25 in both groups. In tests, a check reports only one damaged page on its own,
-    // but the heads of both groups must show the damage. The payload of entry 25 consists of bytes
-    // 25 (0x19).
+    // Damage entry 25 in both groups. In tests, only the first damaged page gets a finding of its
+    // own, but the heads of both groups must show the damage. The payload of entry 25 consists of
+    // bytes 25 (0x19).
     let fs: Arc<dyn Fs> = Arc::new(SimFs::new(Profile::StrictPosix));
     write(&fs, RedbFormat::V3, Last::Small).expect("written");
     let file = fs.open(Path::new(TARGET), OpenMode::ReadWrite).expect("opened");

@@ -20,7 +20,7 @@ use crate::redb::tables::Table;
 use crate::{RedbSchema, StoreError};
 use raftlog_model::GroupId;
 
-/// What the operator named, and the file to search.
+/// The operator's options, and the file to search.
 struct Given<'t> {
     pages: &'t Pages,
     tables: &'t [Table],
@@ -42,7 +42,7 @@ pub(super) fn find_as_given(
         return Ok(None);
     }
     let named = given.schema.as_deref().and_then(schemas::named);
-    // A schema that stands for an encoding does not name tables.
+    // A schema that is not `known` only specifies an encoding, and no tables.
     let project = named.filter(|schema| schema.known);
     let codec = given.codec.or(named.filter(|schema| !schema.known).map(|schema| schema.codec));
     let logs = given.group_pattern.as_ref().or(given.logs_table.as_ref());
@@ -52,10 +52,10 @@ pub(super) fn find_as_given(
 }
 
 impl Given<'_> {
-    /// Finds the use of each table. `conf_name` is the table that the operator named for records.
+    /// Assigns a role to each table. `conf_name` is the table that the operator named for records.
     fn assign(&self, conf_name: Option<&str>) -> Result<AssignedTables, StoreError> {
         let (schema, mut layout) = self.find_logs()?;
-        // The schemas of known projects name the tables for records. The default is one of them.
+        // The schemas of known projects (including the default schema) name their record tables.
         let names_records = self.project.is_some() || std::ptr::eq(schema, schemas::default());
         if let Some(name) = conf_name {
             layout.confs = vec![self.find_named_records(name)?].into();
@@ -212,8 +212,8 @@ impl Given<'_> {
         }
     }
 
-    /// Whether there are rows, but none is an entry in the given encoding. Then the option is
-    /// wrong, and the file is not damaged.
+    /// Whether there are rows, but none is an entry in the given encoding. That points to a wrong
+    /// option rather than to a damaged file.
     fn has_no_entry(&self, assigned: &AssignedTables) -> Result<bool, StoreError> {
         let (mut has_rows, buffer) = (false, PageBuffer::default());
         for (_, log) in assigned.logs() {

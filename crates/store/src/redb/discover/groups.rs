@@ -53,7 +53,7 @@ pub(super) fn logs_of_one_store(
     Ok(None)
 }
 
-/// The name of the only table that is proven to be a log.
+/// The name or name pattern of the log tables, if only one table is proven to be a log.
 ///
 /// There can still be other groups: another table of the same types may be a group without readable
 /// entries, or there are records of other groups. Then the result is the name pattern of all

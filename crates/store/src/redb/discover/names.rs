@@ -49,7 +49,7 @@ pub(super) fn possible_groups(name: &str) -> Vec<(&str, &str, &str)> {
     groups
 }
 
-/// The pattern of a name that contains a group, as `is_group` decides.
+/// Replaces the longest part of `name` that `is_group` accepts with `{}`.
 pub(super) fn pattern_around_group(name: &str, is_group: impl Fn(&str) -> bool) -> Option<Names> {
     let mut groups = possible_groups(name).into_iter();
     groups.find(|(_, group, _)| is_group(group)).map(|(before, _, after)| pattern(before, after))
@@ -93,8 +93,8 @@ fn pattern(before: &str, after: &str) -> Names {
     Names { bare: None, around }
 }
 
-/// The text before the number with which all names end. `common` is the beginning that all names
-/// share.
+/// The text before the number, if all names end in a number and differ only there. `common` is
+/// their common prefix.
 fn before_numbers<'n>(names: &[&str], common: &'n str) -> Option<&'n str> {
     let before = common.trim_end_matches(|c: char| c.is_ascii_digit());
     let ends_with_number = |name: &&str| {

@@ -6,12 +6,12 @@
 //! a variant.
 //!
 //! With a weak encoding, indexes must be consecutive, and terms must never fall. There must also be
-//! a second sign. This is a vote or hard state that fits the log. Or it is a table name that only a
-//! Raft log has, together with an entry that a leader writes first. In the second case, several
+//! further evidence: either a vote or hard state that fits the log, or a table name that only a
+//! Raft log has, together with an entry that a new leader writes first. In the second case, several
 //! rows are needed if several encodings fit.
 //!
-//! A damaged log is still a log. So an eighth of the rows may be damaged, or a single row if there
-//! are fewer than 16.
+//! A damaged log must be recognised too, so an eighth of the rows may be damaged, or a single row
+//! if there are fewer than 16.
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap};
@@ -33,7 +33,7 @@ const ENOUGH_ROWS: usize = 4;
 /// Terms of real logs stay far below this number.
 const PLAUSIBLE_TERM_END: u64 = 1 << 40;
 
-/// What the first rows of a table look like in an encoding.
+/// Statistics of the first rows of a table, decoded with one encoding.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Sample {
     pub(super) rows: usize,
@@ -43,8 +43,8 @@ pub(super) struct Sample {
     in_sequence: usize,
     /// How many rows must at least be ignored so that all other terms are plausible and never fall.
     terms_out_of_order: usize,
-    /// Rows that a leader writes first (blank entries and memberships), at the beginning of the log
-    /// or of a term.
+    /// Entries that a new leader writes first (blank entries and memberships), at the beginning of
+    /// the log or of a term.
     leader_entries: usize,
     /// The highest term that the log certainly reaches, even if one row is wrong.
     term: Term,
@@ -131,12 +131,12 @@ impl Sample {
     }
 }
 
-/// What the rows of a table are.
+/// The result of examining the rows of a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Contents {
     /// A log in this encoding.
     Log(ValueCodec),
-    /// Its rows may be entries in this encoding, or something else.
+    /// The rows may be entries in this encoding, or something else.
     MaybeLog(ValueCodec, Doubt),
 }
 
@@ -150,7 +150,7 @@ pub(super) enum Doubt {
     DamagedPage,
 }
 
-/// What the vote or hard state says about the log.
+/// Whether a vote or hard state confirms the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum VoteEvidence {
     None,
@@ -162,7 +162,7 @@ pub(super) enum VoteEvidence {
     Agrees,
 }
 
-/// A table as a log in an encoding; `None` if its types do not allow that.
+/// Treats a table as a log in `codec`; `None` if its key or value type rules that out.
 pub fn as_log(table: &Table, codec: ValueCodec) -> Option<GroupLog> {
     let (key, value) = (index_key(table)?, ValueForm::of(table)?);
     let (table, index_usual_min) = (table.clone(), LogIndex(0));
@@ -179,9 +179,9 @@ pub(super) fn index_key(table: &Table) -> Option<KeyForm> {
 /// Finds out which tables of a file are logs.
 pub(super) struct Examiner<'p> {
     pages: &'p Pages,
-    /// Each table that may hold votes and other records, and how it would hold them.
+    /// Each table that may hold votes and other records, with its description as a record table.
     record_tables: Vec<(RecordTables, Table)>,
-    /// What these tables say, for each encoding in which a log may be.
+    /// Cache of the votes in these tables, by encoding.
     votes: HashMap<ValueCodec, Votes>,
     /// Limits how much is read. All tables share the limit, because the tables of a crafted file
     /// can all refer to the same pages.
@@ -200,8 +200,8 @@ impl<'p> Examiner<'p> {
     /// needs may be in any other table.
     pub(super) fn examine(&mut self, table: &Table) -> Result<Option<Contents>, StoreError> {
         let mut weak: Vec<(ValueCodec, Sample, VoteEvidence)> = Vec::new();
-        // Only the first sample counts towards the limit of the common buffer, because the other
-        // samples have the same pages.
+        // Only the first sample counts towards the read limit of the shared buffer, because the
+        // other samples read the same pages.
         let mut buffer = self.buffer.clone();
         for codec in ValueCodec::ALL {
             let Some(log) = as_log(table, codec) else { return Ok(None) };
@@ -266,7 +266,7 @@ fn words(name: &str) -> BTreeSet<String> {
     name.split(|c: char| !c.is_ascii_alphanumeric()).map(str::to_ascii_lowercase).collect()
 }
 
-/// How a table would hold votes and other records, if its types allow that.
+/// Describes a table as a record table; `None` if its key or value type rules that out.
 pub(super) fn as_record_tables(table: &Table) -> Option<RecordTables> {
     let (key, value) = (KeyForm::of(table)?, ValueForm::of(table)?);
     let is_text = key.is_text() || key == KeyForm::GroupText;
@@ -285,7 +285,7 @@ pub fn has_vote(
     Ok(votes.evidence("", Term(0)) == VoteEvidence::Agrees)
 }
 
-/// What record tables say about logs in one encoding.
+/// A summary of the votes and purge marks in record tables, decoded with one encoding.
 #[derive(Default)]
 pub(super) struct Votes {
     /// The highest term in a vote or hard state.
@@ -324,8 +324,8 @@ impl Votes {
         Ok(votes)
     }
 
-    /// What the records say about the log in the table `log`, which reaches `term`. With an empty
-    /// name and term 0, they say whether there is any vote at all.
+    /// Whether the records confirm the log in the table `log`, which reaches `term`. Pass an empty
+    /// name and term 0 to ask whether there is any vote at all.
     pub(super) fn evidence(&self, log: &str, term: Term) -> VoteEvidence {
         let fits_purge = self.lowest_purged_term.is_some_and(|purged| purged <= term);
         match self.highest_term >= Some(term) || fits_purge {
@@ -337,7 +337,7 @@ impl Votes {
     }
 }
 
-/// Decodes the first rows of a log. `buffer` limits how much is read. Its clones share the limit.
+/// Decodes the first rows of a log. `buffer` and its clones share a limit on how much is read.
 pub(super) fn sample_rows(
     pages: &Pages,
     log: &GroupLog,

@@ -14,8 +14,8 @@ use crate::redb::tables::Table;
 use crate::{Choice, StoreError};
 use raftlog_model::{Code, GroupId, StableMap};
 
-/// Maximum number of tables with records, if their names have no common pattern. No program has so
-/// many, and every other table is compared with them.
+/// Maximum number of record tables without a common name pattern. No program has this many. The
+/// limit bounds the search, which compares every further table with each of them.
 const RECORDS_MAX: usize = 100;
 
 /// Whether one of the stable keys is a record that every node has, such as a vote or a hard state.
@@ -62,7 +62,7 @@ impl Candidate {
 
 /// Finds the tables that hold the records of logs with these names: one table for each group, if
 /// each group has its own. All but one have a label, which their stable keys get as a prefix. The
-/// table without a label is last, because it takes every stable key that the others do not.
+/// table without a label is last, because it is the fallback for all other stable keys.
 pub(super) fn find_record_tables(
     pages: &Pages,
     tables: &[Table],

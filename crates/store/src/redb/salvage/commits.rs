@@ -21,13 +21,13 @@ use crate::redb::tables::{LOG_PAGE_NAME, TABLE_TREE, Table, read_tables, tables_
 use crate::{RedbSchema, StoreError, note};
 use raftlog_model::{Code, Fault, GroupId, LogIndex};
 
-/// To find the newest version of each table, at most this many times the size of the file is read
-/// for logs, and as much for votes and other records. Versions of a table share most of their
-/// pages, but each version is read alone.
+/// Read limit for finding the newest version of each table, as a multiple of the file size. Logs
+/// and record tables each get this limit. It is needed because each version is read separately,
+/// although versions share most of their pages.
 const READS_MAX: u64 = 16;
 
 pub struct FoundTables {
-    /// The tables in which the log was found. They show how this file stores its logs.
+    /// The tables in which the log was found. They determine the schema and layout of this file.
     pub assigned: AssignedTables,
     /// The tables of the newest commit that can be read.
     pub newest: AssignedTables,
@@ -82,7 +82,7 @@ pub fn find_tables(
         Some(slot) => read_tables(pages, slot.user)?.0,
         None => Vec::new(),
     };
-    // `log` says how the file stores its logs, and `own` has the tables of the newest commit.
+    // `log` has the schema and layout of the file, and `own` has the tables of the newest commit.
     let (mut log, own) = match find_log(pages, &tables, given)? {
         Ok(log) => (log.clone(), log),
         Err(error) => {
@@ -206,7 +206,7 @@ fn has_damaged_root(pages: &Pages, table: &Table, buffer: PageBuffer) -> Result<
 /// Finds a log that damage may hide in the newest commit, which has these `tables` and `faults`.
 /// Searches the tables `older` of the previous commit first. Then it searches all lists of tables
 /// in the file, even if no commit refers to them any more: redb copies a page to change it and
-/// leaves the old copy. In this case `older` gets the newest version of each table.
+/// leaves the old copy. In this case `older` is set to the newest version of each table.
 fn find_older_log(
     pages: &Pages,
     (tables, faults): (&[Table], &[Fault]),
@@ -227,7 +227,7 @@ fn find_older_log(
     let all = listed_tables(pages, &[])?;
     // Damaged lists may have wrong names, so they are only searched if the others have no log.
     for listed in [&listed_tables(pages, faults)?, &all] {
-        // The longest readable version of a table shows best what it is for.
+        // The longest readable version of a table is the best sample for finding its role.
         let buffer = PageBuffer::for_reads(READS_MAX);
         let longest = best_versions(listed, &[], |table| {
             Ok((!has_damaged_root(pages, table, buffer.clone())?, table.definition.rows))
@@ -244,8 +244,8 @@ fn find_older_log(
     Ok(None)
 }
 
-/// The newest version of each table that is `listed` and not `known`. `like` says how this file
-/// stores its logs.
+/// The newest version of each table that is `listed` and not `known`. `like` provides the schema
+/// and layout.
 fn newest_versions(
     pages: &Pages,
     like: &AssignedTables,
@@ -253,7 +253,7 @@ fn newest_versions(
     known: &[Table],
 ) -> Result<Vec<Table>, StoreError> {
     let buffer = PageBuffer::for_reads(READS_MAX);
-    // Logs with large entries must not use up what may be read to find the newest vote.
+    // Logs with large entries must not use up the read limit for finding the newest vote.
     let log_buffer = PageBuffer::for_reads(READS_MAX);
     best_versions(listed, known, |table| {
         let mut assigned =

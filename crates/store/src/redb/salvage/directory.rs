@@ -1,5 +1,5 @@
 //! Recovers the logs of a directory with one redb file for each group. Each file is searched
-//! separately. The name of a file says which group it holds.
+//! separately. The group's name is part of the file name.
 
 use std::collections::BTreeMap;
 use std::path::Path;

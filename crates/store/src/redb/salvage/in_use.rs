@@ -5,15 +5,15 @@
 //! region consists of blocks. A block of order n has 2^n pages of 4,096 bytes. A free page lies in
 //! a free block of one order. A row contains
 //!
-//! - the order u8 of the largest blocks, and 3 bytes without meaning;
+//! - the order u8 of the largest blocks, and 3 bytes of padding;
 //! - the number of pages u32;
 //! - for each order, the end u32 of its bits in the row (redb 2 adds a second such list);
 //! - for each order, its bits: the number of layers u32, the end u32 of each layer, and the layers.
 //!   The last layer is the number of blocks u32 and one bit for each block, which is 0 if the block
 //!   is free.
 //!
-//! Another row names the transaction that wrote this table. The table says nothing about the pages
-//! of other commits.
+//! Another row names the transaction that wrote this table. The table is valid only for that
+//! commit.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -29,7 +29,8 @@ pub struct InUse {
     regions: BTreeMap<u64, Region>,
 }
 
-/// For each order, the number of blocks in a region and where their bits are.
+/// The row of a region and, for each order, the number of blocks and the byte range of their
+/// bitmap.
 struct Region {
     row: SharedBytes,
     orders: Vec<(u64, Range<usize>)>,
@@ -108,8 +109,8 @@ impl Region {
     }
 }
 
-/// The number of blocks of an order, and where their bits are in the row. `layers` begins at
-/// `offset` in the row.
+/// The number of blocks of an order, and the byte range of their bitmap in the row. `layers` begins
+/// at `offset` in the row.
 fn last_layer(layers: &[u8], offset: usize) -> Option<(u64, Range<usize>)> {
     let count = usize::try_from(u32_at(layers, 0)?).ok()?;
     // The last layer begins where the previous one ends. A single layer begins after the number of

@@ -5,7 +5,7 @@ use crate::btree::Recovered;
 use crate::salvage::Salvaged;
 use raftlog_model::{IndexRange, LogIndex};
 
-/// Where a log begins, if the record that says so is lost.
+/// Where a log begins, if the record of the last purge is lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Begin {
     /// Entries before this index are left out.
@@ -20,11 +20,12 @@ impl Recovered {
         self.known.runs.iter().map(|(range, _)| range.count()).fold(0, u64::saturating_add)
     }
 
-    /// Decides where the log begins if no record says it, and removes the entries before that
-    /// index. Entries from `first_live` on belong to the log, because the newest commit uses them.
-    /// Earlier entries may have been purged. The recorded number of `rows`, if it is known, limits
-    /// how long the log can be. If nothing else limits where it begins (`is_bounded` is `false`),
-    /// only entries that reach `first_live` without a hole are kept.
+    /// Decides where the log begins if the record of the last purge is lost, and removes the
+    /// entries before that index. Entries from `first_live` on belong to the log, because the
+    /// newest commit uses them. Earlier entries may have been purged. The recorded number of
+    /// `rows`, if it is known, limits how long the log can be. If nothing else limits where it
+    /// begins (`is_bounded` is `false`), only entries that reach `first_live` without a hole are
+    /// kept.
     pub fn find_begin(
         &mut self,
         first_live: Option<LogIndex>,

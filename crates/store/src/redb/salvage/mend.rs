@@ -1,6 +1,6 @@
 //! Corrects a page or a commit slot in which a single byte is wrong.
 //!
-//! The parent of a page stores the page's checksum of 128 bits. raftlog changes one byte after the
+//! The parent of a page stores the page's 128-bit checksum. raftlog changes one byte after the
 //! other until the page matches this checksum, which proves the correction. If many pages are
 //! damaged or a page is long, raftlog only flips single bits, because trying all values of every
 //! byte would take too long. Only pages that the newest commit uses are corrected.
@@ -18,14 +18,14 @@ use crate::{Level, StoreError};
 use raftlog_model::Place;
 
 /// Maximum number of bytes that are hashed for one file. This takes a second or two. It is enough
-/// to flip single bits in some hundred pages, or to try all values of every byte in a few pages.
+/// to flip single bits in a few hundred pages, or to try all values of every byte in a few pages.
 const HASHED_BYTES_MAX: u64 = 16 << 30;
 
-/// Whether several bits of the wrong byte may be wrong, and not just one.
+/// Argument of [`correct_byte`]: try all values of each byte, not just single-bit flips.
 const ANY_BITS: bool = true;
 
-/// Reads the header. Corrects one wrong byte in each commit slot, and returns where these bytes
-/// are.
+/// Reads the header. Corrects one wrong byte in each commit slot, and returns the offsets of the
+/// corrected bytes.
 pub fn read_header(bytes: &[u8]) -> (Option<Header>, Vec<u64>) {
     let (mut bytes, mut mended) = (bytes.to_vec(), Vec::new());
     for (slot, at) in SLOTS_AT.into_iter().enumerate() {
@@ -70,7 +70,7 @@ fn correct_byte(
 }
 
 /// Corrects every page that `commit` uses and that has one wrong byte, until the limit for hashing
-/// is reached. Returns the places of the corrected pages.
+/// is reached. Returns the locations of the corrected pages.
 pub fn mend(pages: &mut Pages, commit: &Slot) -> Result<Vec<Place>, StoreError> {
     let (mut mended, mut tried) = (Vec::new(), BTreeSet::new());
     let mut budget = HASHED_BYTES_MAX;

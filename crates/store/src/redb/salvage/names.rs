@@ -33,14 +33,13 @@ pub struct CompletedTables {
     pub older: Vec<Table>,
     /// Groups whose names are lost and that got new names.
     pub renamed_groups: BTreeSet<GroupId>,
-    /// Parts of the only log, if its root page is lost too.
+    /// Subtrees of the only log, if its root page is lost too.
     pub parts: Vec<Table>,
 }
 
 /// Finds the logs that are in no list of tables, and adds them to the tables of the `newest`
 /// commit, which had `table_count` tables. If the file does not record which pages this commit
-/// uses, the logs are added to the `older` tables instead. `like` says how this file stores its
-/// logs.
+/// uses, the logs are added to the `older` tables instead. `like` provides the schema and layout.
 pub fn complete_tables(
     unlisted: &UnlistedTables<'_>,
     (newest, older): (Vec<Table>, Vec<Table>),
@@ -121,7 +120,8 @@ pub fn layout_by_contents(
 }
 
 impl CompletedTables {
-    /// Adds logs of the newest commit. A log gets a known name if no other log fits that name.
+    /// Adds logs of the newest commit. A log gets a known name if it matches only that name, and no
+    /// other log does.
     fn add_logs(
         &mut self,
         logs: Vec<UnlistedLog>,

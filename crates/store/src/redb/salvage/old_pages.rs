@@ -23,12 +23,12 @@ use raftlog_model::{LogIndex, StableMap, StableValue};
 /// Shape of a table with text as keys and values of any length.
 const RECORDS: Shape = Shape { what: CONF_PAGE_NAME, ..TABLE_TREE };
 
-/// Number of recently read children that are remembered. Many old branches name the same child,
+/// Number of recently read children that are remembered. Many old branches refer to the same child,
 /// which is then read only once.
 const RECENT_MAX: usize = 1 << 16;
 
-/// Children that were read recently. A branch may name the same page with another checksum: that is
-/// another child.
+/// Children that were read recently. The same page number with a different checksum is a different
+/// child.
 pub struct RecentChildren(Vec<Option<Child>>);
 
 impl Default for RecentChildren {
@@ -48,18 +48,18 @@ impl RecentChildren {
 /// Pages of this size or more are read only once to compare their checksums.
 const LONG_BYTES: u64 = 64 << 10;
 
-/// The checksums of long pages. Old branches may name the same page with many different checksums,
-/// and reading a long page for each of them would take too long.
+/// The checksums of long pages. Old branches may refer to the same page with many different
+/// checksums, and reading a long page for each of them would take too long.
 #[derive(Default)]
 pub struct LongPages {
-    /// The checksum of the bytes that a page really has, by offset and order of the page. `None` if
-    /// the page need not be read again.
+    /// The computed checksum of each page, by offset and order. `None` if the page need not be read
+    /// again.
     checksums: BTreeMap<(u64, u8), Option<u128>>,
 }
 
 impl LongPages {
-    /// Whether `child` is worth reading: it is short, or it is the first child with the checksum
-    /// that its page really has. All pages must have the same `shape`.
+    /// Whether `child` is worth reading: it is short, or it is the first child whose checksum
+    /// matches its page. All pages must have the same `shape`.
     pub fn is_worth_reading(
         &mut self,
         pages: &Pages,
@@ -104,9 +104,9 @@ pub fn children_of(page: &[u8]) -> impl Iterator<Item = Child> + '_ {
     })
 }
 
-/// For each index that `recovered` misses, finds the newest entry in a leaf whose checksum is
-/// stored in some branch or list of tables. The memory grows with the missing entries, not with the
-/// file.
+/// For each index that is missing from `recovered`, finds the newest entry in a leaf whose checksum
+/// is stored in some branch or list of tables. Memory use grows with the missing entries, not with
+/// the file.
 pub fn newest_entries(
     pages: &Pages,
     log: &GroupLog,
@@ -157,9 +157,9 @@ pub fn find_checksums(
     Ok(found)
 }
 
-/// Searches all pages for records that say through which index the log was purged. Returns the
-/// highest such index below `first`. Nothing proves these pages, so the index is only used to leave
-/// entries out, never to add any.
+/// Searches all pages for records of the last purged index. Returns the highest such index below
+/// `first`. No checksum confirms these pages, so the index is only used to leave entries out, never
+/// to add any.
 pub fn purged_index_below(
     pages: &Pages,
     assigned: &AssignedTables,

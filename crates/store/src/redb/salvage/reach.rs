@@ -35,8 +35,8 @@ pub fn runs_in(leaf: &Leaf, log: &GroupLog) -> Vec<LeafRun> {
     LeafRun::of_entries(entries, leaf.child())
 }
 
-/// Reads the entries of a run, in ascending order. Entries that are gone are left out. Entries
-/// are gone only if another program writes the file in spite of the lock.
+/// Reads the entries of a run, in ascending order. Entries that have disappeared since the search
+/// are left out, which only happens if another program writes the file in spite of the lock.
 pub fn read_run(pages: &Pages, log: &GroupLog, run: &LeafRun) -> Vec<Result<Located, StoreError>> {
     let leaf = match pages.node(run.leaf, &log.table.shape(LOG_PAGE_NAME)) {
         Ok(Node::Leaf(leaf)) => leaf,
@@ -74,7 +74,7 @@ pub fn runs_of_log(
     Ok((runs, begin))
 }
 
-/// The bytes of a page, which may be damaged, or none if it lies outside the file.
+/// The bytes of a page, which may be damaged, or an empty buffer if it lies outside the file.
 fn read_unchecked(pages: &Pages, page: PageNumber) -> Result<Vec<u8>, StoreError> {
     match pages.locate(page) {
         Ok(offset) => pages.read(offset, page.size_bytes()),
@@ -82,13 +82,14 @@ fn read_unchecked(pages: &Pages, page: PageNumber) -> Result<Vec<u8>, StoreError
     }
 }
 
-/// Whether a page is inside the file and is visited for the first time. `seen` has the places of
-/// the visited pages, because in a crafted file several page numbers can mean the same page.
+/// Whether a page is inside the file and is visited for the first time. `seen` tracks pages by
+/// offset, because in a crafted file several page numbers can refer to the same page.
 fn is_first_visit(pages: &Pages, page: PageNumber, seen: &mut PageSet) -> bool {
     pages.locate(page).is_ok_and(|offset| seen.add(offset / PAGE_BYTES))
 }
 
-/// The checksum of the bytes that a page has. The parent of a damaged page stores another checksum.
+/// Computes the checksum of a page. If the page is damaged, this differs from the one in its
+/// parent.
 pub fn checksum_of(bytes: &[u8], shape: &Shape) -> Option<u128> {
     let end = used_bytes(bytes, shape)?;
     Some(checksum(bytes.get(..end)?))
@@ -219,7 +220,7 @@ impl Search<'_> {
     }
 
     /// The entries below a page in ascending order. Nothing is returned if a page is damaged, or if
-    /// a row is no entry.
+    /// a row is not an entry.
     fn read_subtree(
         &self,
         log: &GroupLog,

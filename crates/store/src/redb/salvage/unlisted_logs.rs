@@ -36,7 +36,7 @@ impl LogForm {
         LogForm { key: logs.key, value: logs.value, codec: tables.schema.codec }
     }
 
-    /// The forms with the encoding that the operator named. If none was named, the forms with every
+    /// The forms to try: those with the encoding that the operator named, or else with every
     /// encoding that cannot be confused with the values of other programs.
     pub fn all(given: &RedbSchema) -> Vec<LogForm> {
         let schema = given.schema.as_deref().and_then(schemas::named);

@@ -24,12 +24,12 @@ const OLD_TABLES_MAX: usize = 1 << 16;
 /// different lengths.
 const WIDTHS: [Option<usize>; 3] = [Some(8), Some(16), None];
 
-/// What the search for missing tables needs to know about the file.
+/// The state of the search for missing tables.
 pub struct UnlistedTables<'p> {
     pub pages: &'p Pages,
     /// The pages that the newest commit uses, if that is known.
     pub in_use: Option<InUse>,
-    /// Pages that a branch names. They are no roots.
+    /// Pages that a branch refers to, and that therefore cannot be roots.
     with_parent: PageSet,
     /// Checksums of long pages, for each of [`WIDTHS`].
     long: [LongPages; WIDTHS.len()],
@@ -107,8 +107,7 @@ impl<'p> UnlistedTables<'p> {
         Ok(unlisted)
     }
 
-    /// Remembers that a branch names this page, unless the page has another checksum than the
-    /// branch stores for it.
+    /// Marks a page as having a parent, if it matches the checksum that the parent stores for it.
     fn add_child(&mut self, child: Child) -> Result<(), StoreError> {
         let Ok(offset) = self.pages.locate(child.page) else { return Ok(()) };
         if self.may_be_root(offset) && self.recent.add(child) && self.has_right_checksum(child)? {

@@ -1,5 +1,5 @@
-//! Lets the redb packages store a database in a file of the VFS. `redb2` is redb 2, which writes an
-//! older file format.
+//! Implements the storage backend traits of the redb crates on top of the virtual file system.
+//! `redb2` is redb 2, which writes an older file format.
 
 use std::fmt;
 use std::io;

@@ -1,5 +1,5 @@
-//! Decides in which tables a group is written, and refuses groups that a schema cannot hold. Both
-//! happen before anything is written.
+//! Decides in which tables a group is written, and refuses groups that a schema cannot hold.
+//! [`refuse_group`] runs the same checks before anything is written.
 
 use std::path::Path;
 
@@ -12,7 +12,7 @@ use crate::redb::sink::directory::{file_name, group_in_file};
 use crate::{RedbFormat, StoreError};
 use raftlog_model::{ByteOrder, GroupId, LogState};
 
-/// What to do with a log that a schema cannot hold.
+/// The advice for a log that a schema cannot hold.
 const USE_DEFAULT_SCHEMA: &str = "write it in the default schema: --to-redb-schema raft-boltdb";
 
 #[derive(Clone, Copy)]

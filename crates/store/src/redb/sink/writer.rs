@@ -1,4 +1,4 @@
-//! Writes rows through the two versions of the redb package that raftlog uses.
+//! Writes rows through the two versions of the redb crate that raftlog uses.
 
 use std::cell::Cell;
 use std::cmp::Ordering;
@@ -14,7 +14,7 @@ use crate::redb::sink::{TableRows, Transaction};
 /// Memory for cached pages. The default of redb is 1 GiB.
 const CACHE_BYTES: usize = 16 << 20;
 
-/// A database that takes rows. Dropping it closes it.
+/// A database that is open for writing. Dropping it closes it.
 pub trait Writer {
     fn write(&mut self, batch: &Transaction) -> io::Result<()>;
 }
@@ -52,7 +52,7 @@ thread_local! {
         const { Cell::new(Types { key: KeyForm::Bytes, key_width: None, names: [""; 2] }) };
 }
 
-/// Places in [`Types::names`].
+/// Indexes into [`Types::names`].
 const KEY: usize = 0;
 const VALUE: usize = 1;
 
@@ -66,7 +66,7 @@ struct Stored<const PART: usize>;
 
 /// The code that both versions share. The last argument is code that appends `rows` to `table`. It
 /// runs only if all keys in the table are lower than those of `rows`. Rows that this code does not
-/// take are inserted by key.
+/// consume are inserted by key.
 macro_rules! version {
     ($module:ident, $redb:ident, $is_redb_2:literal, |$table:ident, $rows:ident| $append:expr) => {
         mod $module {
