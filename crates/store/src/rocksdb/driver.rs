@@ -1,4 +1,4 @@
-//! Recognises and opens databases of RocksDB that hold Raft logs.
+//! Recognises and opens RocksDB databases that hold Raft logs.
 //!
 //! SOFAJRaft, the Raft library of Nacos, has one directory for each group. In it, `log` is the
 //! database with the entries, and `meta-data` has the term and the vote.
@@ -40,8 +40,8 @@ fn is_database(names: &[PathBuf]) -> bool {
     has_known_file && !has(&|name| name.starts_with("marker."))
 }
 
-/// Where the groups of SOFAJRaft have their databases, even if a database is missing. `names` are
-/// the paths in the directory of the groups.
+/// The database path of each SOFAJRaft group, even if the database is missing. `names` lists the
+/// directory that contains the groups.
 fn groups_in(fs: &dyn Fs, names: &[PathBuf]) -> Vec<PathBuf> {
     let is_there = |path: &Path| fs.symlink_metadata(path).is_ok();
     let has_log = |dir: &Path| {
@@ -60,20 +60,20 @@ fn groups_in(fs: &dyn Fs, names: &[PathBuf]) -> Vec<PathBuf> {
     names.iter().filter(is_group).map(|dir| dir.join(LOG)).collect()
 }
 
-/// Whether SOFAJRaft has its log in the directory `log`, even if nothing is left of the log.
+/// Whether `log` is the log directory of a SOFAJRaft group, even if it is empty or missing.
 fn is_of_sofa(fs: &dyn Fs, log: &Path) -> bool {
     log.ends_with(LOG) && layouts::of_file_beside(fs, log).is_some()
 }
 
-/// Where the group in `dir` should have its log. `None` if the log is there, or if `dir` is no
-/// group of SOFAJRaft.
+/// Where the group in `dir` should have its log. `None` if the log is there, or if `dir` is not a
+/// SOFAJRaft group.
 fn missing_log(fs: &dyn Fs, dir: &Path, names: &[PathBuf]) -> Option<PathBuf> {
     let has = |wanted: &str| names.iter().any(|path| name_of(path) == wanted);
     let log = dir.join(LOG);
     (has(META) && !has(LOG) && is_of_sofa(fs, &log)).then_some(log)
 }
 
-/// Whether Nacos has the log of a group in the directory `log`.
+/// Whether the path `log` is where Nacos keeps the log of a group.
 pub(super) fn is_log_of_nacos(log: &Path) -> bool {
     log.ends_with(LOG) && log.ancestors().nth(2).is_some_and(|groups| groups.ends_with(NACOS))
 }

@@ -1,4 +1,4 @@
-//! Reads the entries of one Raft log in index order.
+//! Reads the entries of one Raft log in a RocksDB database, in index order.
 
 use crate::codec::{DecodedHead, ValueCodec, entry_faults};
 use crate::rocksdb::database::{Database, Row, Rows};

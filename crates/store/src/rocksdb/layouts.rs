@@ -1,6 +1,6 @@
 //! How programs store their Raft logs in RocksDB. To support another program, add its layout to
-//! [`ALL`]. A database of RocksDB consists of column families: named sets of rows, each a key with
-//! a value.
+//! [`ALL`]. A RocksDB database consists of column families: named sets of rows, each a key with a
+//! value.
 
 use std::path::{Path, PathBuf};
 
@@ -46,8 +46,8 @@ pub enum Keys {
 pub enum StatePlace {
     /// Every row of a column family.
     Family(&'static str),
-    /// A column family, and a key whose value is the first index of the log. Rows of lower entries
-    /// may still exist, but count as deleted.
+    /// A column family, and a key whose value is the first index of the log. Rows with lower
+    /// indexes may still exist, but count as deleted.
     FirstIndex(&'static str, &'static str),
     /// A file beside the database, and the stable key under which raftlog stores its contents.
     File(&'static str, &'static str),
@@ -212,8 +212,8 @@ pub fn of(sample: &Sample) -> Option<(&'static Layout, ValueCodec)> {
         let codec_of_row = |row| layout.codecs.iter().find(|codec| layout.proves(**codec, row));
         Some((layout, *sample.rows.iter().find_map(codec_of_row)?))
     });
-    // Without rows, the column families decide. Every database has the family `default`, which
-    // alone shows nothing.
+    // Without rows, the column families decide. Every database has the family `default`, so that
+    // one alone identifies no layout.
     if sample.rows.is_empty() && sample.families.len() > 1 {
         let layout = matching().next()?;
         return Some((layout, *layout.codecs.first()?));
@@ -263,7 +263,7 @@ impl Layout {
     }
 }
 
-/// The encoding of logs with this schema. The logs may have been converted to another format since.
+/// The encoding of logs with this schema, even if they have been converted to another format.
 /// `None` for openraft, which has several encodings: its logs have the name of their encoding as
 /// schema.
 pub fn codec_of(schema: &str) -> Option<ValueCodec> {

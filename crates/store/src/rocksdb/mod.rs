@@ -1,4 +1,4 @@
-//! Raft logs in databases of RocksDB. `database` reads any such database. `layouts` describes how
+//! Raft logs in RocksDB databases. `database` reads any such database. `layouts` describes how
 //! SOFAJRaft (and therefore Nacos), openraft's stores, d-engine and TiKV's old raftdb arrange their
 //! logs in it.
 

@@ -24,7 +24,7 @@ struct LogRows {
     first: LogIndex,
     last: LogIndex,
     entries: u64,
-    /// Whether any of the entries is still valid.
+    /// Whether any of the entries is live (neither replaced nor deleted).
     is_live: bool,
 }
 
@@ -32,7 +32,7 @@ struct LogRows {
 /// single record for the part.
 fn records(part: Part<'_>, layout: &Layout) -> Vec<Record> {
     let mut logs = BTreeMap::<GroupId, LogRows>::new();
-    // A part is out of date if it has rows and newer ones have replaced them all.
+    // A part is superseded if it has rows and newer ones have replaced them all.
     let mut is_live = part.rows.is_empty();
     for PartRow { family, key, is_put, is_live: row_is_live } in &part.rows {
         is_live |= row_is_live;

@@ -1,4 +1,5 @@
-//! Reads a database with one or many Raft logs. TiKV has many; it calls a Raft group a region.
+//! Reads a RocksDB database with one or many Raft logs as a [`Store`]. TiKV has many; it calls a
+//! Raft group a region.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -28,12 +29,13 @@ use raftlog_model::{
 };
 use raftlog_vfs::{Fs, Held};
 
-/// Largest file beside a database that is read. Such files only contain a few numbers.
+/// Maximum number of bytes that are read from a file beside the database. Such files only contain a
+/// few numbers.
 const FILE_BYTES_MAX: usize = 64 << 10;
 /// The stable key under which a region of TiKV has its HardState, as TiKV encodes it.
 const HARD_STATE: &[u8] = b"hard_state";
 
-/// The region of a log that is the only one in its database.
+/// The region number that is used if the database has only one log.
 const NO_REGION: u64 = 0;
 
 /// A single iteration over the rows of all regions.
@@ -69,7 +71,7 @@ pub struct RocksDbStore {
     faults: Vec<Fault>,
     /// Ids of the cluster and the store of a TiKV, if known.
     ident: Option<(u64, u64)>,
-    /// The lock. While it is held, no server can write.
+    /// Keeps servers from writing while the store is open.
     _lock: Option<Box<dyn Held>>,
 }
 
@@ -78,7 +80,7 @@ struct Group {
     /// The number of the region; 0 if the database has only one log.
     region: u64,
     state: LogState,
-    /// The state from which TiKV starts a region.
+    /// TiKV's `RaftLocalState` of the region: its hard state and last index.
     local: Option<LocalState>,
     /// What TiKV stores about the region outside the log.
     applied: Applied,
@@ -138,7 +140,7 @@ impl RocksDbStore {
     }
 
     /// Warns about deleting the directory of a log that SOFAJRaft cannot use. Operators are often
-    /// advised to do that. The warning says what they would lose.
+    /// advised to do that, so the warning lists what they would lose.
     fn deletion_warning(&self, fs: &dyn Fs, dir: &Path) -> Option<Fault> {
         let state = &self.groups.get(&GroupId::Unnamed)?.state;
         let behaviour = match (self.database.is_refused(), self.database.is_gone()) {
@@ -336,7 +338,8 @@ impl RocksDbStore {
         Ok(())
     }
 
-    /// Adds what TiKV has applied of each region, and reports the regions that prevent its start.
+    /// Adds TiKV's apply state of each region, and reports the regions that keep TiKV from
+    /// starting.
     fn read_applied(&mut self, tikv: TikvDatabase) -> Result<(), StoreError> {
         self.ident = tikv.ident;
         self.faults.extend(tikv.faults);
@@ -416,8 +419,8 @@ fn file_beside(
     Ok(Some((SharedBytes::from(bytes), place)))
 }
 
-/// The fault for a group of SOFAJRaft with entries, but without its file for term and vote. If
-/// `dir` was copied alone, this is no fault.
+/// The fault for a group of SOFAJRaft with entries, but without its file for term and vote. `None`
+/// if `dir` was copied without the rest of its group.
 fn missing_vote_fault(fs: &dyn Fs, dir: &Path) -> Option<Fault> {
     let is_there = |name: &str| fs.symlink_metadata(&path_beside(dir, name)).is_ok();
     // Whether `dir` is still in the directory of its group. Only Nacos has a known path for that.
@@ -431,8 +434,8 @@ fn missing_vote_fault(fs: &dyn Fs, dir: &Path) -> Option<Fault> {
     (dir.ends_with("log") && is_in_group).then(|| fault.in_group(&GroupId::Unnamed))
 }
 
-/// The fault for a log of SOFAJRaft that does not continue its newest snapshot. If `dir` was copied
-/// without the snapshots, this is no fault.
+/// The fault for a log of SOFAJRaft that does not continue its newest snapshot. `None` if `dir` was
+/// copied without the snapshots.
 fn missing_snapshot_fault(fs: &dyn Fs, dir: &Path, bounds: Option<IndexRange>) -> Option<Fault> {
     let before = bounds?.first().previous().filter(|before| *before > LogIndex(0))?;
     let folder = path_beside(dir, "../snapshot");
@@ -556,7 +559,7 @@ impl Store for RocksDbStore {
         group.map_or(Vec::new(), |group| group.applied.region.members.clone())
     }
 
-    /// Opening the store has already checked the write-ahead logs, the MANIFEST and the ends of
+    /// Opening the store has already checked the write-ahead logs, the MANIFEST and the footers of
     /// the tables.
     fn check(
         &self,

@@ -1,4 +1,5 @@
-//! Write batches, the records of a write-ahead log. A batch contains operations on rows.
+//! Parses write batches, the records of a RocksDB write-ahead log. A batch is a list of puts and
+//! deletions.
 
 use crate::rocksdb::database::manifest::string;
 use raftlog_model::FaultKind;
@@ -10,7 +11,7 @@ use raftlog_model::bytes::{Cursor, Overlong};
 pub enum Kind {
     Delete,
     Put,
-    /// Deletes all keys from the key of the operation up to its value, which is excluded.
+    /// Deletes a range of keys. The operation's key is the start, and its value the exclusive end.
     DeleteRange,
     /// An operation that Raft logs do not use.
     Other(u8),
@@ -19,7 +20,7 @@ pub enum Kind {
 impl Kind {
     pub fn of(code: u8) -> Kind {
         match code {
-            // 7 deletes a key that was written only once.
+            // 7 is `SingleDelete`, for a key that was written only once.
             0 | 7 => Kind::Delete,
             1 => Kind::Put,
             15 => Kind::DeleteRange,
@@ -50,7 +51,7 @@ pub fn operations(record: &[u8]) -> Result<Vec<Operation<'_>>, FaultKind> {
     let mut operations = Vec::new();
     while !cursor.is_empty() {
         let code = cursor.u8("operation")?;
-        // An operation has another code if it names its column family.
+        // Operations that name their column family have separate codes.
         let (code, has_family) = match code {
             4 => (0, true),
             5 => (1, true),
@@ -67,7 +68,7 @@ pub fn operations(record: &[u8]) -> Result<Vec<Operation<'_>>, FaultKind> {
                 string(&mut cursor, "a write batch")?;
                 continue;
             }
-            // A marker of transactions. It has no effect.
+            // `kTypeNoop`, a placeholder that transactions write.
             13 => continue,
             other => {
                 return Err(FaultKind::Field {

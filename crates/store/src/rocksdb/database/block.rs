@@ -1,5 +1,5 @@
-//! Reads the blocks of a table and the rows in them. RocksDB stores a key without the first bytes
-//! that it shares with the key before it.
+//! Reads the blocks of a RocksDB table (an SST file) and the rows in them. Keys are
+//! prefix-compressed: a key is stored without the prefix that it shares with the previous key.
 
 use std::io::Read;
 use std::ops::Range;
@@ -12,8 +12,9 @@ use raftlog_model::{Code, Fault, FaultKind, IoError, Place, SharedBytes};
 
 /// Bytes after a block: its compression type and its checksum.
 pub const TRAILER_BYTES: u64 = 5;
-/// Largest block that is unpacked. RocksDB ends a block after a few KiB, but never splits a value.
-const PLAIN_BYTES_MAX: u64 = 256 << 20;
+/// Maximum size of a decompressed block. RocksDB ends a block after a few KiB, but never splits a
+/// value.
+const DECOMPRESSED_BYTES_MAX: u64 = 256 << 20;
 /// Highest compression ratio of LZ4 and Snappy.
 const RATIO_MAX: u64 = 255;
 
@@ -32,7 +33,7 @@ impl Handle {
         })
     }
 
-    /// The place of the block with its trailer.
+    /// The location of the block, including its trailer.
     pub fn place(self, source: &Source) -> Place {
         source.place(self.offset_bytes, self.len_bytes.saturating_add(TRAILER_BYTES))
     }
@@ -63,8 +64,7 @@ impl BlockChecksums {
 pub struct Block {
     pub bytes: SharedBytes,
     pub place: Place,
-    /// Whether the block is not compressed in the file.
-    is_plain: bool,
+    is_uncompressed: bool,
 }
 
 impl Block {
@@ -101,15 +101,17 @@ impl Block {
             return Err(wrong(FaultKind::Checksum { what, expected, found }));
         }
         let compression = bytes.pop().unwrap_or(0);
-        let is_plain = compression == 0;
-        let bytes = if is_plain { bytes } else { unpack(compression, &bytes).map_err(wrong)? };
-        Ok(Block { bytes: SharedBytes::from(bytes), place, is_plain })
+        let is_uncompressed = compression == 0;
+        let bytes =
+            if is_uncompressed { bytes } else { decompress(compression, &bytes).map_err(wrong)? };
+        Ok(Block { bytes: SharedBytes::from(bytes), place, is_uncompressed })
     }
 
-    /// The place of the bytes `range` in the file. For a compressed block, this is the whole block.
+    /// The location in the file of `range` within this block. For a compressed block, this is the
+    /// whole block.
     pub fn place_of(&self, range: &Range<usize>) -> Place {
         let mut place = self.place.clone();
-        if self.is_plain {
+        if self.is_uncompressed {
             place.offset_bytes = place.offset_bytes.saturating_add(range.start as u64);
             place.len_bytes = range.len() as u64;
         }
@@ -117,16 +119,16 @@ impl Block {
     }
 }
 
-/// Unpacks a block. `compression` is RocksDB's number of the method: 1 is Snappy, 4 and 5 are LZ4,
-/// and 7 is Zstandard.
-fn unpack(compression: u8, packed: &[u8]) -> Result<Vec<u8>, FaultKind> {
+/// Decompresses a block. `compression` is RocksDB's number of the method: 1 is Snappy, 4 and 5 are
+/// LZ4, and 7 is Zstandard.
+fn decompress(compression: u8, packed: &[u8]) -> Result<Vec<u8>, FaultKind> {
     let invalid = |found: String| FaultKind::Field {
         what: "a packed block",
         expected: "a block that can be unpacked".to_owned(),
         found,
     };
     let check_len = |len: u64, ratio: u64| {
-        let limit = (packed.len() as u64).saturating_mul(ratio).min(PLAIN_BYTES_MAX);
+        let limit = (packed.len() as u64).saturating_mul(ratio).min(DECOMPRESSED_BYTES_MAX);
         let too_large =
             FaultKind::Bounds { what: "length of an unpacked block", value: len, limit };
         usize::try_from(len).ok().filter(|_| len <= limit).ok_or(too_large)
@@ -156,7 +158,7 @@ fn unpack(compression: u8, packed: &[u8]) -> Result<Vec<u8>, FaultKind> {
     let mut bytes = Vec::new();
     if compression == 7 {
         // Zstandard has no highest compression ratio, so memory is only allocated for bytes that
-        // are really unpacked.
+        // are actually decompressed.
         let len = check_len(len, u64::MAX)?;
         let decoder = ruzstd::decoding::StreamingDecoder::new(cursor.rest());
         let decoder = decoder.map_err(|error| invalid(error.to_string()))?;

@@ -1,4 +1,4 @@
-//! Checksums of records and of blocks.
+//! The checksums that RocksDB uses for log records and table blocks.
 
 use raftlog_model::bytes::crc32c_resumed;
 use xxhash_rust::{xxh3::xxh3_64, xxh32::xxh32, xxh64::xxh64};
@@ -43,13 +43,13 @@ impl Checksum {
     }
 }
 
-/// The lower half of a number.
+/// The low 32 bits of a number.
 pub fn low(number: u64) -> u32 {
     u32::try_from(number & u64::from(u32::MAX)).unwrap_or(u32::MAX)
 }
 
-/// A CRC-32C as RocksDB stores it. RocksDB modifies the value, because a CRC over bytes that
-/// contain their own CRC is weak.
+/// A CRC-32C as RocksDB stores it. RocksDB masks the value, because a CRC over bytes that contain
+/// their own CRC is weak.
 pub fn crc32c_masked(bytes: &[u8]) -> u32 {
     crc32c_resumed(0, bytes).rotate_right(15).wrapping_add(0xa282_ead8)
 }

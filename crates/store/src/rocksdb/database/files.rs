@@ -1,5 +1,6 @@
-//! Lists the files of a database: tables, write-ahead logs, and the MANIFEST and OPTIONS files. An
-//! OPTIONS file has the settings of the database. `LOG` is text: messages about the database.
+//! Lists the files of a RocksDB database: tables, write-ahead logs, and the MANIFEST and OPTIONS
+//! files. An OPTIONS file has the settings of the database. `LOG` is RocksDB's info log, a text
+//! file with diagnostic messages.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -12,14 +13,14 @@ use raftlog_vfs::{FileKind, Fs};
 
 /// Prefix of the names of OPTIONS files.
 const OPTIONS: &str = "OPTIONS-";
-/// Maximum number of bytes that are read of an OPTIONS file. Each column family takes a few KiB of
-/// the file.
+/// Maximum number of bytes that are read from an OPTIONS file. Each column family takes a few KiB
+/// of the file.
 const OPTIONS_BYTES_MAX: usize = 4 << 20;
-/// Prefix of the names of the current and older files with messages.
-const MESSAGES: &str = "LOG";
-/// Maximum number of bytes that are read of such a file. The messages about column families are
+/// Prefix of the names of the current and older info logs.
+const INFO_LOG: &str = "LOG";
+/// Maximum number of bytes that are read from an info log. The messages about column families are
 /// near its beginning.
-const MESSAGES_BYTES_MAX: usize = 1 << 20;
+const INFO_LOG_BYTES_MAX: usize = 1 << 20;
 
 pub struct Files {
     pub dir: PathBuf,
@@ -115,8 +116,8 @@ impl Files {
         Ok(String::from_utf8_lossy(&bytes).into_owned())
     }
 
-    /// The numbers and names of the column families in the messages of RocksDB, including dropped
-    /// ones. Such a message contains `Column family [logs] (ID 1)`. A file that cannot be read is
+    /// The numbers and names of the column families in RocksDB's info logs, including dropped ones.
+    /// Such a message contains `Column family [logs] (ID 1)`. A file that cannot be read is
     /// skipped, because the database does not need it.
     pub fn families_in_messages(&self, fs: &dyn Fs) -> BTreeMap<u32, String> {
         let family = |line: &str| {
@@ -127,8 +128,8 @@ impl Files {
         let mut found = BTreeMap::new();
         for StoreFile { path, .. } in &self.live {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
-            if name.starts_with(MESSAGES) {
-                let bytes = bytes_at(fs, path, 0, MESSAGES_BYTES_MAX).ok().flatten();
+            if name.starts_with(INFO_LOG) {
+                let bytes = bytes_at(fs, path, 0, INFO_LOG_BYTES_MAX).ok().flatten();
                 let bytes = bytes.unwrap_or_default();
                 found.extend(String::from_utf8_lossy(&bytes).lines().filter_map(family));
             }

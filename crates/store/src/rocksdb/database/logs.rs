@@ -1,5 +1,5 @@
-//! Reads the write-ahead logs, which hold the newest rows: those that are not in a table yet.
-//! Memory holds the key of each row and the position of its value; values stay in the files.
+//! Reads the write-ahead logs of RocksDB, which hold the rows that have not been flushed to a table
+//! yet. Memory holds the key of each row and the position of its value; values stay in the files.
 
 use std::collections::btree_map::Range;
 use std::collections::{BTreeMap, BTreeSet};
@@ -40,7 +40,7 @@ pub struct LoggedRow {
 /// The rows of one column family in the logs.
 #[derive(Default)]
 pub struct LoggedRows {
-    /// The number of the first log with new rows of this family.
+    /// The number of the first log with unflushed rows of this family.
     first_log: u64,
     /// Only keys with this prefix are needed.
     prefix: &'static [u8],
@@ -164,8 +164,8 @@ impl Log {
         }
     }
 
-    /// Reads a value in this log. If the value continues in the next block, that block begins with
-    /// a header.
+    /// Reads a value in this log. If the value continues in the next block, the header at the start
+    /// of that block is skipped.
     pub fn value(&self, value: LoggedValue) -> Result<SharedBytes, StoreError> {
         let mut remaining = usize::try_from(value.len_bytes).unwrap_or(usize::MAX);
         let (mut bytes, mut at) = (Vec::with_capacity(remaining), value.offset_bytes);

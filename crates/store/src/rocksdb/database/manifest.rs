@@ -1,6 +1,6 @@
-//! Reads `CURRENT` and the MANIFEST. The MANIFEST lists the column families, their tables, and the
-//! first write-ahead log whose rows are not in tables yet. It is a series of changes (edits) to an
-//! empty database.
+//! Reads `CURRENT` and the MANIFEST of a RocksDB database. The MANIFEST lists the column families,
+//! their tables, and the first write-ahead log whose rows are not in tables yet. It is a series of
+//! changes (edits) to an empty database.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -29,7 +29,7 @@ pub struct Family {
     pub name: String,
     /// Rows in logs with lower numbers are also in tables.
     pub log_number: u64,
-    /// The name of the order of its keys.
+    /// The name of the comparator that orders its keys.
     pub comparator: Option<String>,
     /// Its live tables by number.
     pub tables: BTreeMap<u64, TableFile>,
@@ -87,7 +87,8 @@ struct Edit {
     removed: Vec<u64>,
     added: Vec<TableFile>,
     adds_blob_file: bool,
-    /// How many more edits belong to the same group. The group is only valid if all of them exist.
+    /// How many more edits belong to the same atomic group. The group is only valid if all of them
+    /// exist.
     remaining_in_group: Option<u64>,
 }
 
@@ -237,7 +238,7 @@ impl Manifest {
     }
 }
 
-/// Reads a string that follows its length.
+/// Reads a string with a varint length prefix.
 pub(super) fn string<'b>(
     cursor: &mut Cursor<'b>,
     what: &'static str,
@@ -339,7 +340,7 @@ fn skip_blob_file(cursor: &mut Cursor<'_>, kind: u64) -> Result<(), FaultKind> {
     Ok(())
 }
 
-/// Reads an added table. `kind` is the tag before it, which shows the form.
+/// Reads an added table. `kind` is the tag before it, which determines its encoding.
 fn read_added_table(cursor: &mut Cursor<'_>, kind: u64) -> Result<TableFile, FaultKind> {
     let mut number = |what| cursor.varint(what, Overlong::Accept);
     let mut table = TableFile {

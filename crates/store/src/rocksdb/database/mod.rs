@@ -1,11 +1,10 @@
-//! Reads databases of RocksDB without using RocksDB. Writes nothing and takes no lock.
+//! Reads RocksDB databases without the RocksDB library. Writes nothing and takes no lock.
 //!
 //! A database consists of column families: named sets of rows, each a key with a value. RocksDB
-//! writes new rows to write-ahead logs and later copies them to tables, which are sorted files. In
-//! this module, a log is always a write-ahead log. The MANIFEST lists column families and tables,
-//! and `CURRENT` names the MANIFEST. Each write has a sequence number. Of the versions of a row,
-//! the one with the highest number is live; the others remain in the files until RocksDB removes
-//! them.
+//! writes new rows to write-ahead logs and later flushes them to tables (sorted SST files). In this
+//! module, a log is always a write-ahead log. The MANIFEST lists column families and tables, and
+//! `CURRENT` names the MANIFEST. Each write has a sequence number. Of the versions of a row, the
+//! one with the highest number is live; the others remain in the files until RocksDB removes them.
 //!
 //! [`Database::open`] reads `CURRENT`, the MANIFEST, the end of each table, and the logs.
 //! [`Database::rows`] returns the live rows of a column family in key order. Memory holds one block
@@ -82,7 +81,7 @@ fn read_manifest(fs: &dyn Fs, files: &Files) -> Result<(Manifest, Vec<Fault>), S
     }
 }
 
-/// Returns the MANIFEST if it is complete. If it lost its end, the OPTIONS file may list column
+/// Returns the MANIFEST if it is complete. If it was truncated, the OPTIONS file may list column
 /// families that the MANIFEST does not contain.
 fn check_families(fs: &dyn Fs, files: &Files, manifest: Manifest) -> Result<Manifest, StoreError> {
     let named = files.family_names(fs)?;
@@ -96,12 +95,12 @@ fn check_families(fs: &dyn Fs, files: &Files, manifest: Manifest) -> Result<Mani
 }
 
 impl Database {
-    /// Opens the database in `dir` to read some of its column families. `requested` gets the name
-    /// of a column family, and returns the prefix of the needed keys, or `None` if the column
-    /// family is not needed.
+    /// Opens the database in `dir` to read some of its column families. `requested` maps the name
+    /// of a column family to the prefix of the needed keys, or `None` if the column family is not
+    /// needed.
     ///
     /// # Errors
-    /// `Unsupported` for a feature that raftlog cannot read, `Io` when the system refused. Damage
+    /// `Unsupported` for a feature that raftlog cannot read, `Io` if a file cannot be read. Damage
     /// is not an error: [`Database::faults`] returns it.
     pub fn open(
         fs: &Arc<dyn Fs>,
@@ -242,15 +241,15 @@ impl Database {
     /// The live row of a key.
     ///
     /// # Errors
-    /// `Fault` when the row may lie in an unreadable block, `Io` when the system refused.
+    /// `Fault` when the row may lie in an unreadable block, `Io` if a file cannot be read.
     pub fn row(&self, family: &str, key: &[u8]) -> Result<Option<Row>, StoreError> {
         let next_key = [key, &[0]].concat();
         self.rows(family, key, Some(&next_key)).next().transpose()
     }
 
-    /// Reads every block of the requested column families. `progress` gets the number of bytes read
-    /// so far, and can break to stop. Returns the faults besides [`Database::faults`], the number
-    /// of checked bytes, and the number of blocks.
+    /// Reads every block of the requested column families. `progress` is called with the number of
+    /// bytes read so far, and can stop the check. Returns the faults that are not in
+    /// [`Database::faults`], the number of checked bytes, and the number of blocks.
     pub fn check(
         &self,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
@@ -345,7 +344,7 @@ fn describe_damage(stop: &Stop) -> FaultKind {
 }
 
 /// The fault for a log whose sequence numbers do not continue those of the previous log. Either
-/// another log is missing, or the MANIFEST lost its end with the name of a table.
+/// another log is missing, or the MANIFEST was truncated and lacks the table that has these writes.
 fn missing_writes_fault(logs: &[Log], manifest: &Manifest) -> Option<Fault> {
     let mut previous = manifest.sequence;
     for log in logs {
@@ -446,9 +445,8 @@ fn unsupported_blob_files(dir: &Path, family: &Family) -> StoreError {
     StoreError::Unsupported {
         path: dir.to_owned(),
         what: format!("the column family {name} keeps values in blob files"),
-        way_out:
-            "raftlog does not read blob files. Read this database with the program that wrote \
-                  it"
+        way_out: "raftlog does not read blob files. Read this database with the program that \
+                  wrote it"
             .to_owned(),
     }
 }

@@ -1,4 +1,5 @@
-//! Ranges of keys that were deleted with a single operation.
+//! Range deletions (RocksDB's range tombstones), merged so that a binary search finds the newest
+//! one that covers a key.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +20,7 @@ pub struct Deletion {
 }
 
 impl DeletedRanges {
-    /// Sorts the deletions of a column family.
+    /// Merges the possibly overlapping deletions of a column family.
     pub fn new(mut deletions: Vec<Deletion>) -> DeletedRanges {
         deletions.retain(|deletion| deletion.begin < deletion.end);
         let mut borders: Vec<(&[u8], bool, u64)> = Vec::with_capacity(deletions.len() * 2);

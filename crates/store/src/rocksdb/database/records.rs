@@ -1,5 +1,5 @@
-//! Reads the records of a MANIFEST or a write-ahead log. The file consists of blocks of 32 KiB. A
-//! record that does not fit into the rest of a block is split into pieces, each with its own
+//! Reads the records of a RocksDB MANIFEST or write-ahead log. The file consists of blocks of 32
+//! KiB. A record that does not fit into the rest of a block is split into pieces, each with its own
 //! checksum. RocksDB may write a new log into the file of an old one (a recycled log). Records of
 //! the old log then follow those of the new one.
 
@@ -28,10 +28,10 @@ const COMPRESSION: u8 = 9;
 /// Types of records about the log itself: 10 and 11 have the size of timestamps, 130 and 131
 /// describe the previous log (`db/log_format.h` of RocksDB).
 const ABOUT_THE_LOG: [u8; 4] = [10, 11, 130, 131];
-/// Those of them that have the longer header of a recycled log.
+/// The types in [`ABOUT_THE_LOG`] that have the longer header of a recycled log.
 const ABOUT_A_RECYCLED_LOG: [u8; 2] = [11, 131];
 
-/// Why reading stops at a piece: bytes are missing, or they are wrong.
+/// Argument of `Records::stop`: bytes are missing, or they are wrong.
 const MISSING: bool = true;
 const WRONG: bool = false;
 
@@ -61,7 +61,7 @@ pub enum Ending {
     Whole,
     /// The file ends with an interrupted write.
     Torn(Stop),
-    /// The file ends with a damaged record.
+    /// Reading stopped at a damaged record.
     Damaged(Stop),
 }
 
@@ -247,9 +247,9 @@ impl<'s> Records<'s> {
         let mut is_older = false;
         if let (true, Some(number)) = (has_number, number) {
             let Some(found) = u32_at(bytes, 7) else { return short("header of a record", header) };
-            // The header has only the lower half of the number.
+            // The header has only the low 32 bits of the log number.
             is_older = u64::from(found) != number & u64::from(u32::MAX);
-            // At offset 0, it only counts as a piece of an older log if its checksum is right.
+            // A piece at offset 0 only counts as part of an older log if its checksum is correct.
             if is_older && !is_first {
                 return Ok(Piece::Older);
             }

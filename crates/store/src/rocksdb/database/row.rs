@@ -24,7 +24,7 @@ pub enum StoredValue {
 }
 
 impl StoredValue {
-    /// The place of a value in a table; `None` for a value in a write-ahead log.
+    /// The location of a value in a table; `None` for a value in a write-ahead log.
     pub fn place(&self) -> Option<&Place> {
         match self {
             StoredValue::InTable { place, .. } => Some(place),
@@ -41,8 +41,8 @@ pub struct LoggedValue {
     pub offset_bytes: u64,
 }
 
-/// An unreadable range of keys, including both ends. Versions older than `sequence` may have been
-/// replaced or deleted by the lost data.
+/// An unreadable range of keys, including both ends. Versions with sequence numbers up to
+/// `sequence` may have been replaced or deleted by the lost data.
 #[derive(Clone, Debug)]
 pub struct LostRange {
     pub first: Vec<u8>,
@@ -51,7 +51,7 @@ pub struct LostRange {
     pub fault: Box<Fault>,
 }
 
-/// What is found next when rows are read in ascending order: a version of a row, or a lost range.
+/// An item of an iteration in key order: a version of a row, or a lost range.
 #[derive(Clone, Debug)]
 pub enum Found {
     Version(Version),
@@ -65,12 +65,11 @@ pub struct Row {
     pub buffer: SharedBytes,
     /// Position of the value in `buffer`.
     pub range: Range<usize>,
-    /// The place of the value in the file. For a compressed block, this is the whole block.
+    /// The location of the value in the file. For a compressed block, this is the whole block.
     pub place: Place,
 }
 
 impl Row {
-    /// The value.
     pub fn value(&self) -> &[u8] {
         self.buffer.get(self.range.clone()).unwrap_or_default()
     }

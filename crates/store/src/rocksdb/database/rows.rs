@@ -36,7 +36,7 @@ struct Input<'d> {
     rest: Rest<'d>,
 }
 
-/// Where an input reads what comes after `next`.
+/// The source of an input's items after `next`.
 enum Rest<'d> {
     /// Nothing comes after `next`: the input is an unreadable table, which is a single lost range.
     Nothing,
@@ -163,7 +163,7 @@ impl<'d> Rows<'d> {
         }
     }
 
-    /// Returns what comes next in an input, and reads what comes after it.
+    /// Takes the next item of the input `at`, and reads ahead by one item.
     fn advance(&mut self, at: usize) -> Option<Found> {
         let input = self.inputs.get_mut(at)?;
         let next = input.rest.next(self.database, self.end.as_deref()).unwrap_or_else(|error| {

@@ -1,4 +1,4 @@
-//! A few rows of a database, which are enough to recognise its layout.
+//! Reads a few rows of a RocksDB database, enough to recognise which program wrote it.
 
 use std::path::Path;
 

@@ -1,5 +1,6 @@
-//! Reads tables. A table is a file with rows in key order, split into blocks. An index has the last
-//! key and the position of each block. The end of the file, its footer, says where the index is.
+//! Reads RocksDB tables. A table (an SST file) is a file with rows in key order, split into blocks.
+//! An index has the last key and the position of each block. The footer at the end of the file
+//! leads to the index.
 
 use std::ops::ControlFlow;
 use std::path::PathBuf;
@@ -37,7 +38,7 @@ pub struct Table {
     is_delta: bool,
     /// Whether keys in the index have no sequence number and type.
     has_plain_keys: bool,
-    /// The sequence number of all rows, if the table was created elsewhere and then imported.
+    /// The sequence number of all rows, if the table was created externally and then ingested.
     sequence: Option<u64>,
     /// Blocks other than data and index blocks.
     other_blocks: Vec<Handle>,
@@ -54,8 +55,8 @@ impl Table {
     /// Opens the table at `path`, and returns the key ranges that it deletes.
     ///
     /// # Errors
-    /// `Fault` (R119) if the metadata of the table is damaged or unsupported, `Io` when the system
-    /// refused.
+    /// `Fault` (R119) if the metadata of the table is damaged or unsupported, `Io` if the file
+    /// cannot be read.
     pub fn open(
         fs: &dyn Fs,
         path: PathBuf,
@@ -165,9 +166,9 @@ impl Table {
         self.row_count.saturating_sub(self.deletion_count)
     }
 
-    /// Reads every block and adds a fault for each damaged one. `progress` gets the number of bytes
-    /// read so far and may stop the check. Returns the number of blocks, and whether the check was
-    /// stopped.
+    /// Reads every block and adds a fault for each damaged one. `progress` is called with the
+    /// number of bytes read so far and may stop the check. Returns the number of blocks, and
+    /// whether the check was stopped.
     pub fn check(
         &self,
         fs: &dyn Fs,
@@ -293,8 +294,8 @@ struct Index {
     handle: Handle,
 }
 
-/// A block in an index. RocksDB may store any key from the block's last key up to the first key of
-/// the next block as `last_key`.
+/// The index entry of a block. RocksDB may store any key from the block's last key up to the first
+/// key of the next block as `last_key`.
 struct IndexEntry {
     last_key: Vec<u8>,
     handle: Handle,
@@ -318,7 +319,7 @@ impl Index {
 pub struct TableRows<'t> {
     table: &'t Table,
     source: Source,
-    /// The index.
+    /// The top level of the index.
     top: Option<Index>,
     /// If the index has two levels, the current block of the second level.
     part: Option<Index>,
@@ -357,7 +358,7 @@ impl<'t> TableRows<'t> {
         })
     }
 
-    /// The place of the current block.
+    /// The location of the current block.
     pub fn block_place(&self) -> Option<Place> {
         self.data.as_ref().map(|rows| rows.block.place.clone())
     }

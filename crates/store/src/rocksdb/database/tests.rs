@@ -1,5 +1,5 @@
-//! Compares databases that RocksDB wrote with random operations to the rows that RocksDB read from
-//! them.
+//! Tests the reader on databases that RocksDB wrote with random operations. The expected rows are
+//! those that RocksDB itself read from them.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -136,8 +136,9 @@ fn a_damaged_table_does_not_restore_replaced_rows() {
     }
 }
 
-/// RocksDB behaves in the same way: it opened the first database with the rows before the damage,
-/// and refused the second with "SST file is ahead of WALs in CF logs".
+/// RocksDB behaves in the same way. With the second log damaged, it opened the database with the
+/// rows before the damage. With the first log damaged, it refused with "SST file is ahead of WALs
+/// in CF logs".
 #[test]
 fn a_damaged_log_ends_at_the_damage_and_prevents_a_start_if_a_table_is_newer() {
     let (_dir, databases) = databases();
@@ -180,7 +181,7 @@ fn a_damaged_log_ends_at_the_damage_and_prevents_a_start_if_a_table_is_newer() {
 }
 
 #[test]
-fn a_file_with_messages_that_cannot_be_read_is_skipped() {
+fn an_unreadable_info_log_is_skipped() {
     let fs = SimFs::new(Profile::StrictPosix);
     for (name, family) in [("/LOG", "[meta] (ID 1)"), ("/LOG.old.1", "[logs] (ID 2)")] {
         let file = fs.open(Path::new(name), OpenMode::CreateNew).unwrap();
