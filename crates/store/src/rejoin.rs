@@ -1,16 +1,17 @@
-//! Decides what an operator is told to do with a node whose log cannot be used.
+//! Advice for the operator of a node whose log cannot be used: restore a backup, or let the node
+//! rejoin its cluster.
 
 use std::path::PathBuf;
 
 /// What to do if nothing of a log can be used. A node is only restored from a backup if it is the
 /// only voter. In a cluster, a restored node would have forgotten newer entries and votes.
-pub const NO_LOG_LEFT: &str = "restore a backup if this is the only voter, or let the node join again when \
-                               the others have a leader";
+pub const NO_LOG_LEFT: &str = "restore a backup if this is the only voter, or let the node join \
+                               again when the others have a leader";
 
-/// Sentences that say how the node gets a log again. They never tell the operator to delete
-/// anything, and the data directory stays in its place until the other nodes have a leader, who
-/// sends a new log. `is_only_voter` is `None` if that is not known. `other_logs` are the other logs
-/// in the same data directory.
+/// Returns advice on how the node gets a log again. It never tells the operator to delete anything,
+/// and keeps the data directory in place until the other nodes have a leader that can send a new
+/// log. `is_only_voter` is `None` if that is not known. `other_logs` are the other logs in the same
+/// data directory.
 pub fn rejoin(is_only_voter: Option<bool>, other_logs: &[PathBuf]) -> String {
     if let Some(other) = other_logs.first() {
         return format!(

@@ -1,7 +1,7 @@
-//! What each server does with its data directory, by release.
+//! Facts about each server product, by release: which log formats it opens, how it handles
+//! `peers.json`, and which states of a data directory keep it from starting.
 //!
-//! All such facts are in this module, with their sources; no other file names releases of servers.
-//! [`Product::server`] returns them.
+//! The facts are collected here with their sources. [`Product::server`] returns them.
 
 mod requests;
 
@@ -27,7 +27,7 @@ impl fmt::Display for Release {
     }
 }
 
-/// The releases for which a fact holds. The text follows the name of the server: "Vault before
+/// The releases for which a fact holds. Displayed after the name of the server, as in "Vault before
 /// 1.16".
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Releases {
@@ -75,8 +75,8 @@ pub struct LogStore {
     pub format: Format,
     /// The releases that can open it.
     pub releases: Releases,
-    /// Who opens the store and when. The text begins with "by". Scripts read it in the JSON output,
-    /// so it does not change.
+    /// Which server opens the store, and with which settings. The text begins with "by". Scripts
+    /// read it in the JSON output, so it does not change.
     pub opened: &'static str,
     /// The setting that the server's configuration needs, and other notes for the operator.
     pub configure: &'static str,
@@ -94,7 +94,7 @@ pub struct PeersFile {
     pub refuses_nonvoters: Option<&'static str>,
 }
 
-/// A state of a data directory with which some releases do not start, or lose data.
+/// A state of a data directory that makes some releases fail to start or lose data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Trouble {
     /// The log has append times in this form.
@@ -111,10 +111,10 @@ pub enum Trouble {
     ShortRecord,
 }
 
-/// A trouble, and the releases that are affected by it.
+/// A [`Trouble`], and the releases that it affects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Refusal {
-    /// The trouble.
+    /// The state of the data directory.
     pub trouble: Trouble,
     /// The affected releases.
     pub releases: Releases,
@@ -129,14 +129,14 @@ pub struct Server {
     pub name: &'static str,
     /// The log stores that the server opens, the usual one first.
     pub stores: &'static [LogStore],
-    /// Why nobody opens logs in other formats. The text begins with "by nobody". Empty if that is
-    /// not known.
+    /// The counterpart of [`LogStore::opened`] for all other formats: why they are not opened. The
+    /// text begins with "by nobody". Empty if that is not known.
     pub otherwise: &'static str,
     /// What the server does if there are two logs in different formats. Empty if that is not known.
     pub both: &'static str,
     /// How the server handles `peers.json`; `None` if it does not look for one.
     pub peers: Option<PeersFile>,
-    /// The troubles with which some releases do not start.
+    /// The states of a data directory that keep some releases from starting.
     pub refuses: &'static [Refusal],
     /// How many seconds the server waits for the lock of its files before it gives up; `None` if it
     /// waits without limit.
@@ -170,7 +170,7 @@ impl Server {
         self.refuses.iter().find(|refusal| refusal.trouble == trouble)
     }
 
-    /// Names some releases of the server: "Dkron" for all, "Vault before 1.16".
+    /// Describes a range of releases of this server: "Dkron" for all, "Vault before 1.16".
     pub fn in_words(&self, releases: Releases) -> String {
         match releases {
             Releases::All => self.name.to_owned(),
@@ -255,7 +255,7 @@ impl Product {
 }
 
 /// These releases do not start on a log with append times in `form`.
-const fn unread_times(form: TimeForm, releases: Releases) -> Refusal {
+const fn refuses_times(form: TimeForm, releases: Releases) -> Refusal {
     Refusal { trouble: Trouble::Times(form), releases, effect: "does not start on this log" }
 }
 
@@ -283,7 +283,7 @@ static DKRON: Server = Server {
         refuses_addresses: Some("it needs the ids"),
         refuses_nonvoters: None,
     }),
-    refuses: &[unread_times(TimeForm::New, Releases::All)],
+    refuses: &[refuses_times(TimeForm::New, Releases::All)],
     lock_wait_s: None,
     source: "dkron/agent.go; go.mod (raft-boltdb 1); Dkron 4.0.9 run with both forms of times",
 };
@@ -344,7 +344,7 @@ static CONSUL: Server = Server {
         refuses_nonvoters: None,
     }),
     refuses: &[
-        unread_times(TimeForm::New, Releases::Through(Release(1, 22, EVERY_PATCH))),
+        refuses_times(TimeForm::New, Releases::Through(Release(1, 22, EVERY_PATCH))),
         Refusal {
             trouble: Trouble::TruncatedWal,
             releases: Releases::Between(Release(1, 15, 0), Release(1, 16, EVERY_PATCH)),
@@ -380,7 +380,7 @@ static VAULT: Server = Server {
         refuses_nonvoters: Some("only Vault Enterprise takes members that do not vote"),
     }),
     refuses: &[
-        unread_times(TimeForm::Old, Releases::Before(Release(1, 16, 0))),
+        refuses_times(TimeForm::Old, Releases::Before(Release(1, 16, 0))),
         Refusal {
             trouble: Trouble::TruncatedWal,
             releases: Releases::Through(Release(1, 21, 4)),
@@ -406,7 +406,7 @@ static OPENBAO: Server = Server {
         refuses_addresses: Some("it needs the ids"),
         refuses_nonvoters: None,
     }),
-    refuses: &[unread_times(TimeForm::Old, Releases::Before(Release(2, 5, 0)))],
+    refuses: &[refuses_times(TimeForm::Old, Releases::Before(Release(2, 5, 0)))],
     lock_wait_s: Some(1),
     source: "internal/physical/raft/raft.go; go.mod (go-msgpack); OpenBao 2.3.2 run",
 };
@@ -546,8 +546,8 @@ static HASHICORP: Server = Server {
         },
     ],
     otherwise: "",
-    both: "Consul, Vault and Dkron open raft.db, and so does Nomad unless raft_logstore is wal: then \
-           it does not start while both are there",
+    both: "Consul, Vault and Dkron open raft.db, and so does Nomad unless raft_logstore is wal: \
+           then it does not start while both are there",
     peers: Some(PeersFile { needs_info: false, refuses_addresses: None, refuses_nonvoters: None }),
     refuses: &[],
     lock_wait_s: None,
@@ -559,7 +559,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ranges_of_releases_are_compared_and_worded() {
+    fn ranges_of_releases_are_compared_and_displayed() {
         let vault = Product::Vault.server();
         let old = vault.refusal(Trouble::Times(TimeForm::Old)).expect("a refusal");
         assert!(old.releases.has(Release(1, 15, 6)) && !old.releases.has(Release(1, 16, 0)));

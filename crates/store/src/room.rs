@@ -17,8 +17,8 @@ const REGION_BYTES: u64 = 4 << 30;
 /// index, term, kind, times and checksum.
 const RECORD_BYTES: u64 = 96;
 
-/// Estimates the disk space for a target in one format, rather too high than too low. It accounts
-/// for the bytes that the format adds to the contents, and for the steps in which its file grows.
+/// Estimates the disk space for a target in one format, erring on the high side. It accounts for
+/// the bytes that the format adds to the contents, and for the steps in which its file grows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Room {
     kind: Kind,
@@ -28,7 +28,7 @@ pub struct Room {
 /// How a format arranges entries in its files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
-    /// Records that follow one another.
+    /// Records that are appended one after another, without pages.
     Records,
     /// A BoltDB file.
     Bolt,
@@ -42,7 +42,7 @@ impl Room {
         format.driver().target_room(options)
     }
 
-    /// The estimate for a target whose records follow one another.
+    /// The estimate for a format that appends records one after another.
     pub(crate) fn of_records() -> Room {
         Room { kind: Kind::Records, page_bytes: PAGE_BYTES }
     }
@@ -77,7 +77,7 @@ impl Room {
         let stable_keys = state.stable.iter().map(|(key, value)| key.len() + value.bytes.len());
         let snapshot_note = state.snapshot.as_ref().map_or(0, |snapshot| snapshot.note.len());
         let state_bytes = (stable_keys.sum::<usize>() + snapshot_note + state.note.len()) as u64;
-        // `state_bytes` is multiplied to leave a reserve.
+        // `state_bytes` is multiplied to leave a margin.
         if self.kind == Kind::Records {
             return state_bytes.saturating_mul(2).saturating_add(4 * RECORD_BYTES);
         }
@@ -120,7 +120,8 @@ impl Room {
         self.file_bytes(match self.kind {
             Kind::Records => rows_bytes,
             // A row of a little more than half a page occupies a whole page, twice its size. In
-            // redb's format 2, a smaller row can occupy three times its size. The rest is reserve.
+            // redb's format 2, a smaller row can occupy three times its size. The factors include a
+            // margin.
             Kind::Bolt => rows_bytes.saturating_mul(3),
             Kind::Redb { .. } => rows_bytes.saturating_mul(4),
         })

@@ -28,7 +28,7 @@ pub const DROPPED_MAX: usize = 1_000;
 /// Describes the parts of a log that could not simply be copied, and how they were handled.
 #[derive(Clone, Debug, Default)]
 pub struct Salvaged {
-    /// Damaged parts with their places; at most [`DROPPED_MAX`] of them.
+    /// Damaged parts with their locations; at most [`DROPPED_MAX`] of them.
     pub dropped: Vec<Fault>,
     /// Number of all damaged parts.
     pub dropped_total: u64,
@@ -85,8 +85,8 @@ impl Salvaged {
     }
 }
 
-/// A database beside the log that has applied more entries than the log holds. No server works with
-/// such a pair.
+/// A state machine database that is ahead of its log: it has applied more entries than the log
+/// holds. No server works with such a pair.
 #[derive(Clone, Debug)]
 pub struct Outrun {
     /// The database.
@@ -112,7 +112,7 @@ pub trait Salvage {
     fn segment_bytes(&self) -> Option<u64> {
         None
     }
-    /// For FastLog: the level with which the log is opened.
+    /// For FastLog: the durability level with which the log is opened.
     fn durability(&self) -> Option<Durability> {
         None
     }
@@ -134,8 +134,8 @@ pub trait Salvage {
         &[]
     }
     /// Findings about the source that [`Salvage::salvaged`] does not contain: files that are
-    /// missing, do not belong to the store or are not needed, and entries that may be damaged and
-    /// are copied.
+    /// missing, do not belong to the store or are not needed, and entries that are copied although
+    /// they may be damaged.
     fn left_out(&self) -> &[Fault] {
         &[]
     }
@@ -174,7 +174,7 @@ pub trait Salvage {
     }
 }
 
-/// Whether the entry contains the same index as its key. If not, it has the fault R120.
+/// Whether the index inside the entry matches its key, that is, whether it lacks the fault R120.
 pub fn is_sound(located: &Located) -> bool {
     located.faults.iter().all(|fault| fault.code != Code::R120)
 }
@@ -201,16 +201,16 @@ pub(crate) fn indexes_not_kept(
     before.into_iter().chain(after)
 }
 
-/// Chooses one of the `runs` of entries for a server, which cannot use a log with holes.
-/// `last_covered` is the last index that its newest snapshot covers.
+/// Chooses one of the `runs` of entries for a server, which cannot use a log with holes. Prefers
+/// the run that continues the newest snapshot, which ends at `last_covered`. `None` if that
+/// snapshot ends in a hole or after all runs.
 pub(crate) fn usable_run(
     runs: &[IndexRange],
     last_covered: Option<LogIndex>,
 ) -> Option<IndexRange> {
     let first = runs.first().copied()?;
     let covered = last_covered.unwrap_or_default();
-    // No run continues the snapshot if there is none, or if entries are missing between it and the
-    // log. Then the first run is used.
+    // Use the first run if there is no snapshot, or if entries are missing between it and the log.
     if covered == LogIndex(0) || covered.next().is_some_and(|next| next < first.first()) {
         return Some(first);
     }
@@ -220,9 +220,9 @@ pub(crate) fn usable_run(
     runs.iter().find(continues_snapshot).copied()
 }
 
-/// Merges the sound entries of the newest commit with entries from other places, and leaves out the
-/// damaged ones of the newest commit. No index may occur in both, and both must be in ascending
-/// order.
+/// Merges the sound entries of the newest commit with entries that were recovered elsewhere, and
+/// leaves out the damaged ones of the newest commit. No index may occur in both, and both must be
+/// in ascending order.
 pub fn merged<'s>(
     newest: impl Iterator<Item = Result<Located, StoreError>> + Send + 's,
     others: impl Iterator<Item = Result<Located, StoreError>> + Send + 's,

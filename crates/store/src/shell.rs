@@ -1,4 +1,4 @@
-//! Parts of the shell commands that messages suggest.
+//! Quotes words and builds file names for the shell commands that messages suggest.
 
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
@@ -51,10 +51,10 @@ pub fn quoted_path(path: &Path) -> String {
     quoted(text)
 }
 
-/// `path` with `suffix` at the end of its last name.
+/// `path` with `suffix` appended to its last component.
 pub fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut text = match path.file_name() {
-        // This removes a slash at the end, after which the suffix would name a file in `path`.
+        // Strip a trailing slash, or the suffix would name a file inside `path`.
         Some(_) => path.components().as_path().to_owned(),
         // `.` and `..` do not show the name of their directory.
         None => OsFs.canonicalize(path).unwrap_or_else(|_| path.to_owned()),

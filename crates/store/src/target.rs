@@ -1,5 +1,5 @@
-//! The files that raftlog writes, for example in a migration. Such a target appears under its name
-//! either complete or not at all.
+//! Creates targets atomically. A target is the file or directory that raftlog writes, for example
+//! in a migration. It appears under its name either complete or not at all.
 //!
 //! The writer of a format creates the target as `<name>.partial` and syncs it. The caller then
 //! compares it with its source. If they are equal, [`Sealed::publish`] gives the target its final
@@ -74,7 +74,7 @@ impl Target {
     /// gets the owner, group and mode of that store, as far as this process may set them.
     ///
     /// # Errors
-    /// When the system refuses to look at the source.
+    /// When the metadata of the source cannot be read.
     pub fn in_place_of(mut self, source: &Path) -> Result<Target, StoreError> {
         self.ownership = Some(Ownership::of(self.fs.as_ref(), source)?);
         Ok(self)
@@ -287,7 +287,7 @@ impl Partial {
     }
 
     /// Completes the target. The caller has synced the contents of the files; this syncs their
-    /// names.
+    /// directory entries.
     pub(crate) fn seal(mut self, files: u64, bytes: u64) -> Result<Sealed, StoreError> {
         let own_directory = self.is_directory.then_some(self.path.as_path());
         for dir in own_directory.into_iter().chain([parent_of(&self.path)]) {
@@ -301,7 +301,7 @@ impl Partial {
 impl Drop for Partial {
     fn drop(&mut self) {
         if !self.keeps_files {
-            // If a file cannot be removed, it stays. Nobody can be told here.
+            // `drop` cannot report errors, so a file that cannot be removed stays.
             let _result = remove_tree(self.target.fs.as_ref(), &self.path);
         }
     }
@@ -326,7 +326,7 @@ impl Sealed {
     /// Gives the target its owner and its final name, and syncs both.
     ///
     /// # Errors
-    /// When another file took the name in the meantime, or the system refused.
+    /// When another file took the name in the meantime, or on an I/O error.
     pub fn publish(self) -> Result<PathBuf, StoreError> {
         if let Some(ownership) = &self.target.ownership {
             ownership.give(self.target.fs.as_ref(), &self.partial())?;
@@ -340,7 +340,7 @@ impl Sealed {
     /// source.
     ///
     /// # Errors
-    /// When the system refused.
+    /// When the target cannot be renamed, or its directory cannot be synced.
     pub fn set_aside(self) -> Result<PathBuf, StoreError> {
         let mut number = 1u32;
         loop {
@@ -368,7 +368,7 @@ impl Drop for Sealed {
 /// Removes a file, or a directory with everything in it. A missing file is not an error.
 ///
 /// # Errors
-/// When the system refused. Some files may already be removed then.
+/// On an I/O error. Some files may already have been removed then.
 pub fn remove_tree(fs: &dyn Fs, path: &Path) -> Result<(), StoreError> {
     let found = match fs.symlink_metadata(path) {
         Ok(found) => found,

@@ -15,17 +15,17 @@ pub(crate) struct Unread {
     id: &'static str,
     /// How the database is recognised, for `raftlog formats`.
     recognised_by: &'static str,
-    /// One of these signs is enough.
-    signs: &'static [Sign],
+    /// Signatures, any one of which identifies the database.
+    signatures: &'static [Signature],
     /// Describes the database, for error messages.
     what: &'static str,
     /// The tool that reads the database.
     way_out: &'static str,
 }
 
-/// Bytes by which a file shows the kind of its database.
-struct Sign {
-    /// Whether a file with this name has the bytes.
+/// Magic bytes that identify a kind of database, and where to find them.
+struct Signature {
+    /// Selects the files to check, by name.
     matches_name: fn(&str) -> bool,
     /// Offset of the bytes; `None` if they are the last bytes of the file.
     offset: Option<u64>,
@@ -37,20 +37,20 @@ pub(crate) static PEBBLE: Unread = Unread {
     format: Format::Pebble,
     id: "pebble",
     recognised_by: "Pebble's name in OPTIONS, or its magic number in a table",
-    signs: &[
-        Sign {
+    signatures: &[
+        Signature {
             matches_name: |name| name.starts_with("OPTIONS-"),
             offset: Some(0),
             bytes: b"[Version]\n  pebble_version=",
         },
-        Sign {
+        Signature {
             matches_name: |name| name.starts_with("MANIFEST-"),
             // The header of the first record has 7 bytes. The name of the comparator follows, after
             // the number of its field and its length.
             offset: Some(7),
             bytes: b"\x01\x14cockroach_comparator",
         },
-        Sign {
+        Signature {
             matches_name: |name| name.ends_with(".sst"),
             offset: None,
             // The magic number of a table: a cockroach in UTF-8, twice.
@@ -65,7 +65,11 @@ pub(crate) static BADGER: Unread = Unread {
     format: Format::Badger,
     id: "badger",
     recognised_by: "the magic number of its MANIFEST",
-    signs: &[Sign { matches_name: |name| name == "MANIFEST", offset: Some(0), bytes: b"Bdgr" }],
+    signatures: &[Signature {
+        matches_name: |name| name == "MANIFEST",
+        offset: Some(0),
+        bytes: b"Bdgr",
+    }],
     what: "a Badger database, in which Dgraph before 20.11 kept its Raft log; raftlog does not \
            read it",
     way_out: "`dgraph debug --wal DIR` of that release prints the log. A newer Dgraph has its log \
@@ -76,7 +80,7 @@ pub(crate) static LMDB: Unread = Unread {
     format: Format::Lmdb,
     id: "lmdb",
     recognised_by: "the magic number in data.mdb",
-    signs: &[Sign {
+    signatures: &[Signature {
         matches_name: |name| name == "data.mdb",
         // The header of the first page has 16 bytes.
         offset: Some(16),
@@ -88,18 +92,19 @@ pub(crate) static LMDB: Unread = Unread {
 };
 
 impl Unread {
-    /// Says why the file at `path` is a part of such a database; `None` if it is not.
+    /// The evidence that the file at `path` is part of such a database; `None` if it is not.
     fn evidence(&self, fs: &dyn Fs, path: &Path) -> Result<Option<String>, StoreError> {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        for sign in self.signs.iter().filter(|sign| (sign.matches_name)(&name)) {
-            let offset = match sign.offset {
+        for signature in self.signatures.iter().filter(|signature| (signature.matches_name)(&name))
+        {
+            let offset = match signature.offset {
                 Some(offset) => offset,
                 None => {
                     let size = fs.metadata(path).map_err(io_error("access", path))?.size_bytes;
-                    size.saturating_sub(sign.bytes.len() as u64)
+                    size.saturating_sub(signature.bytes.len() as u64)
                 }
             };
-            if has_bytes_at(fs, path, offset, sign.bytes)? {
+            if has_bytes_at(fs, path, offset, signature.bytes)? {
                 return Ok(Some(format!("{name} has bytes that only {} writes", self.id)));
             }
         }
@@ -143,9 +148,10 @@ impl Driver for Unread {
         _dir: &Path,
         paths: &[PathBuf],
     ) -> Result<Option<Vec<String>>, StoreError> {
-        for sign in self.signs {
+        for signature in self.signatures {
             let matches_name = |path: &&PathBuf| {
-                path.file_name().is_some_and(|name| (sign.matches_name)(&name.to_string_lossy()))
+                path.file_name()
+                    .is_some_and(|name| (signature.matches_name)(&name.to_string_lossy()))
             };
             for path in paths.iter().filter(matches_name).take(SEGMENTS_LOOKED_AT) {
                 if let Some(evidence) = self.evidence(fs, path)? {

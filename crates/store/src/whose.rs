@@ -6,18 +6,18 @@ use crate::dgraph;
 use crate::etcd_wal::{CLUSTER_ID_KEY, NODE_ID_KEY};
 use raftlog_model::LogState;
 
-/// A member of a cluster, by the numbers in its log. Clusters that were created with the same names
-/// and addresses have the same numbers.
+/// The member id and cluster id in a log. Clusters that were created with the same names and
+/// addresses have the same ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Whose {
-    /// The member.
+    /// The id of the member.
     pub member: u64,
-    /// Its cluster.
+    /// The id of its cluster.
     pub cluster: u64,
 }
 
 impl Whose {
-    /// Reads the numbers from the state of a log; `None` if it does not contain both.
+    /// Reads the ids from the state of a log; `None` if it does not contain both.
     pub fn of(state: &LogState) -> Option<Whose> {
         let number = |key| state.stable.get(key)?.as_u64();
         let nonzero = |key| number(key).filter(|number| *number != 0);

@@ -1,5 +1,5 @@
-//! Reads files from their beginning to their end, with occasional jumps. Every reader uses the size
-//! that the file had when it was opened.
+//! A buffered reader for files that are read mostly sequentially, with occasional jumps. Every
+//! reader uses the size that the file had when it was opened.
 
 use std::collections::VecDeque;
 use std::io;
@@ -19,8 +19,8 @@ const JUMP_BYTES: usize = 4 << 10;
 /// Size limit of a read, unless the caller needs more bytes at once. A piece of this size stays in
 /// the processor's cache until the caller has computed its checksum.
 const READ_BYTES_MAX: usize = 256 << 10;
-/// After this many bytes in order, another thread reads ahead. For fewer bytes, it would cost more
-/// than it saves.
+/// After this many sequential bytes, another thread reads ahead. For fewer bytes, it would cost
+/// more than it saves.
 const AHEAD_AFTER_BYTES: u64 = 8 << 20;
 /// Maximum number of bytes that [`Window::at_keeping`] keeps in memory before the requested ones.
 pub const KEPT_BYTES_MAX: u64 = 2 << 20;
@@ -69,7 +69,7 @@ impl Source {
         Ok(Source { file: Arc::new(file), path: Arc::from(path), size_bytes })
     }
 
-    /// A place in the file.
+    /// The location of a byte range in the file.
     pub fn place(&self, offset_bytes: u64, len_bytes: u64) -> Place {
         Place { file: Arc::clone(&self.path), offset_bytes, len_bytes }
     }
@@ -79,8 +79,8 @@ impl Source {
         self.place(offset_bytes, self.size_bytes.saturating_sub(offset_bytes))
     }
 
-    /// Offset of the first byte at or after `at` that is not zero. `progress` gets the offset that
-    /// the search has reached, and can stop it.
+    /// Offset of the first byte at or after `at` that is not zero. `progress` is called with the
+    /// offset that the search has reached, and can stop it.
     pub fn nonzero_from(
         &self,
         mut at: u64,
@@ -122,8 +122,8 @@ impl Source {
     }
 }
 
-/// A part of a file in memory. While a caller reads on, each read of the file is larger than the
-/// previous one. After a jump, reads are small again.
+/// A read buffer that slides over a file. While the caller reads sequentially, the reads grow, up
+/// to a limit. After a jump, reads are small again.
 pub struct Window<'s> {
     source: &'s Source,
     /// Offset in the file of the first byte in memory.
@@ -132,12 +132,12 @@ pub struct Window<'s> {
     bytes: Arc<Vec<u8>>,
     /// Minimum size of the latest read. The next read is larger if it continues this one.
     read_bytes: usize,
-    /// Earlier buffers that [`Window::shared`] gave to callers. They are used again when all
-    /// callers have dropped them, because new memory costs more time than reading.
+    /// Earlier buffers that [`Window::shared`] gave to callers. They are reused once all callers
+    /// have dropped them, because fresh memory costs more time than the read itself.
     lent: VecDeque<Arc<Vec<u8>>>,
     /// Whether another thread may read ahead.
     can_read_ahead: bool,
-    /// Number of bytes that were read in order since the last jump.
+    /// Number of bytes that were read sequentially since the last jump.
     in_order_bytes: u64,
     ahead: Option<ReadAhead>,
 }
@@ -200,7 +200,7 @@ impl<'s> Window<'s> {
     }
 
     /// Exactly `len` bytes from `offset` on, which must lie inside the file. The result shares the
-    /// window's buffer, or is a copy if nobody needs most of that buffer.
+    /// window's buffer, or is a copy if sharing would keep a mostly unused buffer alive.
     pub fn shared(&mut self, offset: u64, len: usize) -> Result<SharedBytes, StoreError> {
         if len == 0 {
             return Ok(SharedBytes::from(&[][..]));
@@ -230,7 +230,7 @@ impl<'s> Window<'s> {
         }
     }
 
-    /// Moves the window forward or to another place. Returns the position of `offset` in the
+    /// Moves the window forward or to another offset. Returns the position of `offset` in the
     /// buffer.
     fn move_to(&mut self, keep_from: u64, offset: u64, need: usize) -> Result<usize, StoreError> {
         let end = self.start.saturating_add(self.bytes.len() as u64);

@@ -1,6 +1,6 @@
-//! Says since which release a server knows a type of request. A command in a Raft log is a request
-//! with the number of its type. A server does not apply a type that it does not know. This matters
-//! to operators who go back to an older release.
+//! The first release of each server that supports each request type. A command in a Raft log is a
+//! request, tagged with the number of its type. A server cannot apply a type that it does not know,
+//! which matters to operators who downgrade.
 
 use super::Release;
 use crate::Product;

@@ -1,8 +1,8 @@
-//! Which entries of a damaged log are known, and where others may be missing.
+//! Tracks which indexes of a damaged log have been recovered, and which ranges damage may hide.
 
 use raftlog_model::{IndexRange, LogIndex, Term};
 
-/// The recovered entries of a damaged log, and the places where others may be missing.
+/// The recovered entries of a damaged log, and the index ranges in which others may be missing.
 #[derive(Debug, Default)]
 pub(crate) struct KnownEntries {
     /// Recovered entries in ascending order. Each run has consecutive indexes and one term.

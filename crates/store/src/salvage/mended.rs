@@ -1,4 +1,4 @@
-//! Shows files with corrected bytes, without changing them.
+//! An in-memory overlay that corrects wrong bytes of damaged files without changing the files.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ pub struct Mended {
     below: Arc<dyn Fs>,
     /// The files with all corrections.
     view: Arc<dyn Fs>,
-    /// The corrected places.
+    /// The locations of the corrections.
     places: Vec<Place>,
 }
 
@@ -35,7 +35,7 @@ impl Mended {
         &self.view
     }
 
-    /// The places of the corrections.
+    /// The locations of the corrections.
     pub fn places(&self) -> &[Place] {
         &self.places
     }

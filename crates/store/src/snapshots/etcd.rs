@@ -1,4 +1,4 @@
-//! Reads etcd's `.snap` files. They lie in the directory `snap`, beside the directory of the log.
+//! Reads etcd's `.snap` files. They are in the directory `snap`, next to the WAL directory.
 //!
 //! The name of such a file is `<term>-<index>.snap`, each with 16 hexadecimal digits. The file
 //! contains three protobuf messages, one inside the other:
@@ -11,7 +11,7 @@
 //! ```
 //!
 //! The keys of etcd 3 are not in these files, but in the BoltDB file `db` beside them. etcd ignores
-//! a file whose checksum is zero or whose data is missing. This module reads the data in pieces, so
+//! a file whose checksum is zero or whose data is missing. This module reads the data in chunks, so
 //! memory use does not depend on its size.
 
 use std::ops::{ControlFlow, Range};
@@ -34,7 +34,7 @@ const PIECE_BYTES: usize = 256 << 10;
 const METADATA_BYTES_MAX: u64 = 1 << 20;
 /// Maximum size of the tag (number and type) and the length of a protobuf field together.
 const TAG_AND_LENGTH_BYTES_MAX: usize = 20;
-/// The first bytes of the keys of etcd 2.
+/// The first bytes of an etcd v2 store in JSON.
 const V2_STORE_BEGIN: &[u8] = b"{\"Root\":";
 
 /// A `.snap` file.
@@ -61,7 +61,7 @@ pub struct Contents {
     pub term: u64,
     /// The members at that index, as an encoded ConfState. See [`members`].
     pub members: Vec<u8>,
-    /// Whether the data is the keys of etcd 2.
+    /// Whether the data is an etcd v2 store.
     pub is_v2_store: bool,
     /// The checksum in the file.
     stored_crc: u32,
@@ -120,8 +120,8 @@ pub fn head(fs: &dyn Fs, file: &SnapFile) -> Result<Result<Contents, FaultKind>,
     read(fs, file, None)
 }
 
-/// As [`head`], but also computes the checksum. `progress` gets the number of bytes read so far and
-/// can break to stop.
+/// As [`head`], but also computes the checksum. `progress` is called with the number of bytes read
+/// so far, and can stop the read.
 ///
 /// # Errors
 /// When it cannot be read.
@@ -187,7 +187,7 @@ pub fn recognise(source: &Source) -> Result<Option<(u64, u64)>, StoreError> {
     else {
         return Ok(None);
     };
-    // The keys of etcd 2 may be missing.
+    // Field 1, the etcd v2 store, is optional.
     let keys = field_at(window, data.start, end)?.filter(|field| field.number == 1);
     let metadata_start = keys.map_or(data.start, |keys| keys.end);
     let is_last_field = |field: FieldAt| field.number == 2 && field.end == end;
@@ -233,8 +233,8 @@ pub(crate) fn field_at(
     let head = window.at(at, len)?.get(..len).unwrap_or_default();
     let Some((tag, rest)) = split_varint(head) else { return Ok(None) };
     let offset_of = |rest: &[u8]| at.saturating_add((len - rest.len()) as u64);
-    // The last three bits of the tag are the type: 0 is a number of variable size, 1 has eight
-    // bytes, 2 begins with its length, 5 has four bytes.
+    // The low three bits of the tag are the wire type: 0 is a varint, 1 has eight bytes, 2 is
+    // length-delimited, 5 has four bytes.
     let field = match tag & 7 {
         0 => split_varint(rest).map(|(number, rest)| (Value::Number(number), offset_of(rest))),
         1 => Some((Value::Other, offset_of(rest).saturating_add(8))),
@@ -318,8 +318,8 @@ fn read_metadata(bytes: &[u8], contents: &mut Contents) -> bool {
     true
 }
 
-/// The members in an encoded ConfState, voters first. While a change of members is under way,
-/// voters that will leave still count as voters.
+/// The members in an encoded ConfState, voters first. During joint consensus, outgoing voters still
+/// count as voters.
 pub fn members(conf_state: &[u8]) -> Vec<Server> {
     let mut lists: [Vec<u64>; 3] = Default::default();
     let [voters, learners, outgoing] = &mut lists;
@@ -339,8 +339,7 @@ pub fn members(conf_state: &[u8]) -> Vec<Server> {
     all.chain(learners.iter().map(server(Suffrage::Nonvoter))).collect()
 }
 
-/// Adds the numbers of a repeated protobuf field. Each may be a field of its own, or one field may
-/// contain several of them, which protobuf calls packed.
+/// Adds the numbers of a repeated protobuf field, packed or not.
 fn add_numbers(value: Field<'_>, numbers: &mut Vec<u64>) {
     match value {
         Field::Number(number) => numbers.push(number),
@@ -357,7 +356,7 @@ fn add_numbers(value: Field<'_>, numbers: &mut Vec<u64>) {
 /// The snapshots in `dir`, and a fault with this severity for each invalid file.
 ///
 /// # Errors
-/// When the system refuses to list or read.
+/// When the directory cannot be listed or a file cannot be read.
 pub(super) fn snapshots(
     fs: &dyn Fs,
     dir: &Path,

@@ -12,8 +12,8 @@
 //! CRC                 CRC-64/XZ of state.bin: base64 of eight bytes, big-endian
 //! ```
 //!
-//! hashicorp/raft uses the JSON decoder of Go, and this module accepts the same: the case of names
-//! does not matter, unknown fields are ignored, and missing numbers are zero.
+//! hashicorp/raft uses the JSON decoder of Go, and this module follows it: the case of names does
+//! not matter, unknown fields are ignored, and missing numbers are zero.
 
 use data_encoding::BASE64;
 use serde_json::{Map, Value};

@@ -16,7 +16,7 @@
 //! chooses the snapshot as that library does. It sorts snapshots by term, index and name. It
 //! ignores names that end with `.tmp`, and directories whose `meta.json` is unreadable. It refuses
 //! a snapshot if the CRC-64 of its state differs from the one in `meta.json`. The state is read in
-//! pieces, so memory use does not depend on its size.
+//! chunks, so memory use does not depend on its size.
 
 pub mod etcd;
 mod meta;
@@ -52,7 +52,7 @@ const STATE: &str = "state.bin";
 const UNFINISHED_SUFFIX: &str = ".tmp";
 /// Maximum number of snapshots that are read. Servers keep two or three.
 const SNAPSHOTS_MAX: usize = 1024;
-/// Maximum number of bytes that are read of a `meta.json` or `peers.json`. The JSON of a larger
+/// Maximum number of bytes that are read from a `meta.json` or `peers.json`. The JSON of a larger
 /// file is cut off, and therefore invalid.
 const JSON_BYTES_MAX: usize = 4 << 20;
 
@@ -123,7 +123,8 @@ pub struct Snapshots {
     list: Vec<Snapshot>,
     /// The faults that were found when the snapshots were listed.
     faults: Vec<Fault>,
-    /// The fault for snapshots in a directory with another name, where the server does not look.
+    /// Set if the snapshot directory seems to have been renamed, so that the server does not find
+    /// it.
     renamed_directory: Option<Fault>,
     /// How the next start handles a `peers.json`; `None` if there is no such file.
     recovery: Option<Recovery>,
@@ -145,7 +146,7 @@ pub struct Checked {
     pub newest: Option<Snapshot>,
     /// Number of snapshots.
     pub count: u64,
-    /// Number of bytes that were read from states.
+    /// Number of bytes of snapshot data that were read.
     pub checked_bytes: u64,
 }
 
@@ -169,7 +170,7 @@ impl Snapshots {
     /// a directory for snapshots nor a `peers.json`.
     ///
     /// # Errors
-    /// When the system refuses to list or read the files.
+    /// When the files cannot be listed or read.
     pub fn beside(
         fs: &Arc<dyn Fs>,
         description: &Description,
@@ -193,7 +194,7 @@ impl Snapshots {
         let vault_dir = match &description.data_dir {
             Some(data_dir) => Some(data_dir.as_path()).filter(|_| product.is_some_and(is_vault)),
             // The log does not have the name under which a server opens it, so it is a copy. It may
-            // still lie beside the database of Vault.
+            // still be next to the database of Vault.
             None => raft_dir.parent().filter(|_| raft_dir.ends_with("raft")),
         };
         let vault = vault_dir.map(|dir| vault::snapshot(fs.as_ref(), dir)).transpose()?.flatten();
@@ -202,8 +203,7 @@ impl Snapshots {
             _ => raft_dir.join(DIR),
         };
         // A server that uses hashicorp/raft creates the directory for snapshots when it starts. So
-        // if the log lies in its usual place, a missing directory means that there are no
-        // snapshots.
+        // if the log is at its usual path, a missing directory means that there are no snapshots.
         let is_in_place = description.data_dir.is_some() && product.is_some();
         let in_view = is_directory(fs.as_ref(), &dir)?
             || (is_in_place && is_of_hashicorp(description.format) && raft_dir.ends_with("raft"));
@@ -270,7 +270,7 @@ impl Snapshots {
     }
 
     /// Lists the snapshots of d-engine beside its `store`. A node may keep its snapshots elsewhere,
-    /// so it proves nothing if there are none here.
+    /// so their absence here proves nothing.
     fn of_d_engine(fs: &Arc<dyn Fs>, store: &Path) -> Result<Option<Snapshots>, StoreError> {
         let dir = parent_of(store).join(DIR);
         if !is_directory(fs.as_ref(), &dir)? {
@@ -309,7 +309,8 @@ impl Snapshots {
         }))
     }
 
-    /// Removes the snapshots that are not `known` to the log, and adds a fault for each of them.
+    /// Drops from the list the snapshots that are not `known` to the log, and adds a fault for each
+    /// of them.
     pub fn retain_known(&mut self, known: impl Fn(LogId) -> bool) {
         let (dir, faults) = (&self.dir, &mut self.faults);
         self.list.retain(|one| {
@@ -363,8 +364,8 @@ impl Snapshots {
         &self.list
     }
 
-    /// Checks every snapshot. The quick level does not read a large one completely. `progress` gets
-    /// the number of bytes read so far and can break to stop.
+    /// Checks every snapshot. The quick level does not read a large one completely. `progress` is
+    /// called with the number of bytes read so far, and can stop the check.
     ///
     /// # Errors
     /// When a state cannot be read.
@@ -399,8 +400,8 @@ impl Snapshots {
         let is_of_hashicorp = matches!(first, Some(Proof::State(_)));
         // R109 is the code for damaged snapshots.
         let broken = checked.faults.iter_mut().find(|fault| fault.code == Code::R109);
-        // If no snapshot is valid, the first fault says what to do, unless one of the faults
-        // already names a command that helps.
+        // If no snapshot is valid, add advice to the first fault, unless a fault already suggests a
+        // command that restores a snapshot.
         if let (None, Some(broken), false) = (&checked.newest, broken, can_be_put_back) {
             let file = broken.place.as_ref().map(|place| &*place.file);
             if file.is_some_and(|file| file.ends_with(vault::STATE)) {
@@ -495,7 +496,7 @@ impl Snapshots {
                 return Ok(Err(Box::new(fault)));
             }
         };
-        // Servers open the directory that has the ID in the description as its name.
+        // Servers look for the directory whose name is the ID in `meta.json`.
         let is_id_a_name = Path::new(&meta.id).file_name() == Some(meta.id.as_ref());
         let original = path.with_file_name(&meta.id);
         if meta.id != name && is_id_a_name && is_directory(self.fs.as_ref(), &original)? {
@@ -560,7 +561,7 @@ fn renamed_directory(fs: &dyn Fs, dir: &Path) -> Option<Fault> {
         let names = fs.list(path).unwrap_or_default();
         names.iter().take(SNAPSHOTS_MAX).any(|name| fs.metadata(&name.join(META)).is_ok())
     };
-    // The system may refuse to list the parent, although files in it can be opened.
+    // Listing the parent may be denied, although files in it can be opened.
     let other = fs.list(parent_of(dir)).ok()?.into_iter().find(has_snapshots)?;
     let (from, to) = (quoted_path(&other), quoted_path(dir));
     let remove_empty = if is_empty { format!("rmdir {to} && ") } else { String::new() };

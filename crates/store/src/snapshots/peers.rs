@@ -26,7 +26,7 @@ use raftlog_vfs::Fs;
 const PEERS: &str = "peers.json";
 /// Some servers read `peers.json` only if this file exists.
 const INFO: &str = "peers.info";
-/// The byte order marks of UTF-8 and UTF-16, each with words for the error.
+/// The byte order marks of UTF-8 and UTF-16, each with its error message.
 const BYTE_ORDER_MARKS: [(&[u8], &str); 3] = [
     (&[0xef, 0xbb, 0xbf], "begins with a byte order mark"),
     (&[0xff, 0xfe], "is in UTF-16"),
@@ -49,7 +49,7 @@ pub(super) struct Recovery {
 /// no such file, or if the server never reads one.
 ///
 /// # Errors
-/// When the system refuses to read it.
+/// When the file cannot be read.
 pub(super) fn recovery_beside(
     fs: &dyn Fs,
     raft: &Path,

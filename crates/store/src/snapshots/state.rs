@@ -15,7 +15,7 @@ use raftlog_vfs::{Fs, OpenMode};
 /// How many bytes are read at once.
 const PIECE_BYTES: usize = 1 << 20;
 
-/// What `meta.json` says about the state, and where both files are.
+/// The expected size and checksum of the state, and the locations of both files.
 #[derive(Clone, Debug)]
 pub(super) struct StateDescription {
     /// Name of the snapshot.
@@ -26,7 +26,7 @@ pub(super) struct StateDescription {
     pub(super) size_bytes: u64,
     /// CRC-64 of the state, if `meta.json` contains it.
     pub(super) crc: Option<u64>,
-    /// Place of the contents of `meta.json`.
+    /// Location of `meta.json`, for faults.
     pub(super) meta: Place,
     /// Set if the directory does not have the name that `meta.json` gives the snapshot.
     /// hashicorp/raft would look for the state in another directory. `check` then returns this
@@ -49,7 +49,7 @@ pub(super) struct CheckResult {
 
 impl StateDescription {
     /// Compares the state with `meta.json`. The quick level does not read a large state. `progress`
-    /// gets the number of bytes read so far and can break to stop.
+    /// is called with the number of bytes read so far, and can stop the check.
     ///
     /// # Errors
     /// When the state exists but cannot be read.
@@ -124,7 +124,7 @@ impl StateDescription {
         Ok(CheckResult { read_bytes: at, fault, ..CheckResult::default() })
     }
 
-    /// The fault for damage of the state.
+    /// The fault for a damaged state.
     fn fault(&self, kind: FaultKind) -> Fault {
         let file = Arc::from(self.path.as_path());
         Fault::new(Code::R109, kind).at(Place { file, offset_bytes: 0, len_bytes: self.size_bytes })

@@ -1,3 +1,5 @@
+//! Tests how snapshots of hashicorp/raft and `peers.json` beside a log are listed and checked.
+
 use super::*;
 use crate::{Format, Layout};
 use raftlog_model::Severity;
@@ -172,8 +174,8 @@ fn snapshots_that_servers_ignore_are_warnings_and_refused_ones_are_errors() {
     std::fs::write(&broken, text.replacen("\"Version\":1", "\"Version\":9", 1)).expect("text");
     let checked = directory.check(Level::Full);
     assert_eq!((newest_id(&checked), codes(&checked)), (Some("4-4-1"), vec![IGNORED; 3]));
-    // hashicorp/raft looks for the state in a directory that has the ID in the description as its
-    // name. There is no such directory.
+    // hashicorp/raft looks for the state in the directory whose name is the ID in `meta.json`, and
+    // there is no such directory.
     std::fs::write(&broken, text.replacen("7-7-1", "7-7-2", 1)).expect("text");
     let checked = directory.check(Level::Full);
     assert_eq!(codes(&checked), [IGNORED, IGNORED, DAMAGED]);

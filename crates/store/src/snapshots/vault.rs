@@ -34,7 +34,7 @@ const VALUE_BYTES_MAX: usize = 1 << 20;
 /// was applied. The inner error says why the state is unreadable.
 ///
 /// # Errors
-/// When the system refuses to read it.
+/// When the file cannot be read.
 pub(crate) fn snapshot(
     fs: &dyn Fs,
     data_dir: &Path,
