@@ -1,15 +1,15 @@
-# [[title]], each host with its own node
+# [[title]], with one node on each host
 # Made by: [[command]]
 #
-# Save this as [[name]].yml, and as hosts.yml what the same command prints with --render inventory.
+# Save this as [[name]].yml. The same command with --render inventory prints hosts.yml.
 #
 #   ansible-playbook -i hosts.yml [[name]].yml --tags plan       before the window, servers running
 #   ansible-playbook -i hosts.yml [[name]].yml                   every step; can be run again after a failure
 #   ansible-playbook -i hosts.yml [[name]].yml --tags rollback   back to [[from]], without losing an entry
 #   ansible-playbook -i hosts.yml [[name]].yml --tags clean      days later: moves the old logs to the backups
 #
-# A step begins when the one before it went well on every host. raftlog must be installed on the hosts
-# and on this machine, which gets a copy of each backup while it compares the nodes.
+# A step begins when the previous one has succeeded on every host. raftlog must be installed on the
+# hosts and on this machine, which downloads each backup to compare the nodes.
 
 - name: Copy the script to the hosts
   hosts: raft
@@ -35,12 +35,12 @@
   any_errors_fatal: true
   environment: "{{ settings }}"
   tasks:
-    - name: Check what the window needs, and what the conversion loses
+    - name: Check the settings, and list what the conversion loses
       ansible.builtin.command:
         argv: [sh, "{{ script }}", plan]
       register: planned
       changed_when: false
-      # 3 is a warning.
+      # Exit code 3 is a warning.
       failed_when: planned.rc not in [0, 3]
       tags: plan
     - name: Show the notes of the plan
@@ -102,11 +102,11 @@
     - name: Convert the logs, and check the copies
       ansible.builtin.command:
         argv: [sh, "{{ script }}", convert]
-    - name: Put the new logs in the place of the old ones
+    - name: Replace the old logs with the new ones
       ansible.builtin.command:
         argv: [sh, "{{ script }}", switch]
 
-# Each needs before it starts: [[needs]].
+# Before a server starts, its configuration needs: [[needs]].
 - name: Start one server after the other
   hosts: raft
   gather_facts: false
@@ -121,26 +121,26 @@
           environment: "{{ settings }}"
       rescue:
         # Two servers with empty logs would elect a leader and take writes.
-        - name: Stop all, as one did not open its log
+        - name: Stop all servers, because one did not open its log
           ansible.builtin.command:
             argv: [sh, "{{ hostvars[item].script }}", freeze]
           environment: "{{ hostvars[item].settings }}"
           delegate_to: "{{ item }}"
           loop: "{{ groups['raft'] }}"
-          # One that has two logs is stopped all the same.
+          # The step fails on a node that has two logs, but still stops its server.
           failed_when: false
-        - name: Say what went wrong
+        - name: Report the failure
           ansible.builtin.fail:
             msg: "{{ ansible_failed_result.stderr_lines | default([]) }} All servers are stopped.
               Run the playbook again, or go back with --tags rollback."
 
-- name: Ask every server for its data
+- name: Check the health of every server
   hosts: raft
   gather_facts: false
   any_errors_fatal: true
   environment: "{{ settings }}"
   tasks:
-    - name: Wait until it is well
+    - name: Wait until it is healthy
       ansible.builtin.command:
         argv: [sh, "{{ script }}", health]
       changed_when: false
@@ -155,11 +155,11 @@
     - name: Stop every server
       ansible.builtin.command:
         argv: [sh, "{{ script }}", freeze]
-    - name: Give each its old log, or the new one converted back
+    - name: Restore the old log, or convert the new one back
       ansible.builtin.command:
         argv: [sh, "{{ script }}", back]
 
-# Each needs before it starts: [[needs_old]].
+# Before a server starts, its configuration needs: [[needs_old]].
 - name: Start the servers on [[from]]
   hosts: raft
   gather_facts: false
@@ -172,14 +172,14 @@
       ansible.builtin.command:
         argv: [sh, "{{ script }}", start-old]
 
-- name: Ask every server for its data
+- name: Check the health of every server
   hosts: raft
   gather_facts: false
   any_errors_fatal: true
   environment: "{{ settings }}"
   tags: [never, rollback]
   tasks:
-    - name: Wait until it is well
+    - name: Wait until it is healthy
       ansible.builtin.command:
         argv: [sh, "{{ script }}", health]
       changed_when: false

@@ -1,4 +1,5 @@
-//! The procedures. Each is a set of values for the placeholders of the template `switch.md`.
+//! The procedures that `raftlog runbook` prints. Each switches the nodes of a cluster to another
+//! log format, and is a set of values for the placeholders of the template `switch.md`.
 
 mod program;
 mod wal;
@@ -7,7 +8,7 @@ use self::program::{DKRON, Program, SCHEDULER};
 use crate::store::releases::Trouble;
 use crate::store::{Format, Product};
 
-/// A procedure by its name.
+/// The name of a procedure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Name {
     /// Dkron from BoltDB to FastLog.
@@ -44,7 +45,7 @@ impl Name {
         Name::VaultBoltdb,
     ];
 
-    /// The word on the command line.
+    /// The name as it is written on the command line.
     pub fn as_str(self) -> &'static str {
         match self {
             Name::DkronFastlog => "dkron-fastlog",
@@ -74,17 +75,18 @@ impl Name {
     }
 }
 
-/// A log in which the servers of a program can keep their entries.
+/// One log format of a program, with its path and the configuration that selects it.
 pub(super) struct ServerLog {
     pub(super) format: Format,
-    /// Ending of the file name while the servers use another log.
+    /// Suffix that is added to the file name while the servers use another log.
     pub(super) ending: &'static str,
     /// Where a server looks for this log in its data directory.
     path: &'static str,
-    /// What the configuration of a server must say so that it opens this log. The script puts this
-    /// text in single quotes, so it must not contain any.
+    /// The setting that makes a server open this log. The script puts this text in single quotes,
+    /// so it must not contain any.
     needs: &'static str,
-    /// The loss that is accepted when another log is converted to this one; empty if there is none.
+    /// The value of `--allow-loss` when another log is converted to this one; empty if nothing is
+    /// lost.
     allow: &'static str,
     /// The form in which append times are written into this log, `old` or `new` as in `migrate
     /// --time-form`; empty to keep their form.
@@ -123,9 +125,10 @@ pub(super) struct Procedure {
     before: &'static str,
     /// What is lost, as the end of a sentence.
     losses: &'static str,
-    /// What is lost on the way back, as the end of a sentence.
+    /// What a rollback loses. The template puts it in parentheses after "no entry, term or vote is
+    /// lost".
     back_losses: &'static str,
-    /// What the new log means for the configuration of a server.
+    /// A sentence on how to configure a server for the new log.
     configure: &'static str,
     /// How `START_OLD`, a command in the script, starts the servers with the old log again.
     unconfigure: &'static str,
@@ -227,14 +230,14 @@ static DKRON_FASTLOG: Procedure = Procedure {
     to: DKRON_FASTLOG_LOG,
     title: "Dkron from BoltDB to FastLog",
     purpose: "\
-Dkron's own way to FastLog removes the Raft log, and with it every job that no snapshot has.
+Dkron's own switch to FastLog deletes the Raft log, and with it every job that is in no snapshot.
 This procedure converts the log: entries, terms, votes, membership and snapshots stay, and the
 cluster sees an ordinary restart.",
-    before: "Set LOG and NEW_LOG to the place where Dkron Pro keeps its file.",
+    before: "Set LOG and NEW_LOG to the path at which Dkron Pro keeps its file.",
     losses: "\
 append times (`appended-at`), which servers do not need. An entry with extensions would stop the
 script with exit code 12, but Dkron writes no such entry",
-    back_losses: "but append times, which a FastLog does not hold",
+    back_losses: "except append times, which a FastLog does not hold",
     configure: "From now on the server needs the option `--fast`.",
     unconfigure: "`START_OLD` starts them without `--fast`.",
 };
@@ -249,7 +252,7 @@ The way back. It also converts what the servers wrote since they changed to Fast
 has started on its FastLog yet, `sh dkron-fastlog.sh rollback` is shorter and gives the old file back.",
     before: "Set LOG and NEW_LOG if a Dkron Pro server keeps its file elsewhere.",
     losses: "nothing; append times were lost when the log became a FastLog",
-    back_losses: "but the append times of entries that were written meanwhile",
+    back_losses: "except the append times of entries that were written meanwhile",
     configure: "From now on the server must not be given the option `--fast`.",
     unconfigure: "`START_OLD` starts them with `--fast`.",
 };

@@ -1,9 +1,9 @@
 //! Finds strays: logs and snapshots in the directory of a stopped node that do not belong to the
-//! node. The script of a procedure asks for them before and after it switches the node to another
-//! log format.
+//! node. The script that `raftlog runbook` prints looks for them before and after it switches the
+//! node to another log format.
 //!
 //! Strays come from a server that did not find its log, and created an empty one beside it. If
-//! enough servers do that, they elect a leader and take writes, with terms and indexes that begin
+//! enough servers do that, they elect a leader and accept writes, with terms and indexes that begin
 //! at 1 again. Because of this, terms and indexes do not show which of two logs is outdated, and
 //! the commands in the logs are compared instead. If each log has commands that the other one
 //! lacks, the operator has to decide.
@@ -25,8 +25,8 @@ use crate::vfs::{FileKind, Fs, Holder, LockState, Writers};
 /// Number of entries at the beginning or end of a log that are searched for an append time. Some
 /// entries have no append time.
 const TIME_SEARCH_ENTRIES: u64 = 64;
-/// A snapshot has all entries that are older than the snapshot by at least this time. It may lack
-/// newer ones.
+/// A snapshot is assumed to contain every entry that was appended at least this long before it was
+/// made.
 const SNAPSHOT_LAG_MS: i64 = 5_000;
 /// Maximum number of files in the directory of a log. Each is checked for locks.
 const FILES_MAX: usize = 100_000;
@@ -34,15 +34,15 @@ const FILES_MAX: usize = 100_000;
 /// Paths where logs of a node may be.
 #[derive(Clone, Copy, Debug)]
 pub struct Places<'p> {
-    /// The place of its log before the switch.
+    /// The path of the log before the switch.
     pub log: &'p Path,
-    /// The place of its log after the switch. It may be the same.
+    /// The path of the log after the switch. It may equal `log`.
     pub new_log: &'p Path,
-    /// The place where the old log is kept after the switch.
+    /// The path at which the old log is kept after the switch.
     pub kept: &'p Path,
 }
 
-/// The decision.
+/// The result of [`strays`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// These files and directories do not belong to the node and can be moved away.
@@ -51,7 +51,7 @@ pub enum Verdict {
     Undecided {
         /// What is wrong, one line.
         what: String,
-        /// What each log has, one line each.
+        /// A summary of each log or snapshot in question, one line each.
         sides: Vec<String>,
         /// The names of the logs to choose from.
         names: Vec<String>,
@@ -67,7 +67,7 @@ struct FoundLog {
 }
 
 impl FoundLog {
-    /// The group that describes the log in messages.
+    /// The group that stands for the whole log in methods without a `group` parameter.
     fn first_group(&self) -> GroupId {
         self.groups.first().cloned().unwrap_or_default()
     }
@@ -182,7 +182,8 @@ fn is_same_write(a: &Entry, b: &Entry) -> bool {
 /// of the log that the operator chose, if any. `open` opens a log.
 ///
 /// # Errors
-/// When a log cannot be read, or the server cannot open the format to which the procedure switches.
+/// When a log cannot be read, the server cannot open the format to which the procedure switches, or
+/// the server could not start with the remaining log.
 pub fn strays(
     fs: &dyn Fs,
     procedure: Name,
@@ -235,8 +236,8 @@ pub fn strays(
     if let Ok(Some(kept)) = open_log(places.kept) {
         let mut lost = 0;
         for group in &kept.groups {
-            // A log that begins after the end of the old one had the old entries and compacted
-            // them.
+            // If the log begins after the end of the old one, it has compacted the old entries, not
+            // lost them.
             let continues_old = own_may_be_new_log
                 && own.bounds_of(group)?.map(IndexRange::first)
                     > kept.bounds_of(group)?.map(IndexRange::last);
@@ -244,7 +245,7 @@ pub fn strays(
                 lost += count_lone_commands(&own, &kept, group)?[1];
             }
         }
-        // The old log may have entries, but no commands.
+        // An empty log has lost entries even if none of them was a command.
         let has_lost = lost > 0 || (own.is_empty()? && !kept.is_empty()?);
         if has_lost && keep == Some(&kept.name) {
             let strays = [Some(own), other].into_iter().flatten().map(|log| log.path);
@@ -291,9 +292,9 @@ pub fn strays(
 /// Whether a script was interrupted between the two renames that exchange a log. The old log and
 /// the new one exist then, but under names that no server opens.
 fn is_between_renames(fs: &dyn Fs, procedure: Name, places: Places<'_>) -> bool {
-    let mut waiting = places.new_log.as_os_str().to_owned();
-    waiting.push(format!(".{}", procedure.procedure().to.ending));
-    [places.kept, Path::new(&waiting)]
+    let mut converted = places.new_log.as_os_str().to_owned();
+    converted.push(format!(".{}", procedure.procedure().to.ending));
+    [places.kept, Path::new(&converted)]
         .iter()
         .all(|path| matches!(contents(fs, path), Ok(Contents::Something)))
 }
@@ -307,13 +308,13 @@ enum Contents {
 }
 
 fn contents(fs: &dyn Fs, path: &Path) -> io::Result<Contents> {
-    let about = match fs.metadata(path) {
+    let metadata = match fs.metadata(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Contents::Nothing),
-        about => about?,
+        result => result?,
     };
-    let is_empty = match about.kind {
+    let is_empty = match metadata.kind {
         FileKind::Dir => fs.list(path)?.is_empty(),
-        _ => about.size_bytes == 0,
+        _ => metadata.size_bytes == 0,
     };
     Ok(if is_empty { Contents::Empty } else { Contents::Something })
 }
@@ -359,8 +360,8 @@ fn term_and_index(id: LogId) -> (u64, u64) {
 }
 
 /// Counts the lone commands of `group` in two logs: those that only `a` has, and those that only
-/// `b` has. If both logs have the same write at their first common index, earlier commands do not
-/// count, because the other log had them and compacted them.
+/// `b` has. If both logs have the same write at their first common index, earlier commands are not
+/// counted: the log that lacks them has compacted them.
 fn count_lone_commands(
     a: &FoundLog,
     b: &FoundLog,
@@ -434,7 +435,7 @@ fn foreign_snapshots(
     other: Option<&FoundLog>,
 ) -> Result<Vec<Snapshot>, StoreError> {
     let Some(snapshots) = &own.opened.snapshots else { return Ok(Vec::new()) };
-    // Without append times, nothing is known of the snapshots.
+    // Without append times, the snapshots cannot be compared with the log.
     let Some(own_end) = own.last_time()?.as_ref().map(milliseconds) else { return Ok(Vec::new()) };
     let other_begin = match other {
         Some(other) => other.first_time()?.as_ref().map(milliseconds),
@@ -454,7 +455,8 @@ fn foreign_snapshots(
     Ok(foreign)
 }
 
-/// The time of a snapshot of hashicorp/raft, whose name ends with milliseconds since 1970.
+/// When a snapshot of hashicorp/raft was made, in milliseconds since 1970. Its name ends with this
+/// number.
 fn made_at(snapshot: &Snapshot) -> Option<i64> {
     snapshot.id.rsplit('-').next()?.parse().ok()
 }
@@ -474,7 +476,8 @@ fn check_start(own: &FoundLog, foreign: &[Snapshot]) -> Result<(), StoreError> {
         let way_out = "restore the node's data directory from its backup, or keep the other log";
         StoreError::Refused { path: own.path.clone(), what, way_out: way_out.to_owned() }
     };
-    // Vault's state is listed like a snapshot, but without a time. Vault would apply any log to it.
+    // Vault's state machine, `vault.db`, is listed as a snapshot without a time. Vault would apply
+    // any log to it, even one that ends before its applied index.
     if let Some(state) =
         list.iter().find(|snapshot| made_at(snapshot).is_none() && snapshot.index > bounds.last())
     {
@@ -503,7 +506,7 @@ fn refuse_unreadable_format(procedure: Name, log: &FoundLog) -> Result<(), Store
     let Some(what) = product.and_then(|product| product.server().missing_backend(target)) else {
         return Ok(());
     };
-    // If the log already has this format, the server would begin an empty one beside it.
+    // If the log already has this format, the server would create an empty one beside it.
     let convert = description.conversion_for_server().filter(|_| description.format == target);
     let way_out = match convert {
         Some(convert) => format!("do not start the server before you convert its log: {convert}"),
@@ -516,7 +519,7 @@ fn refuse_unreadable_format(procedure: Name, log: &FoundLog) -> Result<(), Store
 /// because Vault gives up if one of its files stays locked for a second.
 ///
 /// # Errors
-/// When the system refuses.
+/// When the files or their locks cannot be examined.
 pub fn user(fs: &dyn Fs, path: &Path) -> io::Result<Option<Holder>> {
     let found = match fs.metadata(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -525,8 +528,8 @@ pub fn user(fs: &dyn Fs, path: &Path) -> io::Result<Option<Holder>> {
     if found.kind != FileKind::Dir {
         return holder_of_file(fs, path);
     }
-    for (file, about) in fs.walk(path, FILES_MAX)? {
-        if about.kind == FileKind::File
+    for (file, metadata) in fs.walk(path, FILES_MAX)? {
+        if metadata.kind == FileKind::File
             && let LockState::Held(holder) = fs.probe_lock(&file)?
         {
             return Ok(Some(holder));

@@ -10,7 +10,7 @@ use crate::model::{Findings, GroupId};
 use crate::node::{self, Log, Node, group_words};
 use crate::store::{Description, Level, Opened, Snapshots, Store, StoreError};
 
-/// What is verified.
+/// Options of [`verify`].
 #[derive(Clone, Debug)]
 pub struct Options {
     /// How thoroughly the files are checked.
@@ -25,10 +25,10 @@ impl Default for Options {
     }
 }
 
-/// What was found in one store.
+/// The result of verifying one store.
 #[derive(Clone, Debug)]
 pub struct Outcome {
-    /// What the JSON output contains.
+    /// The summary for the JSON output.
     pub verdict: Verdict,
     /// All findings.
     pub findings: Findings,
@@ -98,7 +98,8 @@ impl From<Stopped> for Error {
 pub struct Source<'s> {
     /// The store.
     pub store: &'s dyn Store,
-    /// How it was recognised. Files beside it that do not belong there become findings.
+    /// The result of format detection. It lists leftover files beside the store, which become
+    /// findings.
     pub description: &'s Description,
     /// The snapshots beside it.
     pub snapshots: Option<&'s Snapshots>,
@@ -125,7 +126,8 @@ impl<'s> From<&'s Opened> for Source<'s> {
 /// rules of Raft.
 ///
 /// # Errors
-/// When the store cannot be read. Damage is a finding, not an error.
+/// When the store cannot be read or lacks the chosen group, or the observer stops the job. Damage
+/// is a finding, not an error.
 pub fn verify(
     source: Source<'_>,
     options: &Options,

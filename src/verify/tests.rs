@@ -19,7 +19,7 @@ fn fault(code: Code, offset_bytes: u64) -> Fault {
     Fault::new(code, FaultKind::Note { found: "x".to_owned() }).at(place(offset_bytes))
 }
 
-/// Replaces the first entry with a membership. Without one, `verify` would report that.
+/// Turns the first entry into a membership, so that `verify` does not report unknown members.
 fn with_membership(mut store: MemoryStore) -> MemoryStore {
     let entry = store.unnamed_entry(0);
     entry.kind = EntryKind::Configuration;
@@ -42,7 +42,7 @@ fn codes(outcome: &Outcome) -> Vec<(Code, Severity)> {
 }
 
 #[test]
-fn a_sound_store_is_sound_and_counted() {
+fn a_sound_store_has_no_findings_and_correct_counts() {
     let mut store = with_membership(MemoryStore::of(&[(1, 1), (2, 1), (3, 2)]));
     store.checked.checked_bytes = 4_096;
     store.checked.counts = vec![("pages", 3)];

@@ -41,7 +41,7 @@ impl Program {
     }
 }
 
-/// The sign of health of servers whose API says how far they applied their log.
+/// [`Program::sign_of_health`] of programs whose API reports the applied index.
 const APPLIED: &str = "its API names a leader, and it applied every entry that all nodes had";
 
 pub(super) static DKRON: Program = Program {
@@ -87,7 +87,7 @@ pub(super) static VAULT: Program = Program {
     [ "${applied:-0}" -ge "$LAST" ] && [ -n "$applied" ]"#,
 };
 
-/// Any program that keeps its log in redb.
+/// Stands for any program that keeps its log in redb. `scheduler` is only an example name.
 pub(super) static SCHEDULER: Program = Program {
     product: None,
     data: "/var/lib/scheduler",

@@ -1,5 +1,6 @@
-//! Procedures for servers that keep their log in `raft.db`, or in the directory `wal` if their
-//! configuration says so. If both exist, it depends on the program which of them it opens.
+//! Procedures that switch Consul, Nomad and Vault between BoltDB (the file `raft.db`) and raft-wal
+//! (the directory `wal`). A setting selects the format. The programs differ in what they do if both
+//! logs exist.
 
 use super::program::{CONSUL, NOMAD, VAULT};
 use super::{Procedure, ServerLog};
@@ -45,7 +46,7 @@ restart.",
     losses: LOSSES,
     back_losses: NOTHING_BACK,
     configure: "\
-From now on the server needs `raft_logstore { backend = \"wal\" }`. Otherwise it begins an empty
+From now on the server needs `raft_logstore { backend = \"wal\" }`. Otherwise it creates an empty
 `raft.db`.",
     unconfigure: "`START_OLD` starts them; `raft.db` wins over `raft_logstore`.",
 };
@@ -79,7 +80,7 @@ ordinary restart.",
     losses: LOSSES,
     back_losses: NOTHING_BACK,
     configure: "\
-From now on the server needs the backend `wal`. Otherwise it begins an empty `raft.db`.",
+From now on the server needs the backend `wal`. Otherwise it creates an empty `raft.db`.",
     unconfigure: "`START_OLD` starts them without the backend `wal`.",
 };
 
@@ -110,7 +111,7 @@ an ordinary restart.",
     losses: LOSSES,
     back_losses: NOTHING_BACK,
     configure: "\
-From now on the server needs `raft_wal = \"true\"`. Otherwise it begins an empty `raft.db`.",
+From now on the server needs `raft_wal = \"true\"`. Otherwise it creates an empty `raft.db`.",
     unconfigure: "`START_OLD` starts them; `raft.db` wins over `raft_wal`.",
 };
 
