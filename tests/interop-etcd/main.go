@@ -1,5 +1,5 @@
-// Opens logs of etcd with the packages that etcd itself opens them with, writes logs from a seed,
-// and says what it read, a JSON object a line. Run by tests/interop_etcd.rs.
+// Reads and writes logs of etcd with etcd's own packages, as a reference for raftlog. Prints what
+// it reads as JSON lines. tests/interop_etcd.rs and tests/follow.rs run it.
 package main
 
 import (
@@ -58,7 +58,7 @@ func fatal(err error) {
 	os.Exit(1)
 }
 
-func say(value any) {
+func printJSON(value any) {
 	line, err := json.Marshal(value)
 	if err != nil {
 		fatal(err)
@@ -66,8 +66,9 @@ func say(value any) {
 	fmt.Println(string(line))
 }
 
-// A data directory has member/wal and member/snap; anything else is a log alone.
-func places(dir string) (waldir, snapdir string) {
+// Returns the directories of the log and of the snapshots. Only a data directory, which has
+// member/wal, has snapshots; otherwise snapdir is empty.
+func findDirs(dir string) (waldir, snapdir string) {
 	member := filepath.Join(dir, "member")
 	if _, err := os.Stat(filepath.Join(member, "wal")); err == nil {
 		return filepath.Join(member, "wal"), filepath.Join(member, "snap")
@@ -78,8 +79,9 @@ func places(dir string) (waldir, snapdir string) {
 	return dir, ""
 }
 
-// Where a server would begin to read: behind the newest snapshot that a marker names.
-func start(waldir, snapdir string) (walpb.Snapshot, error) {
+// Returns the snapshot after which a server would begin to read: the newest one that has both a
+// file and a marker record in the log. Returns the zero value if there is none.
+func startSnapshot(waldir, snapdir string) (walpb.Snapshot, error) {
 	begin := walpb.Snapshot{}
 	if _, err := os.Stat(snapdir); snapdir == "" || err != nil {
 		return begin, nil
@@ -99,7 +101,7 @@ func start(waldir, snapdir string) (walpb.Snapshot, error) {
 	return begin, nil
 }
 
-func optional(bytes []byte) *string {
+func hexOrNil(bytes []byte) *string {
 	if bytes == nil {
 		return nil
 	}
@@ -107,23 +109,25 @@ func optional(bytes []byte) *string {
 	return &text
 }
 
-func tell(begin walpb.Snapshot, metadata []byte, state raftpb.HardState, entries []raftpb.Entry) {
-	say(map[string]any{
+func printLog(
+	begin walpb.Snapshot, metadata []byte, state raftpb.HardState, entries []raftpb.Entry,
+) {
+	printJSON(map[string]any{
 		"start":    []uint64{begin.Index, begin.Term},
 		"metadata": hex.EncodeToString(metadata),
 		"state":    []uint64{state.Term, state.Vote, state.Commit},
 	})
 	for _, entry := range entries {
-		say(map[string]any{
-			"index": entry.Index, "term": entry.Term, "type": entry.Type, "data": optional(entry.Data),
+		printJSON(map[string]any{
+			"index": entry.Index, "term": entry.Term, "type": entry.Type, "data": hexOrNil(entry.Data),
 		})
 	}
 }
 
-// What a server would have of the log, without changing it.
+// Prints the state and the entries that a server would load. Does not change the log.
 func dump(dir string) error {
-	waldir, snapdir := places(dir)
-	begin, err := start(waldir, snapdir)
+	waldir, snapdir := findDirs(dir)
+	begin, err := startSnapshot(waldir, snapdir)
 	if err != nil {
 		return err
 	}
@@ -133,7 +137,7 @@ func dump(dir string) error {
 	}
 	defer log.Close()
 	metadata, state, entries, err := log.ReadAll()
-	// A log whose front was removed has no marker of its beginning.
+	// If the oldest segments were removed, the marker for index 0 is missing.
 	if err != nil && !(errors.Is(err, wal.ErrSnapshotNotFound) && begin.Index == 0) {
 		return err
 	}
@@ -142,15 +146,15 @@ func dump(dir string) error {
 			return fmt.Errorf("verify: %w", err)
 		}
 	}
-	tell(begin, metadata, state, entries)
+	printLog(begin, metadata, state, entries)
 	return nil
 }
 
-// Opens the log as a server does that goes on with it: its own repair first where it must; saves an
-// entry and a state.
+// Opens the log for writing as a server does, which includes etcd's repair of a torn last record.
+// Prints the log, then saves one entry and a HardState.
 func appendOne(dir string) error {
-	waldir, snapdir := places(dir)
-	begin, err := start(waldir, snapdir)
+	waldir, snapdir := findDirs(dir)
+	begin, err := startSnapshot(waldir, snapdir)
 	if err != nil {
 		return err
 	}
@@ -171,7 +175,7 @@ func appendOne(dir string) error {
 			log.Close()
 			return err
 		}
-		tell(begin, metadata, state, entries)
+		printLog(begin, metadata, state, entries)
 		last := begin.Index
 		if len(entries) > 0 {
 			last = entries[len(entries)-1].Index
@@ -184,16 +188,16 @@ func appendOne(dir string) error {
 		if err := log.Save(state, []raftpb.Entry{next}); err != nil {
 			return err
 		}
-		say(map[string]any{"repaired": repaired})
+		printJSON(map[string]any{"repaired": repaired})
 		return log.Close()
 	}
 }
 
-// Goes on with a log as a running server does, a few entries at a time, in segments of 16 KiB.
+// Appends count entries as a running server does: a few at a time, in segments of 16 KiB.
 func grow(dir string, count uint64) error {
 	wal.SegmentSizeBytes = 16 << 10
-	waldir, snapdir := places(dir)
-	begin, err := start(waldir, snapdir)
+	waldir, snapdir := findDirs(dir)
+	begin, err := startSnapshot(waldir, snapdir)
 	if err != nil {
 		return err
 	}
@@ -227,9 +231,9 @@ func grow(dir string, count uint64) error {
 	return log.Close()
 }
 
-// Has the log open as a server has, locks and all, until its input ends.
+// Keeps the log open and locked, as a server does, until standard input is closed.
 func hold(dir string) error {
-	waldir, _ := places(dir)
+	waldir, _ := findDirs(dir)
 	log, err := wal.Open(zap.NewNop(), waldir, walpb.Snapshot{})
 	if err != nil {
 		return err
@@ -237,7 +241,7 @@ func hold(dir string) error {
 	if _, _, _, err := log.ReadAll(); err != nil {
 		return err
 	}
-	say("holding")
+	printJSON("holding")
 	if _, err := io.Copy(io.Discard, os.Stdin); err != nil {
 		return err
 	}

@@ -1,3 +1,5 @@
+// The command "records", which lists the raw records of a log.
+
 package main
 
 import (
@@ -19,10 +21,10 @@ const (
 	snapshotType = 5
 )
 
-// Every record as it lies in the files, with etcd's own messages and its rolling checksum. Ends
-// where the first record is not whole.
+// Prints file, offset, length, type and index of every record, using etcd's own protobuf messages
+// and rolling checksum. In each segment, stops at the first incomplete or damaged record.
 func records(dir string) error {
-	waldir, _ := places(dir)
+	waldir, _ := findDirs(dir)
 	names, err := filepath.Glob(filepath.Join(waldir, "*.wal"))
 	if err != nil {
 		return err
@@ -60,7 +62,7 @@ func records(dir string) error {
 			if err != nil {
 				return err
 			}
-			say(map[string]any{
+			printJSON(map[string]any{
 				"file": filepath.Base(name), "at": at, "len": 8 + size + padding,
 				"type": record.Type, "index": index,
 			})

@@ -1,3 +1,5 @@
+// The command "seed", which generates a pseudo-random data directory of an etcd member.
+
 package main
 
 import (
@@ -17,7 +19,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// What a seeded log has of.
+// The events that a generated log may contain: overwritten entries, local snapshots, snapshots
+// installed by a leader, purged segments, and a torn last write.
 type shape struct{ overwrites, snapshots, installs, purges, torn bool }
 
 var shapes = map[string]shape{
@@ -30,7 +33,7 @@ var shapes = map[string]shape{
 	"mixed":     {overwrites: true, snapshots: true, installs: true, purges: true, torn: true},
 }
 
-// A member that is being made.
+// The state of the member whose data directory is being generated.
 type member struct {
 	shape
 	random        *rand.Rand
@@ -44,8 +47,8 @@ type member struct {
 	termOfApplied map[uint64]uint64
 }
 
-// Writes a member's data directory: segments of 16 KiB, through the calls that a server makes, in
-// the order in which it makes them.
+// Writes a member's data directory with segments of 16 KiB. Makes the same calls as a server, in
+// the same order.
 func seed(name string, number int64, dir string) error {
 	kind, known := shapes[name]
 	if !known {
@@ -74,7 +77,8 @@ func seed(name string, number int64, dir string) error {
 	if err := log.Close(); err != nil {
 		return err
 	}
-	if err := applied(filepath.Join(snapdir, "db"), m.state.Commit, m.termOfApplied[m.state.Commit]); err != nil {
+	db := filepath.Join(snapdir, "db")
+	if err := writeApplied(db, m.state.Commit, m.termOfApplied[m.state.Commit]); err != nil {
 		return err
 	}
 	if m.torn {
@@ -83,8 +87,8 @@ func seed(name string, number int64, dir string) error {
 	return nil
 }
 
-// The key-value store of a server that has applied all entries through index: nothing but how far it is.
-func applied(path string, index, term uint64) error {
+// Writes a key-value store that contains only the index and term of the last applied entry.
+func writeApplied(path string, index, term uint64) error {
 	store, err := bolt.Open(path, 0o600, nil)
 	if err != nil {
 		return err
@@ -107,7 +111,7 @@ func applied(path string, index, term uint64) error {
 func (m *member) step() error {
 	switch pick := m.random.Intn(20); {
 	case pick == 0 && m.overwrites && m.last > m.state.Commit:
-		// A new leader replaces what was not committed.
+		// A new leader replaces uncommitted entries.
 		m.state.Term++
 		m.last = m.state.Commit + uint64(m.random.Intn(int(m.last-m.state.Commit)))
 		m.lastTerm = m.termOfApplied[m.last]
@@ -170,7 +174,7 @@ func (m *member) data() []byte {
 	return data
 }
 
-// Takes a snapshot, or one from a leader: the file first, then the marker.
+// Saves a local snapshot, or installs one from a leader: first the file, then the marker record.
 func (m *member) snapshot(index uint64, installed bool) error {
 	term := m.termOfApplied[index]
 	if installed {
@@ -198,7 +202,7 @@ func (m *member) snapshot(index uint64, installed bool) error {
 	if !m.purges {
 		return nil
 	}
-	// Segments that lie whole below the snapshot are not needed any more.
+	// Remove the segments that the snapshot covers completely.
 	if err := m.log.ReleaseLockTo(index); err != nil {
 		return err
 	}
@@ -228,8 +232,8 @@ func (m *member) names() ([]string, error) {
 	return names, err
 }
 
-// Leaves the newest segment as a crash would that came while an entry was written: a part of it is
-// there, and zeros.
+// Simulates a crash while an entry is written to the newest segment. The beginning of the entry
+// remains, followed by zeros or by the end of the file.
 func (m *member) tear() error {
 	names, err := m.names()
 	if err != nil {
@@ -243,7 +247,7 @@ func (m *member) tear() error {
 	if _, _, _, err := log.ReadAll(); err != nil {
 		return err
 	}
-	before, err := used(name)
+	before, err := usedLen(name)
 	if err != nil {
 		return err
 	}
@@ -261,7 +265,7 @@ func (m *member) tear() error {
 		return err
 	}
 	defer file.Close()
-	// From the second whole sector behind its beginning on, nothing reached the disk.
+	// Drop everything from the second sector boundary after the start of the entry.
 	cut := (before/512 + 2) * 512
 	info, err := file.Stat()
 	if err != nil {
@@ -276,8 +280,8 @@ func (m *member) tear() error {
 	return nil
 }
 
-// Bytes of a file up to the last that is not zero.
-func used(name string) (int64, error) {
+// Returns the length of a file without its trailing zeros.
+func usedLen(name string) (int64, error) {
 	bytes, err := os.ReadFile(name)
 	if err != nil {
 		return 0, err
