@@ -256,7 +256,7 @@ fn a_restore_without_enough_free_space_is_refused_before_it_writes() {
     assert_eq!(listing(&target), listing(&data));
 }
 
-/// The newest log file of a Dgraph server has 256 MiB, but most of it is a hole.
+/// The newest log file of a Dgraph server has 256 MiB, but is sparse: most of it is a hole.
 #[test]
 fn zeros_need_no_free_space_in_a_restore() {
     let dir = tempfile::tempdir().unwrap();
@@ -303,7 +303,7 @@ fn verifying_an_archive_returns_the_recorded_verdict() {
 }
 
 #[test]
-fn a_damaged_store_is_packed_all_the_same_and_the_archive_says_so() {
+fn a_damaged_store_is_packed_and_the_archive_records_the_damage() {
     let dir = tempfile::tempdir().unwrap();
     let store = dir.path().join("torn.redb");
     let whole = fs::read(support::redb("redb-basic", "synth")).unwrap();
@@ -554,7 +554,7 @@ fn append(path: &Path, bytes: &[u8]) {
 }
 
 #[test]
-fn a_store_that_somebody_uses_is_not_packed() {
+fn a_locked_store_is_not_packed() {
     let dir = tempfile::tempdir().unwrap();
     let data = data_dir(dir.path());
     for held in ["raft/raft.db", "raft/snapshots/1-8-1700000000000/state.bin"] {

@@ -221,7 +221,7 @@ fn an_archive_whose_store_was_not_verified_is_not_called_sound() {
     assert_eq!(json["findings"][0]["code"], "R121");
 }
 
-/// An archive is cut off if the disk was full when somebody copied it.
+/// A copy of an archive is truncated if the disk fills up while it is made.
 #[test]
 fn the_printed_commands_save_entries_from_a_cut_archive() {
     let dir = tempfile::tempdir().unwrap();
@@ -254,7 +254,7 @@ fn verify_refuses_to_choose_a_group_of_an_archive() {
 }
 
 #[test]
-fn a_recorded_finding_has_its_place_relative_to_the_source() {
+fn a_recorded_finding_has_a_path_relative_to_the_source() {
     let dir = temp_with_node();
     let damaged = support::redb("redb-damaged", "dmg-leaf-value");
     fs::copy(&damaged, dir.path().join("node/raft/raft.db")).unwrap();
@@ -334,7 +334,7 @@ fn the_plan_of_a_backup_names_every_file_and_what_is_left_out() {
 }
 
 #[test]
-fn a_directory_that_may_not_be_written_stops_a_dry_run_too() {
+fn a_read_only_directory_stops_a_dry_run_too() {
     let dir = temp_with_node();
     assert_eq!(raftlog_in(dir.path(), &["backup", "node", "a.tgz"]).0, 0);
     let readable = Command::new("chmod").args(["-R", "a+rX", "."]).current_dir(&dir).status();
@@ -342,8 +342,8 @@ fn a_directory_that_may_not_be_written_stops_a_dry_run_too() {
     let closed = dir.path().join("closed");
     fs::create_dir(&closed).unwrap();
     fs::set_permissions(&closed, fs::Permissions::from_mode(0o555)).unwrap();
-    // Root may write everywhere. So root runs the program as another user, who may not reach the
-    // original binary.
+    // Root can write everywhere, so as root the test runs the program as another user. That user
+    // may have no access to the original binary, and gets a copy.
     let binary = support::copied_binary(dir.path());
     let is_root = fs::write(closed.join("probe"), "").is_ok();
     for arguments in [

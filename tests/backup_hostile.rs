@@ -1,6 +1,6 @@
-//! Tests archives that are wrong: with members that no backup contains, cut off, or with flipped
-//! bits. Each must be refused for the right reason, and no target may be left. A member is a file,
-//! directory or link in a tar archive.
+//! Tests malformed archives: they are truncated, have flipped bits, or have members that no backup
+//! contains. Each must be refused for the right reason, and no target may be left. A member is a
+//! file, directory or link in a tar archive.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -119,7 +119,7 @@ fn manifest_json(directories: Vec<Value>, files: Vec<Value>) -> Value {
     })
 }
 
-/// The manifest's bytes, with the checksum that `MANIFEST.md` describes.
+/// The manifest's bytes, with the checksum that `src/backup/MANIFEST.md` describes.
 fn manifest_bytes(json: &Value) -> Vec<u8> {
     let text = serde_json::to_string_pretty(json).unwrap();
     let rest = text.strip_prefix("{\n").unwrap();
@@ -304,8 +304,8 @@ fn wrong_extension_headers_are_refused() {
         let map = Member { header, content: b"first".to_vec() };
         assert_refused("a map", &instead_of_a(map), "the map of a sparse file");
     }
-    // A hole of 4 EiB costs nothing to write, but computing its digest would never end. The size
-    // is a binary number, which the byte 0x80 announces.
+    // A hole of 4 EiB costs nothing to write, but computing its digest would never end. The leading
+    // byte 0x80 marks the size as binary instead of octal.
     let mut header = sparse.clone();
     header.as_gnu_mut().unwrap().realsize = [0x80, 0, 0, 0, 0x40, 0, 0, 0, 0, 0, 0, 0];
     header.set_size(0);
@@ -316,7 +316,7 @@ fn wrong_extension_headers_are_refused() {
     assert_refused("a hole", &archive_of(&with_hole), "the archive is 4611686018427387904");
 }
 
-/// The limit holds for the holes of all files together.
+/// The limit applies to the total size of the holes in all sparse files.
 #[test]
 fn the_size_of_all_holes_is_reported_if_it_is_above_the_limit() {
     let hole = |name: &str, size_bytes: u64| {
@@ -325,7 +325,7 @@ fn the_size_of_all_holes_is_reported_if_it_is_above_the_limit() {
         header.set_size(0);
         let gnu = header.as_gnu_mut().unwrap();
         gnu.name[..name.len()].copy_from_slice(name.as_bytes());
-        // The byte 0x80 announces a binary number.
+        // The leading byte 0x80 marks the size as binary instead of octal.
         gnu.realsize[0] = 0x80;
         gnu.realsize[4..].copy_from_slice(&size_bytes.to_be_bytes());
         header.set_cksum();
@@ -386,7 +386,7 @@ fn sizes_and_contents_must_be_those_of_the_manifest() {
     assert_refused("header checksum", &instead_of_a(wrong), "checksum");
     let huge =
         with_changed_header(file("data/a", b"first"), |header| header.set_size(u64::MAX / 2));
-    // The archive ends long before the end of such a file, so it counts as cut off.
+    // The archive ends long before the end of such a file, so it is reported as truncated.
     let (code, _, text) = expect_refusal(&instead_of_a(huge));
     assert_eq!(code, Code::R114, "{text}");
 }
@@ -519,7 +519,7 @@ fn decompression_bombs_are_refused() {
         with_changed_header(file("MANIFEST.json", b""), |header| header.set_size(1 << 40));
     assert_refused("huge manifest", &archive_of(&[huge_manifest]), "the size of the manifest");
 
-    // Zeros after the end of an archive are accepted, but only the first 16 MiB are looked at.
+    // Zeros after the end of an archive are accepted, but only the first 16 MiB are read.
     let mut bomb = archive_of(&correct_members());
     let zeros = gzip(&vec![0; 1 << 20]);
     (0..ci_or_deep(128, 4096)).for_each(|_| bomb.extend_from_slice(&zeros));
@@ -540,7 +540,7 @@ fn decompression_bombs_are_refused() {
 /// What gzip writes for an empty input.
 const EMPTY_GZIP: [u8; 20] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 255, 3, 0, 0, 0, 0, 0, 0, 0, 0, 0];
 
-/// What `verify` finds in an archive. `restore` must accept the archive.
+/// Code and severity of each finding of `verify` in an archive. `restore` must accept the archive.
 fn findings_in(bytes: &[u8]) -> Vec<(Code, Severity)> {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("a");

@@ -170,7 +170,7 @@ fn files_that_are_not_archives_are_not_called_damaged() {
             assert!(err.contains(what) && !err.contains("R115"), "{command:?}: {err}");
         }
     }
-    // The file without `.gz` may be the log of a server, so the printed command must not replace
+    // An existing `raft.db` may be the log of a server, so the printed command must not overwrite
     // it.
     shell(dir.path(), "cp node/raft/raft.db .");
     let (_, _, err) = raftlog_in(dir.path(), &["verify", "raft.db.gz"]);

@@ -37,7 +37,7 @@ impl Files {
         self.create(&format!("{name}.redb"), &fs::read(redb(archive, name)).expect("fixture"))
     }
 
-    /// Everything below the directory. Files have their bytes, directories `None`.
+    /// Every path below the directory, with the bytes of a file or `None` for a directory.
     fn contents(&self) -> BTreeMap<PathBuf, Option<Vec<u8>>> {
         let mut found = BTreeMap::new();
         collect(self.dir.path(), &mut found);
@@ -157,7 +157,7 @@ fn for_an_unsupported_database_the_tool_that_reads_it_is_named() {
         let (code, out, err) = result_of(&raftlog([repair, &files.path(name), flag, &new]));
         assert!(code == 15 && err.contains(message), "{code}: {out}{err}");
     }
-    // If there is a log in the directory, these databases are ignored.
+    // If the directory also contains a supported log, these databases are ignored.
     files.copy("redb-basic", "synth");
     check_commands(&files, files.dir.path(), [0; 3], "entries");
 }
@@ -220,8 +220,8 @@ fn a_flipped_bit_in_a_value_is_reported_with_its_page() {
     assert!(out.contains("135,168") || out.contains("135168"), "the page is named: {out}");
 }
 
-/// Runs `inspect` on `path` as a user who is not root. `None` if this process is root and cannot
-/// give that up.
+/// Runs `inspect` on `path` as a user who is not root. `None` if this process is root and `setpriv`
+/// is not available to drop its privileges.
 fn inspect_without_root(
     binary: &Path,
     path: &Path,

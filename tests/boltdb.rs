@@ -1,5 +1,5 @@
-//! Tests BoltDB files of hashicorp/raft-boltdb with the real binary. A dump beside each bundled
-//! file contains what raft-boltdb reads in it. What raftlog reads must be the same in every field,
+//! Tests BoltDB files of hashicorp/raft-boltdb with the real binary. Each bundled file comes with a
+//! dump of its contents as raft-boltdb reads them. raftlog must read the same value in every field,
 //! also after a conversion to other formats.
 
 use std::collections::BTreeMap;
@@ -19,8 +19,8 @@ use sha2::{Digest, Sha256};
 use crate::support::bolt::{DUMPED, Dump, dump, file, unpack};
 use crate::support::{is_tested, json, quick_or_ci, raftlog, result_of, succeed, text};
 
-/// Brings an entry of a dump into the form in which entries are compared. The dumps of different
-/// versions of raft-boltdb have different fields.
+/// Normalises an entry of a dump for comparison. The dumps of different versions of raft-boltdb
+/// have different fields.
 fn normalize_dumped(line: &Value) -> Value {
     // The position of a kind is its number in hashicorp/raft.
     let kinds = ["command", "noop", "add-peer", "remove-peer", "barrier", "configuration"];
@@ -52,7 +52,7 @@ fn normalize_dumped(line: &Value) -> Value {
 }
 
 fn nanoseconds(time: &str) -> String {
-    // Some dumps have an offset with seconds, which no standard allows.
+    // Some dumps have a UTC offset with seconds, which no standard allows.
     let (time, odd_seconds) = match time.strip_suffix("+01:00:17") {
         Some(rest) => (format!("{rest}+01:00"), 17),
         None => (time.to_owned(), 0),
@@ -61,7 +61,7 @@ fn nanoseconds(time: &str) -> String {
     (time.as_nanosecond() - odd_seconds * 1_000_000_000).to_string()
 }
 
-/// Brings an entry of `inspect --entries --payload hex` into the same form as [`normalize_dumped`].
+/// Converts an entry of `inspect --entries --payload hex` to the same form as [`normalize_dumped`].
 fn normalize_inspected(line: &Value) -> Value {
     let hex = |name: &str| line[name].as_str().unwrap_or_default().to_owned();
     let data = HEXLOWER.decode(hex("data_hex").as_bytes()).expect("hex");
@@ -75,8 +75,8 @@ fn normalize_inspected(line: &Value) -> Value {
     })
 }
 
-/// The stable keys and the entries that `inspect` prints. A stable key is a value beside the log,
-/// such as `CurrentTerm`.
+/// The stable keys and the entries that `inspect` prints. Stable keys, such as `CurrentTerm`, are
+/// the key-value state that is stored with the log.
 fn inspect(path: &Path) -> Dump {
     let arguments = ["inspect", text(path), "--entries", "--payload", "hex", "--format", "jsonl"];
     let lines: Vec<Value> =
@@ -220,7 +220,7 @@ fn a_time_form_that_the_program_cannot_read_is_refused_unless_requested() {
     assert_eq!(code, 2, "{err}");
 }
 
-/// The encoded entries, read from the places in the file that `inspect` prints.
+/// The encoded entries, read from the file at the offsets that `inspect` prints.
 fn values(path: &Path) -> Vec<Vec<u8>> {
     let bytes = std::fs::read(path).expect("file");
     let value = |line: &Value| {
@@ -382,7 +382,8 @@ fn sectors_of_zeros_inside_a_payload_are_reported() {
         );
         assert_eq!(finding["place"]["offset_bytes"], at, "{finding}");
         assert!(finding.to_string().contains("raftlog compare"), "{finding}");
-        // The new file has the zeros in another place, where `verify` does not find them.
+        // In the new file the zeros are at another offset, where `verify` does not detect them, so
+        // `repair` must warn.
         let new = dir.path().join(format!("{lost_bytes}.db"));
         let (code, out, err) = result_of(&raftlog(["repair", text(&path), "--out", text(&new)]));
         assert!(code == 3 && out.contains("whole disk sectors"), "{code}: {out}{err}");
@@ -403,7 +404,7 @@ fn a_truncated_file_is_reported_with_its_size_and_the_expected_one() {
 }
 
 #[test]
-fn runs_of_similar_entries_have_the_values_of_their_entries() {
+fn runs_have_the_term_kind_and_payload_size_of_their_entries() {
     let dir = tempfile::tempdir().expect("directory");
     let fs: Arc<dyn Fs> = Arc::new(OsFs);
     for bundled in &DUMPED {
@@ -412,7 +413,7 @@ fn runs_of_similar_entries_have_the_values_of_their_entries() {
         let group = GroupId::Unnamed;
         let heads = store.heads(&group, IndexRange::ALL).expect("heads");
         let heads: Vec<_> = heads.map(|one| one.expect("sound").head).collect();
-        // The store groups its entries into runs while it is checked.
+        // While it is checked, the store groups consecutive entries of one term and kind into runs.
         store.check(Level::Full, &mut |_| ControlFlow::Continue(())).expect("checked");
         let mut heads = heads.iter();
         for piece in store.head_runs(&group, IndexRange::ALL).expect("runs") {

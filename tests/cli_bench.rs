@@ -137,7 +137,7 @@ fn every_workload_is_measured_with_each_of_its_engines() {
     }
 }
 
-/// Peers are the engines of other projects.
+/// Peers are the log engines of other projects, which the feature `bench-peers` builds in.
 #[cfg(feature = "bench-peers")]
 #[test]
 fn peers_are_measured_if_they_were_built_in() {
@@ -287,7 +287,7 @@ fn one_cell_is_measured_in_the_given_directory() {
     }
 }
 
-/// An entry without payload needs little memory. The limit is for the whole process.
+/// Entries without a payload show the overhead of each entry. The 64 MiB are for the whole process.
 #[test]
 fn a_million_empty_entries_fit_in_64_mib() {
     if support::is_left_to_ci() {

@@ -456,7 +456,7 @@ fn an_unknown_topic_is_not_found_and_the_list_is_on_stderr() {
 }
 
 #[test]
-fn a_locked_log_is_refused_or_waited_for() {
+fn a_locked_log_is_refused_unless_a_lock_timeout_is_given() {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("held.redb");
     fs::copy(redb("redb-twins", "twin-v1"), &path).expect("copy");

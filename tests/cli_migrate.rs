@@ -19,7 +19,7 @@ fn json(arguments: &[&str]) -> Value {
 }
 
 #[test]
-fn a_plan_never_names_less_space_than_is_written() {
+fn a_plan_never_underestimates_the_space_needed() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = |name: &str| dir.path().join(name);
     let mut sources = vec![redb("redb-twins", "twin-dkron-single")];
@@ -60,7 +60,7 @@ fn a_plan_never_names_less_space_than_is_written() {
             let written = result["copied"]["bytes"].as_u64().expect("a number");
             let case = format!("{source:?} {flags:?}: {planned} planned, {written} written");
             assert!(planned >= written, "{case}");
-            // The plan must not name far too much space either.
+            // The estimate must not be far too high either.
             assert!(planned <= written.saturating_mul(12).max(4 << 20), "{case}");
         }
     }
@@ -203,8 +203,8 @@ fn groups_are_listed_if_the_target_can_hold_only_one() {
     assert!(!target.exists());
 }
 
-/// A target gets its name by a rename, which is not possible for a mount point. raftlog must say so
-/// before it copies anything.
+/// A finished target is renamed into place, which fails if the path is a mount point. raftlog must
+/// report this before it copies anything.
 #[test]
 fn a_mount_point_is_refused_before_anything_is_copied() {
     let dir = tempfile::tempdir().expect("a directory");

@@ -1,5 +1,5 @@
-//! Sends SIGINT (Ctrl-C), SIGTERM and SIGHUP to the real binary while it works. It must end with
-//! the exit code for the signal and leave no unfinished files.
+//! Sends SIGINT (Ctrl-C), SIGTERM and SIGHUP to the real binary while it works. It must exit with
+//! 130 after SIGINT or 143 after the other two, and leave no unfinished files.
 
 use std::fs;
 use std::io::Write as _;
@@ -27,7 +27,7 @@ fn send(child: &Child, signal: Signal) {
     kill_process(pid, signal).expect("sent");
 }
 
-/// The value of `key` in `/proc/PID/status`, where the system describes a process.
+/// The value of `key` in `/proc/PID/status`.
 fn status(pid: u32, key: &str) -> String {
     let text = fs::read_to_string(format!("/proc/{pid}/status")).expect("a process");
     let line = text.lines().find_map(|line| line.strip_prefix(key)).expect("a line");
@@ -38,7 +38,7 @@ fn is_asleep(pid: u32) -> bool {
     status(pid, "State:").starts_with('S')
 }
 
-/// Whether the process has not taken the signal yet.
+/// Whether the signal was sent to the process, but not delivered yet.
 fn is_pending(pid: u32, signal: Signal) -> bool {
     let bit = 1u64 << (signal.as_raw() - 1);
     let pending = |key| u64::from_str_radix(&status(pid, key), 16).expect("a mask") & bit != 0;
@@ -57,7 +57,7 @@ fn ignores_hangups() -> bool {
 }
 
 /// Starts a job that writes `target`, sends `signal` as soon as the partial target exists, and
-/// returns how the program ended. If the job was faster than the signal, starts it again.
+/// returns the output. If the job finished before the signal, starts it again.
 fn run_and_stop(arguments: &[&Path], target: &Path, signal: Signal) -> Output {
     let partial = target.with_added_extension("partial");
     for _ in 0..10 {

@@ -1,9 +1,9 @@
 //! Tests `raftlog simulate` with the real binary: its output, its exit codes, and that the same
 //! seed gives the same result.
 //!
-//! A mode is a durability level with a strategy and a flush policy. A case is one simulated crash.
-//! It is named by its seed, the number of the moment at which the power is cut, and the number of
-//! the image: what was on the disk then.
+//! A mode is a durability level with a strategy and a flush policy. A case is one simulated crash,
+//! written `SEED:POINT:IMAGE`. The point is the moment at which the power is cut. The image is one
+//! of the states in which this can leave the disk.
 
 use serde_json::Value;
 
@@ -56,8 +56,8 @@ fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
     let store = tempfile::tempdir().expect("a directory");
     support::bolt::unpack("dkron-single", store.path());
     let log = store.path().join("dkron-single/raft/raft.db");
-    // The busiest second of this store had 47 entries. The loss is counted over slightly more than
-    // a second.
+    // The busiest second of this store had 47 entries. Level 0 can lose slightly more than a
+    // second, hence the 48 below.
     let (code, stdout, stderr) = run(&format!("{small} {}", log.display()));
     assert_eq!(code, 0, "{stdout}{stderr}");
     let lines: Vec<&str> = stdout.lines().collect();
@@ -74,7 +74,8 @@ fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
     assert_eq!(cells(lines[3])[..4], ["0", "the last 1.0 s, up to 48 entries", "nothing", "no"]);
     assert_eq!(cells(lines[4])[..4], ["-1", "all since the last sync", "nothing", "yes"]);
     assert!(lines[6].starts_with("Take level 1, disk-first"), "{stdout}");
-    // With --strategy there is a row for each mode. Each row names the default length of the queue.
+    // With --strategy there is a row for each mode. The loss of mem-first is bounded by the default
+    // length of the queue.
     let (_, stdout, _) = run(&format!("{small} --durability 1 --strategy mem-first,disk-first"));
     assert!(stdout.contains("up to 1,024 entries"), "{stdout}");
     let (code, stdout, _) = run("simulate --engine raft-fastlog --points 6 --images 4");
@@ -608,7 +609,7 @@ fn modes_that_raft_fastlog_lacks_are_usage_errors() {
 }
 
 #[test]
-fn the_disk_is_measured_and_its_times_give_the_same_result_again() {
+fn measured_disk_latencies_reproduce_the_result_when_passed_as_numbers() {
     let temp = tempfile::tempdir().expect("a directory");
     let dir = temp.path().to_str().expect("UTF-8");
     let small = format!("{SMALL} --no-faults --jobs none");
@@ -630,7 +631,7 @@ fn the_disk_is_measured_and_its_times_give_the_same_result_again() {
 /// The operations on a small group can lead back to an earlier state. If a reader sees this state,
 /// the simulator must not conclude that the reader saw the later operations too.
 #[test]
-fn a_state_that_occurs_twice_is_not_taken_for_the_later_state() {
+fn a_state_that_occurs_twice_is_not_mistaken_for_its_later_occurrence() {
     if support::is_left_to_ci() {
         return;
     }

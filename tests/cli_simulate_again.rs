@@ -1,6 +1,6 @@
-//! Tests `raftlog simulate` in unusual situations: very small queues, a case of a store that no
-//! longer exists, output that nobody reads, and a report that cannot be written. A case is one
-//! simulated crash, which the printed commands replay.
+//! Tests `raftlog simulate` in unusual situations: very small queues, replaying a case without the
+//! store that shaped its workload, a closed output pipe, and a report that cannot be written. A
+//! case is one simulated crash, which the printed commands replay.
 
 use std::io::{BufRead, BufReader, Read};
 use std::process::{Command, Stdio};
@@ -111,7 +111,7 @@ fn a_crash_during_recovery_can_be_replayed() {
 }
 
 #[test]
-fn flags_that_have_no_effect_on_killed_processes_are_refused() {
+fn flags_that_have_no_effect_with_process_are_refused() {
     for flag in ["--profile drop", "--steps 5", "--payload-max 1", "--keep kept", "--jobs none"] {
         let (code, _, stderr) = run(&format!("simulate --process 1 --dir nowhere {flag}"));
         let name = flag.split(' ').next().expect("a flag");
@@ -122,7 +122,8 @@ fn flags_that_have_no_effect_on_killed_processes_are_refused() {
 
 #[test]
 fn a_shape_whose_term_leaves_no_room_for_elections_is_refused() {
-    // A shape has groups, payload sizes, the segment size, the first term and stable keys.
+    // `--shape` describes a workload: the groups, payload sizes, the segment size, the first term
+    // and stable keys.
     let shape = format!("-:10:16384:{}:6b", u64::MAX - 3);
     let (code, _, stderr) = run(&format!("{SMALL} {ONE_MODE} --shape {shape}"));
     assert!(code == 2 && stderr.contains("copy the shape from"), "{stderr}");

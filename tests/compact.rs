@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use crate::support::redb_made::{openraft_json, write_redb_format_2};
 use crate::support::{bolt, fixtures, raftlog, result_of, run_json, text};
 
-/// OpenBao's data directory, whose log takes 16 MiB for 64 entries. Returns the temporary directory
-/// around it, the data directory and the log.
+/// Unpacks OpenBao's data directory, whose log takes 16 MiB for 64 entries. Returns the temporary
+/// directory around it, the data directory and the log.
 fn openbao() -> (tempfile::TempDir, PathBuf, PathBuf) {
     let temp = tempfile::tempdir().expect("directory");
     bolt::unpack("openbao-raft", temp.path());
@@ -119,7 +119,7 @@ fn a_log_in_the_wrong_place_is_replaced_and_moved_back() {
     }
 }
 
-/// With `--out`, the new log is already written where the server looks for it.
+/// `--out` names the path at which the server looks for its log, so no `mv` is needed.
 #[test]
 fn a_log_that_is_repaired_into_its_place_is_not_moved() {
     let (_temp, dir, log) = openbao();
@@ -133,8 +133,8 @@ fn a_log_that_is_repaired_into_its_place_is_not_moved() {
     assert!(matches!(code, 0 | 3) && log.exists(), "{out}{err}");
 }
 
-/// Runs a script for which `dir`, its first argument, is a separate file system with this size.
-/// `None` if nothing can be mounted here.
+/// Mounts a tmpfs of this size on `dir` in a private namespace, and runs `script` there with `dir`
+/// as `$1`. `None` if nothing can be mounted here.
 fn with_disk(dir: &Path, size: &str, script: &str) -> Option<(i32, String, String)> {
     let script = format!("mount -t tmpfs -o size={size} tmpfs \"$1\" || exit 99; {script}");
     let arguments = ["--user", "--map-root-user", "--mount", "sh", "-c", &script, "sh", text(dir)];
@@ -186,7 +186,8 @@ fn the_printed_commands_move_a_log_safely_between_disks() {
     let (temp, dir, log) = openbao();
     let disk = temp.path().join("disk");
     fs::create_dir(&disk).expect("created");
-    // The new log is on another disk. Neither log may be deleted before the other one is synced.
+    // The new log is on another disk. The old log may only be overwritten after a copy of it is
+    // synced.
     let script = format!("\"$RAFTLOG\" compact {} --out \"$1/x.db\"", text(&dir));
     let Some((code, out, err)) = with_disk(&disk, "64m", &script) else {
         return println!("skipped: nothing can be mounted here");
@@ -255,8 +256,8 @@ fn a_copy_that_is_not_smaller_does_not_replace_the_log() {
     assert!(!err.contains("mv "), "{err}");
 }
 
-/// A new file would not have an application's tables, and redb 2 cannot open a new file in format
-/// 3.
+/// A copy would lack the application's other tables, or would be a format 3 file that redb 2 cannot
+/// open.
 #[test]
 fn files_that_only_redb_can_compact_are_refused() {
     let temp = tempfile::tempdir().expect("directory");

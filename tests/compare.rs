@@ -1,5 +1,5 @@
-//! Tests of the command `compare`, which reads the logs of several nodes of a cluster and says
-//! which of the nodes may lead.
+//! Tests of the command `compare`, which reads the logs of several nodes of a cluster and reports
+//! which of the nodes could be elected leader.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,7 +13,7 @@ use crate::support::etcd::{BASIC, INSTALLED, OVERWRITE};
 use crate::support::made::write_bolt_log;
 use crate::support::{raftlog, result_of, text};
 
-/// How `support::made::write_server` stores whether a member votes.
+/// The suffrage values of hashicorp/raft, for `support::made::write_server`.
 const VOTER: u8 = 0;
 const NONVOTER: u8 = 1;
 const THREE_VOTERS: [(&str, u8); 3] = [("n1", VOTER), ("n2", VOTER), ("n3", VOTER)];
@@ -38,7 +38,7 @@ fn three_nodes(temp: &Path) -> [PathBuf; 3] {
     ["n1", "n2", "n3"].map(|node| temp.join("dkron-3node").join(node))
 }
 
-/// Index and term of each entry in a part of a log that has one term.
+/// Pairs each of the `indexes` with `term`.
 fn entries(indexes: std::ops::RangeInclusive<u64>, term: u64) -> Vec<(u64, u64)> {
     indexes.map(|index| (index, term)).collect()
 }
@@ -73,11 +73,11 @@ fn three_real_nodes_agree_entry_by_entry_though_their_votes_differ() {
 }
 
 #[test]
-fn nodes_of_several_formats_are_compared_by_what_they_mean() {
+fn logs_in_different_formats_are_compared_by_their_entries() {
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
-    // These three logs lie outside of any data directory. If one were in its directory, the two
-    // others could be copies of it.
+    // These three logs lie outside of any data directory. If one were in its data directory,
+    // `compare` would suspect the other two of being copies of it.
     let plain = temp.path().join("plain.db");
     fs::copy(n3.join("raft/raft.db"), &plain).expect("copied");
     let mut nodes = vec![plain];
@@ -326,15 +326,15 @@ fn entries_in_a_snapshot_are_not_compared_but_show_what_others_lack() {
     assert_eq!(left_out(&report)[0].1, "other-cluster");
 }
 
-/// The file that describes the only snapshot of `node`.
-fn snapshot_description(node: &Path) -> PathBuf {
+/// The path of `meta.json` in the only snapshot of `node`.
+fn snapshot_meta_path(node: &Path) -> PathBuf {
     let snapshot = fs::read_dir(node.join("raft/snapshots")).expect("snapshots").next();
     snapshot.expect("one").expect("a name").path().join("meta.json")
 }
 
 /// Changes the snapshot of `node`, so that its members are `ids` since entry `index`.
 fn set_members(node: &Path, ids: &[&str], index: u64) {
-    let path = snapshot_description(node);
+    let path = snapshot_meta_path(node);
     let mut meta: Value = serde_json::from_slice(&fs::read(&path).expect("read")).expect("JSON");
     let server = |id: &&str| json!({"Suffrage": 0, "ID": id, "Address": format!("{id}:8300")});
     meta["Configuration"]["Servers"] = ids.iter().map(server).collect();
@@ -344,7 +344,7 @@ fn set_members(node: &Path, ids: &[&str], index: u64) {
 
 /// Replaces the port `old` by `new` in the addresses of the members in the snapshot of `node`.
 fn change_port(node: &Path, old: &str, new: &str) {
-    let path = snapshot_description(node);
+    let path = snapshot_meta_path(node);
     let meta = fs::read_to_string(&path).expect("read").replace(old, new);
     fs::write(&path, meta).expect("written");
 }
@@ -471,8 +471,8 @@ fn during_joint_consensus_a_majority_of_each_set_is_enough() {
         table.insert(160, entry.to_string().as_bytes()).expect("inserted");
         table.retain(|index, _| index <= last).expect("cut");
         drop(table);
-        // `compare` takes a redb file with the same bytes for a copy, so each file gets a table
-        // with its own name.
+        // `compare` treats redb files with the same bytes as copies, so each file gets a table with
+        // its own name.
         let own_table = redb::TableDefinition::<&str, u64>::new(name);
         transaction.open_table(own_table).expect("table").insert(name, last).expect("inserted");
         transaction.commit().expect("committed");
@@ -499,7 +499,8 @@ fn make_n3_nonvoter(node: &Path) {
     fs::write(log, bytes).expect("log");
 }
 
-/// In each group, a store of TiKV has a different member id. The membership also names the store.
+/// A store (node) of TiKV has a different member id in each group. The membership maps it to the
+/// store id.
 #[test]
 fn a_store_of_tikv_is_the_member_with_its_store_id() {
     let temp = tempfile::tempdir().expect("directory");
@@ -523,7 +524,7 @@ fn a_store_of_tikv_is_the_member_with_its_store_id() {
     assert!(err.contains(&format!("raftlog verify {}\n", text(&store))), "{err}");
 }
 
-/// The kind of reason why each node cannot lead; empty if it can.
+/// For each node, the `kind` of the reason why it cannot lead; empty if it can.
 fn why_not(report: &Value) -> Vec<&str> {
     let nodes = report["result"]["nodes"].as_array().expect("nodes").iter();
     nodes.map(|node| node["why_not"]["kind"].as_str().unwrap_or_default()).collect()
@@ -557,7 +558,7 @@ fn a_directory_name_alone_does_not_say_which_member_a_node_is() {
 }
 
 #[test]
-fn what_keeps_a_server_from_leading_is_the_same_for_verify_and_compare() {
+fn errors_of_verify_also_keep_a_node_from_leading_in_compare() {
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-3node-tailcut", temp.path());
     let [s1, s2, s3] =
@@ -685,7 +686,7 @@ fn two_nodes_that_were_each_recovered_alone_would_be_two_clusters() {
 }
 
 #[test]
-fn older_entries_on_a_majority_may_be_committed() {
+fn a_newer_tail_that_contradicts_a_majority_is_a_fork() {
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = ["n1", "n2", "n3"].map(|name| temp.path().join(name));
     for (node, tail) in
@@ -778,8 +779,8 @@ fn an_older_copy_beside_its_node_is_no_second_voter() {
         let may_lead = json!([dir("n1"), dir("n2")]);
         assert_eq!((code, verdict(&report)), (3, json!([3, 3, may_lead])), "{shown}");
     }
-    // If nothing says which member a node is, all of them are in doubt as soon as there are more
-    // logs than members.
+    // If the nodes cannot be matched to members, any of them may be a copy as soon as there are
+    // more logs than members.
     for (old, new) in [("n1", "a"), ("n2", "b"), ("n3", "c")] {
         fs::rename(dir(old), dir(new)).expect("renamed");
     }
@@ -897,7 +898,7 @@ fn the_raft_wal_of_another_node_is_no_second_voter() {
 }
 
 #[test]
-fn members_of_a_forced_recovery_count_even_if_an_earlier_member_has_more() {
+fn the_membership_of_a_forced_recovery_wins_over_a_former_members_longer_log() {
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2] = ["n1", "n2"].map(|name| temp.path().join(name));
     support::made::write_server(&n1, &THREE_VOTERS, &entries(2..=12, 1));
@@ -911,7 +912,7 @@ fn members_of_a_forced_recovery_count_even_if_an_earlier_member_has_more() {
 }
 
 #[test]
-fn a_node_that_forgot_its_log_elects_nobody() {
+fn the_vote_of_a_node_that_lost_its_log_is_not_counted() {
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     fs::remove_file(n2.join("raft/raft.db")).expect("removed");
@@ -924,7 +925,7 @@ fn a_node_that_forgot_its_log_elects_nobody() {
 }
 
 #[test]
-fn an_old_copy_of_a_node_elects_nobody() {
+fn the_vote_of_an_old_copy_of_a_node_is_not_counted() {
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = ["n1", "n2", "n3"].map(|name| temp.path().join(name));
     for (node, last, vote) in [(&n1, 19, (3, "n2")), (&n2, 9, (1, "n1")), (&n3, 18, (3, "n2"))] {

@@ -2,8 +2,8 @@
 //! the copy must be missing or complete. Also cuts the power while a purge moves segments of a log
 //! into its archive. No entry may be lost then.
 //!
-//! An image is what the disk may contain after a power cut. `crates/simulate` tests power cuts
-//! while a node writes to its log.
+//! An image is one of the states in which a power cut can leave the disk. `crates/simulate` tests
+//! power cuts while a node writes to its log.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex};

@@ -62,7 +62,7 @@ fn a_snapshot_beside_the_log_covers_the_earlier_entries() {
 }
 
 #[test]
-fn commands_show_what_they_do_and_to_which_key() {
+fn commands_are_decoded_to_their_operation_and_key() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("d-engine", "node-file", dir.path());
     let words = ["inspect", text(&path), "--entries", "--payload", "auto"];

@@ -1,4 +1,4 @@
-//! Damages stores of every format: flips bits, cuts off ends, overwrites ranges and changes
+//! Damages stores of every format: flips bits, truncates files, overwrites ranges and changes
 //! lengths. Reading must not panic, nor take more steps than the size of the file allows. No wrong
 //! entry may be called sound, and no loss may go unreported. [`formats`] has the rules for each
 //! format, and [`special`] tests damage that only one format can have.
@@ -33,14 +33,16 @@ const LEFTOVER: Code = Code::R117;
 const OLDER_DATABASE_COMMIT: Code = Code::R123;
 const NO_SNAPSHOT: Code = Code::R126;
 
-/// What the test damages in the stores of a format, and what raftlog must notice.
+/// Describes for one format which files and fields the test damages, and which damage raftlog must
+/// detect.
 pub struct FormatRules {
     /// Unpacks the stores into a directory.
     stores: fn(&Path) -> Vec<PathBuf>,
     options: fn() -> OpenOptions,
     /// Whether the test damages this file of a store.
     can_damage: fn(&Path) -> bool,
-    /// Offset and width of numbers in a record. The test replaces them by wrong numbers.
+    /// Offset and width in bytes of integer fields in a record. The test overwrites them with wrong
+    /// values.
     numbers: &'static [(usize, usize)],
     /// Whether every entry is covered by a checksum.
     has_checksums: bool,
@@ -67,13 +69,13 @@ pub const WITH_CHECKSUMS: FormatRules = FormatRules {
     extra_check: |_| {},
 };
 
-/// What raftlog reads in a store.
+/// The contents of a store as raftlog reads them, and its findings.
 #[derive(Default)]
 pub struct Contents {
     entries: BTreeMap<(GroupId, u64), (Entry, Option<Place>)>,
     states: BTreeMap<GroupId, LogState>,
     findings: Findings,
-    /// Kind and place of each record.
+    /// Kind and byte range of each record.
     records: Vec<(String, Place)>,
     /// Whether an entry could not be read, or has a finding of its own.
     has_bad_entries: bool,
@@ -94,11 +96,11 @@ impl Contents {
     }
 }
 
-/// Reads a store in all ways that raftlog has. `None` if raftlog refuses to open a damaged store.
+/// Checks, scans, reads and verifies a store. `None` if raftlog refuses to open a damaged store.
 pub fn read(path: &Path, options: &OpenOptions) -> Option<Contents> {
     let fs: Arc<dyn Fs> = Arc::new(OsFs);
-    // Other tests start programs. While a program starts, it holds all files that this process has
-    // open, and their locks.
+    // Other tests spawn processes. Between fork and exec, a child holds all open files of this
+    // process, and their locks. So wait for locks.
     let options = OpenOptions { lock_timeout: Duration::from_secs(10), ..options.clone() };
     let opened = match open(&fs, &OsClock, path, &options) {
         Ok(opened) => opened,
@@ -162,12 +164,12 @@ pub enum Kind {
     WrongNumber,
     /// A range is overwritten by zeros, by noise or by other parts of the file.
     Overwrite,
-    /// The file is cut off.
+    /// The file is truncated.
     Cut,
 }
 
 /// Damage to the file with the index `file` in [`Subject::files`]. `bytes` replace those from
-/// offset `at` on; they are empty if the file is cut off there.
+/// offset `at` on; they are empty if the file is truncated there.
 pub struct Damage {
     kind: Kind,
     file: usize,
@@ -181,7 +183,7 @@ pub struct Subject {
     options: OpenOptions,
     /// The files that are damaged, with their bytes.
     files: Vec<(PathBuf, Vec<u8>)>,
-    /// What raftlog reads before the damage.
+    /// The contents before the damage.
     sound: Contents,
 }
 
@@ -189,7 +191,7 @@ pub struct Subject {
 pub struct Case<'a> {
     subject: &'a Subject,
     damage: &'a Damage,
-    /// What raftlog reads after the damage.
+    /// The contents after the damage.
     after: &'a Contents,
 }
 
@@ -206,7 +208,7 @@ impl Subject {
         Subject { path, options, files, sound }
     }
 
-    /// Where the records of a file begin and end.
+    /// The byte ranges of the records in a file.
     pub fn records(&self, file: usize) -> Vec<Range<usize>> {
         let path = &self.files[file].0;
         let here = self.sound.records.iter().filter(|(_, place)| *place.file == **path);
@@ -258,7 +260,7 @@ impl Case<'_> {
         &self.subject.files[self.damage.file].1
     }
 
-    /// Whether the damage changed a byte in this place.
+    /// Whether the damage changed a byte in the range `place`.
     fn changes(&self, place: &Place) -> bool {
         let Damage { at, bytes, .. } = self.damage;
         let from = (place.offset_bytes as usize).max(*at);
@@ -267,7 +269,8 @@ impl Case<'_> {
             && (from..to).any(|byte| bytes[byte - at] != self.original()[byte])
     }
 
-    /// Whether the file now looks as if it had ended at one of these offsets.
+    /// Whether the damaged file looks as if nothing had been written after one of the offsets
+    /// `ends`.
     fn ends_at(&self, ends: &[usize]) -> bool {
         let Damage { kind, at, bytes, .. } = self.damage;
         let original = self.original();
@@ -357,8 +360,8 @@ impl RandomDamage<'_> {
         match kind {
             Kind::Flip => (at, vec![whole[at] ^ 1 << self.below(8)]),
             Kind::Cut => {
-                let border = (record.end + self.below(3)).saturating_sub(1).min(whole.len() - 1);
-                (if self.below(2) == 0 { border } else { any }, Vec::new())
+                let boundary = (record.end + self.below(3)).saturating_sub(1).min(whole.len() - 1);
+                (if self.below(2) == 0 { boundary } else { any }, Vec::new())
             }
             Kind::WrongNumber => {
                 let numbers = self.rules.numbers;
@@ -395,8 +398,8 @@ fn swapped(whole: &[u8], one: Range<usize>, other: Range<usize>) -> (usize, Vec<
     (low.start, parts.concat())
 }
 
-/// How often the test tries each kind of damage on a file. In total these are 50 times for a format
-/// at the level `quick`, 200 times at `ci`, and 13,000 times for each file at `deep`.
+/// How often the test tries each kind of damage on a file. This adds up to about 50 attempts per
+/// format at the test level `quick`, about 200 at `ci`, and 13,000 per file at `deep`.
 fn attempts(files: usize) -> [(Kind, usize); 4] {
     let times = quick_or_ci(1, 4);
     let count = |few: usize, full: usize| ci_or_deep((few * times).div_ceil(files), full);

@@ -83,7 +83,7 @@ fn a_copied_directory_is_a_leftover_and_still_backed_up() {
     assert!(temp.path().join("new/server/raft.bak/raft.db").is_file());
 }
 
-/// A server that is started without its log begins an empty one.
+/// A server that is started without its log creates an empty one.
 #[test]
 fn a_newer_log_beside_the_one_that_the_server_opens_is_an_error() {
     let (temp, dir) = unpacked("nomad-bolt", "nomad-bolt");
@@ -173,7 +173,7 @@ fn a_lost_log_is_an_error_although_a_copy_lies_elsewhere() {
 }
 
 #[test]
-fn a_log_may_have_the_name_of_vaults_state() {
+fn a_log_named_vault_db_is_read_as_a_log() {
     let (temp, dir) = unpacked("nomad-bolt", "nomad-bolt");
     let copy = temp.path().join("vault.db");
     fs::copy(dir.join("server/raft/raft.db"), &copy).expect("a copy");
@@ -223,7 +223,7 @@ fn a_log_in_a_format_that_its_server_does_not_open_is_an_error() {
     assert!(shown.contains("etcd needs the format etcd-wal here"), "{shown}");
 }
 
-/// A changed Dkron may open the log, so the finding is only a note.
+/// A modified build of Dkron may open the log, so the finding is only an info.
 #[test]
 fn a_log_that_no_released_dkron_opens_is_noted() {
     for format in ["redb", "fastlog"] {
@@ -446,7 +446,7 @@ fn the_printed_commands_move_a_log_back_that_lies_one_folder_too_deep() {
 /// The inner folder alone is a sound data directory. Only the path that the operator names shows
 /// that the log lies one folder too deep.
 #[test]
-fn a_folder_that_holds_only_itself_is_reported() {
+fn a_folder_that_holds_only_a_folder_of_the_same_name_is_reported() {
     for (fixture, folder) in [("dkron-single", "raft"), ("nomad-bolt", "server")] {
         let (_temp, dir) = unpacked(fixture, fixture);
         let folder = dir.join(folder);
@@ -475,7 +475,8 @@ fn a_log_in_a_renamed_directory_is_not_found_by_its_server() {
     assert!(shown.contains(&back), "the snapshots go back too: {shown}");
     // The log in the renamed directory is sound.
     assert_eq!(verify(&old).0, 0);
-    // The log may be on a disk that is not mounted. Then nothing may take its place.
+    // The log may be on a disk that is not mounted. Then raftlog must not advise moving another log
+    // there.
     std::os::unix::fs::symlink("/not/mounted", &raft).expect("linked");
     let (code, _, shown) = verify(&dir);
     assert!(code == 1 && shown.contains("not mounted") && !shown.contains("mv "), "{shown}");
@@ -763,8 +764,8 @@ fn a_log_with_much_free_space_can_be_compacted() {
     assert!(err.contains(&next), "{err}");
 }
 
-/// The guide of FastLog promises this: if the application has applied and synced its entries, no
-/// snapshot is needed.
+/// FastLog's documentation promises that an application may compact entries without a snapshot if
+/// it has applied and synced them.
 #[test]
 fn a_fastlog_that_was_compacted_past_its_snapshot_marker_is_sound() {
     use raftlog::fastlog::{AppliedAndSynced, Batch, FastLog, Options};

@@ -1,5 +1,6 @@
-//! Compares how the `raftlog` program reads logs of Dgraph with how Dgraph's own package reads
-//! them.
+//! Tests on logs of Dgraph. raftlog must read the same entries and state as Dgraph's own package,
+//! and report lost entries and missing directories. Dgraph has two kinds of servers, Alpha and
+//! Zero. An Alpha keeps its log in `w` and its data in `p`; a Zero keeps its log in `zw`.
 
 use std::fs::{self, OpenOptions};
 use std::os::unix::fs::FileExt;
@@ -74,7 +75,8 @@ fn overwrite(file: &Path, at: u64, bytes: &[u8]) {
 fn lost_entries_are_reported_with_the_message_of_dgraph() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("dgraph", "rotated", dir.path());
-    // Each entry has a slot of 32 bytes. Those of the last 92 entries were never written to disk.
+    // Each entry has a slot of 32 bytes. Zero the slots of the last 92 entries, as if they had
+    // never reached the disk.
     overwrite(&path.join("00002.wal"), 1_408 * 32, &[0; 92 * 32]);
     let (code, report) = run_json(&["verify", text(&path)]);
     assert_eq!(code, 1);
@@ -91,8 +93,8 @@ fn an_encrypted_log_shows_everything_except_contents() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("dgraph", "encrypted", dir.path());
     let (_, mut entries) = dumped("dgraph", "plain");
-    // Without the key, raftlog knows the length of the contents (`entry[3]`), but not their hash
-    // (`entry[4]`).
+    // Without the encryption key, raftlog can report the length of a payload (`entry[3]`), but not
+    // its hash (`entry[4]`).
     for entry in entries.iter_mut().filter(|entry| entry[3] != 0) {
         entry[4] = Value::Null;
     }

@@ -1,6 +1,6 @@
-//! Moves a running node from redb to FastLog with `DualLog`, which writes to both logs and answers
-//! from the first one, the old log. `catch_up` copies what the second log lacks, and `switch_over`
-//! makes the second log the first one.
+//! Moves a running node from redb to FastLog with `DualLog`, which writes to both logs and serves
+//! reads from the first one, the old log. `catch_up` copies what the second log lacks, and
+//! `switch_over` makes the second log the first one.
 
 mod redb_log;
 
@@ -135,7 +135,7 @@ fn a_running_node_moves_from_redb_to_fastlog_and_loses_nothing() {
 #[test]
 fn differences_are_reported_and_prevent_the_switch() {
     let dir = tempfile::tempdir().expect("a directory");
-    // The test writes to the second log without the first one.
+    // The test keeps a reference, so that it can write to the second log past the `DualLog`.
     let second = Arc::new(fastlog(&dir.path().join("log")));
     let first = Box::new(old_log(&dir.path().join("raft.redb")));
     let dual = DualLog::new(first, Box::new(Arc::clone(&second)));

@@ -1,5 +1,5 @@
-//! FastLog under faults and load that its unit tests do not cover: other processes, threads that
-//! wait for each other, many groups, the smallest and the largest entries.
+//! Tests FastLog under faults and load that its unit tests do not cover: other processes, threads
+//! that wait for each other, many groups, the smallest and the largest entries.
 
 mod gate;
 mod gone;
@@ -81,8 +81,8 @@ fn writers_that_wait_share_one_write_and_one_sync_and_readers_wait_for_neither()
     assert_eq!(log.watermarks().durable, log.watermarks().accepted);
 }
 
-/// A flush waits for the threads that the previous flush released. Such a thread may stop waiting,
-/// end or come late. The other threads must continue nevertheless.
+/// Before a flush begins, it waits for the threads that the previous flush woke to submit again.
+/// Such a thread may time out, exit or be late, and must not block the others.
 #[test]
 fn writers_that_stop_waiting_do_not_block_the_others() {
     let scratch = tempfile::tempdir().expect("scratch");
@@ -96,9 +96,9 @@ fn writers_that_stop_waiting_do_not_block_the_others() {
                 for index in 1..=number * 10 {
                     let ticket = log.submit(append(group, &[entry(index, 100)])).expect("taken");
                     // For every third entry, the thread stops waiting at once or during the flush.
-                    let patience = Duration::from_micros(index % 7 * 40);
+                    let timeout = Duration::from_micros(index % 7 * 40);
                     if index % 3 == 0
-                        && ticket.wait_until(ticket.ack(), log.now() + patience).is_some()
+                        && ticket.wait_until(ticket.ack(), log.now() + timeout).is_some()
                     {
                         continue;
                     }
@@ -375,7 +375,7 @@ fn children_started_while_the_log_is_open_do_not_hold_it() {
     wait_until_free(&dir);
 }
 
-/// The error number of a device that failed.
+/// The `errno` of an I/O error.
 const EIO: Option<i32> = Some(5);
 
 /// A read error must not be mistaken for the end of the log, or entries would be cut off.
@@ -526,8 +526,8 @@ fn no_more_files_stay_open_than_the_options_allow() {
     for index in 1..=1000 {
         log.write(append(group, &[entry(index, 1000)])).expect("written");
     }
-    // Four segments for reading, four full ones that wait for a sync, the active segment, the
-    // anchor, its lock and a segment created in advance.
+    // Four segments for reading, four full ones that wait for a sync, the active segment,
+    // `anchor.fastlog`, its lock and a segment created in advance.
     let few = count_open_files(&log, group);
     assert!(few <= 12, "{few} open files");
     drop(log);

@@ -32,9 +32,9 @@ const STATE: u8 = 3;
 const CHECKSUM: u8 = 4;
 const SNAPSHOT_MARKER: u8 = 5;
 
-// The data of a record is a protobuf message. The bytes 8, 0x10 and 0x18 begin the fields 1 to 3 if
-// these are numbers. The bytes 0x0a, 0x12, 0x1a and 0x22 begin the fields 1 to 4 if these have a
-// length.
+// The data of a record is a protobuf message. The bytes 8, 0x10 and 0x18 are the tags of varint
+// fields 1 to 3. The bytes 0x0a, 0x12, 0x1a and 0x22 are the tags of length-delimited fields 1 to
+// 4.
 
 /// The records with which every segment begins. The metadata are the ids of the member and its
 /// cluster.
@@ -51,7 +51,7 @@ fn entry(index: u8, term: u8) -> [u8; 6] {
     [8, 0, 0x10, term, 0x18, index]
 }
 
-/// The data of a state without a vote.
+/// The data of a state record (a HardState) without a vote.
 fn state(term: u8, commit: u8) -> [u8; 6] {
     [8, term, 0x10, 0, 0x18, commit]
 }
@@ -62,7 +62,7 @@ fn damage(bytes: &mut [u8], at: usize) {
     bytes[at + 2] ^= 0x40;
 }
 
-/// Takes a number in the encoding of protobuf from the beginning of `bytes`.
+/// Consumes a protobuf varint from the beginning of `bytes`.
 fn take_varint(bytes: &mut &[u8]) -> u64 {
     let (mut value, mut shift) = (0, 0);
     loop {
@@ -116,8 +116,7 @@ fn format_request(payload: &[u8]) -> Option<String> {
 }
 
 /// Compares an entry of etcd-dump-logs with the same entry of raftlog. `entry` has its payload in
-/// base64, and `decoded` has it decoded. `is_cut` says that the dump only has the beginning of long
-/// payloads.
+/// base64, and `decoded` has it decoded. `is_cut` is set if the dump truncates long payloads.
 fn assert_same_entry(dumped: &DumpedEntry, entry: &Value, decoded: &Value, is_cut: bool) {
     assert_eq!(entry["index"], dumped.index);
     assert_eq!(entry["term"], dumped.term, "{}", dumped.index);
@@ -230,7 +229,7 @@ fn only_the_interrupted_write_is_reported() {
 }
 
 #[test]
-fn a_data_directory_a_member_and_its_log_are_one_store() {
+fn the_data_member_and_wal_directories_open_the_same_store() {
     let dir = unpacked(SNAP);
     let member = dir.join("member");
     for path in [dir.as_path(), member.as_path(), wal(SNAP).as_path()] {
@@ -330,7 +329,7 @@ fn a_log_of_etcd_is_converted_to_fastlog_without_losses_and_to_redb_with_listed_
         let written = inspect_entries(&redb, &[], &[0]);
         assert_eq!(written.len(), count, "{archive}");
         let mut foreign = written.iter().filter(|one| one["kind"] == "unknown");
-        // Below 0x80, hashicorp/raft has types of its own.
+        // Kind codes below 0x80 are reserved for hashicorp/raft.
         assert!(foreign.all(|one| one["kind_code"].as_u64() > Some(0x7f)), "{archive}");
     }
 }
@@ -712,7 +711,7 @@ fn a_marker_without_its_snap_file_is_reported() {
 #[test]
 fn a_damaged_snap_file_is_reported_once_and_the_members_are_known() {
     let dir = tempfile::tempdir().expect("directory");
-    // The second member belongs to a release that does not need these files.
+    // The second member belongs to a release that does not need `.snap` files.
     for (archive, member, name, (exit_code, severity)) in [
         (INSTALLED, INSTALLED, "0000000000000003-0000000000001539.snap", (1, "error")),
         (
@@ -994,7 +993,7 @@ fn a_missing_newest_segment_is_reported() {
 }
 
 #[test]
-fn repair_of_a_log_that_ends_before_what_was_applied_is_partial() {
+fn repair_of_a_log_that_ends_before_the_applied_index_is_partial() {
     let dir = tempfile::tempdir().expect("directory");
     let root = dir.path().join("data");
     unpack(BASIC, &root);
@@ -1012,7 +1011,7 @@ fn repair_of_a_log_that_ends_before_what_was_applied_is_partial() {
     );
     let target = dir.path().join("repaired");
     let report = json(4, &["repair", "--json", text(&root), "--out", text(&target)]);
-    // The key-value store shows how far the log went.
+    // The applied index in the key-value store shows which entries the log once had.
     assert_eq!(
         report["result"]["holes"],
         serde_json::json!([{ "first": 15, "last": 26 }]),

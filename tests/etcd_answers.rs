@@ -1,5 +1,5 @@
-//! What raftlog tells an operator about logs of etcd that are sound, damaged in one place, or
-//! converted: the node's vote, the entries and their contents, but no passwords.
+//! Tests the output for generated logs of etcd that are sound, damaged in one record, or converted.
+//! It must show the node's vote, the entries and their contents, but no passwords.
 //!
 //! `log.state(2, 7, 8)` writes term 2, a vote for member 7 and commit index 8. `log.marker(15, 3)`
 //! records a snapshot that replaces the entries up to 15, which has term 3.
@@ -26,8 +26,8 @@ fn indexes(code: i32, path: &Path) -> Vec<u64> {
     entries.map(|entry| entry["index"].as_u64().expect("an index")).collect()
 }
 
-/// etcd numbers its members, but hashicorp/raft names them. A node of hashicorp/raft ignores a vote
-/// without a name, and would vote again in the same term.
+/// etcd identifies members by numbers, and hashicorp/raft by names. A node of hashicorp/raft
+/// ignores a vote without a name, and would vote again in the same term.
 #[test]
 fn a_vote_for_a_numbered_member_is_kept_in_formats_without_such_numbers() {
     let temp = tempfile::tempdir().expect("directory");
@@ -206,7 +206,7 @@ fn values_are_shown_on_request_but_passwords_only_as_raw_bytes() {
     let put = bytes(4, &[bytes(1, b"config/port"), bytes(2, b"8443")].concat());
     let user = [bytes(1, b"root"), bytes(2, b"hunter2SECRET")].concat();
     let add = [bytes(100, &bytes(2, b"admin")), bytes(1100, &user)].concat();
-    // Three requests are cut off, but the checksums of their records are right.
+    // Three requests are incomplete, but the checksums of their records are right.
     let requests = [&put[..], &add, &add[..add.len() - 2], &add[..add.len() - 9], &add[9..]];
     for (index, request) in (1..).zip(requests) {
         log.entry(index, 1, request);

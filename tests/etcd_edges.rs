@@ -1,5 +1,5 @@
-//! Unusual logs of etcd, built record by record: what `verify` reports, what is never printed, what
-//! other formats cannot hold, and how opening a log can be stopped.
+//! Tests with unusual logs of etcd, built record by record. They cover the findings of `verify`,
+//! redacted passwords, entries that other formats cannot hold, and signals while a log is opened.
 //!
 //! `log.state(1, 7, 24)` writes term 1, a vote for member 7 and commit index 24, and
 //! `log.marker(45, 1)` the marker of a snapshot through entry 45 of term 1.
@@ -127,7 +127,7 @@ fn leftovers_of_etcd_are_not_part_of_the_log() {
     let report: Value = serde_json::from_str(&out).expect("JSON");
     assert_eq!(report["result"]["stores"][0]["entries"], 20);
     // Inside the log directory, a copy that etcd's repair made gives one more warning. Segments
-    // that etcd prepared are only mentioned.
+    // that etcd preallocated are only infos.
     fs::write(wal.join("0000000000000000-0000000000000000.wal.broken"), b"x").expect("written");
     fs::write(wal.join("1.tmp"), [0; 64]).expect("written");
     fs::create_dir(wal.join("wal.tmp")).expect("directory");
@@ -301,7 +301,7 @@ fn opening_a_large_log_can_be_interrupted() {
     for (command, signal, exit) in
         [("verify", Signal::INT, 130), ("inspect", Signal::TERM, 143), ("repair", Signal::INT, 130)]
     {
-        // One of these delays ends while the log is being read, however fast the machine is.
+        // Try several delays, so that one signal arrives while the log is being read.
         let was_stopped = (0..12).any(|delay| {
             let mut program = Command::new(env!("CARGO_BIN_EXE_raftlog"));
             program.args([command, text(&data)]);

@@ -1,5 +1,6 @@
-//! What raftlog reports about members of etcd with faults, and whether its advice makes them sound
-//! again. `fixtures/README.md` describes each of these members under `etcd-troubles`.
+//! Tests the findings for faulty data directories of etcd members, and that following the printed
+//! advice makes them sound again. `fixtures/README.md` describes each of these members under
+//! `etcd-troubles`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -66,8 +67,8 @@ fn members_are_read_from_the_key_value_store_as_in_etcd() {
     // The log also adds the member e482804ea17ca5d2, but etcd refused it when it applied the entry.
     let expected = pairs(&[("4d7f523160a5b3d", "nonvoter"), ("667880157b8812c8", "voter")]);
     assert_eq!(members(&member("refused-member")), expected);
-    // The entry that added the learner is after the commit index in the log. But the store has
-    // applied this entry, so it is committed.
+    // The entry that added the learner is after the commit index in the log. But the key-value
+    // store has applied this entry, so it is committed.
     let expected = pairs(&[("12e66c91f7f458be", "nonvoter"), ("667880157b8812c8", "voter")]);
     assert_eq!(members(&member("learner")), expected);
     assert_eq!(members(&member("five-m1")).len(), 5);

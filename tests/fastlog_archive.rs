@@ -1,6 +1,6 @@
-//! A purge removes the segments that a FastLog no longer needs. If the log has an archive, the
-//! purge first copies each segment into it. These tests check that the copies are complete, and
-//! that the commands of raftlog show a log and its archive as one log.
+//! Tests the archive of a FastLog. A purge removes the segments that a FastLog no longer needs. If
+//! the log has an archive, the purge first copies each segment into it. These tests check that the
+//! copies are complete, and that the commands of raftlog show a log and its archive as one log.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -104,8 +104,8 @@ fn a_log_and_its_archive_are_read_as_one() {
         assert_eq!(shown_indexes(&log, &[]), (1..=60).collect::<Vec<_>>());
         assert_eq!(shown_indexes(&log, &["--alone"]), (51..=60).collect::<Vec<_>>());
         assert_eq!(result_of(&raftlog(["verify", text(&log)])).0, 0);
-        // With `--alone`, the archive is not read. The log then begins with the mark of a
-        // compaction, which boltdb cannot hold.
+        // With `--alone`, the archive is not read. The log then begins with a compaction record,
+        // which boltdb cannot hold.
         for (flags, count, format) in [(&[][..], 60, "boltdb"), (&["--alone"], 10, "fastlog")] {
             let target = dir.path().join(format!("{count}.db"));
             let paths = [text(&log), text(&target)];
@@ -160,7 +160,7 @@ fn a_missing_archive_or_archived_segment_is_a_warning() {
     let (code, out, _) = result_of(&raftlog(["verify", text(&log)]));
     assert!(code == 3 && out.contains("the archive of this log cannot be read"), "{out}");
     assert_eq!(shown_indexes(&log, &[]), (51..=60).collect::<Vec<_>>());
-    // The log notes in this file where its archive is. An operator can correct the path.
+    // The log stores the path of its archive in this file. An operator can correct it.
     fs::write(log.join("archive.path"), "../elsewhere\n").expect("written");
     assert_eq!(shown_indexes(&log, &[]), left);
 }
@@ -241,8 +241,8 @@ fn segments_of_other_logs_are_neither_used_nor_replaced() {
     assert_eq!(shown_indexes(&dir.path().join("other"), &[]), (1..=40).collect::<Vec<_>>());
 }
 
-/// An archive that only notes the numbers of the segments. It writes to the log while the log hands
-/// a segment over, and refuses the first segments.
+/// An archive that only records the numbers of the segments. Its `keep` writes to the log during
+/// the purge, and fails for the first calls.
 #[derive(Default)]
 struct RefusingArchive {
     kept: Mutex<BTreeSet<SegmentNo>>,

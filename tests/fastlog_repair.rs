@@ -1,6 +1,6 @@
-//! `repair` on damaged copies of a FastLog. The log is a sequence of frames: records with a header.
-//! `repair` corrects a single wrong byte in a frame. Other damage loses the entries of the frame
-//! and those after them.
+//! Tests `repair` on damaged copies of a FastLog. The log is a sequence of frames: records with a
+//! header. `repair` corrects a single wrong byte in a frame. Other damage loses the entries of the
+//! frame and the later entries of their group.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 
 use crate::support::{copy_tree, raftlog, result_of, run_json, succeed, text};
 
-/// Where the frames of a segment begin.
+/// The offset of the first frame in a segment.
 const FRAMES_AT: usize = 8192;
 const FRAME_HEADER_BYTES: usize = 32;
 
@@ -107,7 +107,7 @@ fn a_single_wrong_byte_in_a_fastlog_is_corrected() {
     let frames = frames(&fs::read(path.join("00000001.seg")).expect("segment"));
     // The frame of a batch in `small`.
     let (at, len) = frames[frames.len() - 4];
-    // In the checksum, the length, the type, the sequence, and the payload.
+    // In the checksum, the length, the type, the sequence number, and the payload.
     for byte in [0, 5, 8, 17, FRAME_HEADER_BYTES + 40, len - 1] {
         let (code, result, found) = repair_and_read(&path, |bytes| bytes[at + byte] ^= 0x55);
         assert_eq!((code, found == all), (3, true), "byte {byte}: {result:#}");
@@ -193,8 +193,8 @@ fn without_its_newest_segment_a_fastlog_keeps_the_others() {
     }
 }
 
-/// Nothing shows whether the anchor or the segments are the right files, so the operator has to
-/// decide.
+/// raftlog cannot tell whether `anchor.fastlog` or the segments are the foreign files, so the
+/// operator has to decide.
 #[test]
 fn an_anchor_of_another_log_is_named_and_can_be_moved_away() {
     let dir = tempfile::tempdir().expect("a directory");

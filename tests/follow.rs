@@ -1,5 +1,6 @@
-//! `inspect --follow` shows entries of a growing log as soon as they can be read. It must also work
-//! if raftlog reads the log in the middle of a write. It neither locks nor changes the log.
+//! Tests `inspect --follow`, which shows entries of a growing log as soon as they can be read. It
+//! must also work if raftlog reads the log in the middle of a write. It neither locks nor changes
+//! the log.
 
 use std::fs::{self, OpenOptions};
 use std::io::Write;
@@ -208,8 +209,8 @@ fn waiting_for_entries_reads_very_little() {
             }
             if bytes_read.len() > 130 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         });
-        // After 25 pauses, raftlog reads an incomplete record once more. So count from the 30th
-        // pause on.
+        // The callback runs at each pause between two polls. After 25 pauses, raftlog reads an
+        // incomplete record once more, so count from the 30th on.
         let bytes = bytes_read[130] - bytes_read[30];
         assert!(bytes < 100 * (20 << 10), "{}: {bytes} bytes in 100 pauses", store.display());
     }
@@ -261,9 +262,9 @@ fn following_neither_locks_nor_changes_a_log() {
     assert!(before == etcd::contents(&path), "changed");
 }
 
-/// etcd's number for a record that contains an entry.
+/// etcd's record type for an entry.
 const ENTRY: u8 = 2;
-/// etcd's number for a record that names a snapshot.
+/// etcd's record type for a reference to a snapshot.
 const SNAPSHOT_MARKER: u8 = 5;
 
 /// Names and bytes of the segments of a bundled etcd log, without their reserved space.
@@ -280,7 +281,7 @@ fn segments(archive: &str) -> Vec<(String, Vec<u8>)> {
 /// Index and term of the entries in `bytes`, in the order of the file.
 fn entry_ids(bytes: &[u8]) -> Vec<(u64, u64)> {
     let entries = frames(bytes).into_iter().filter(|frame| frame.kind == ENTRY);
-    let take_number = |bytes: &mut &[u8]| {
+    let take_varint = |bytes: &mut &[u8]| {
         let len = bytes.iter().position(|byte| byte & 0x80 == 0).expect("ends") + 1;
         let (number, rest) = bytes.split_at(len);
         *bytes = rest;
@@ -289,9 +290,9 @@ fn entry_ids(bytes: &[u8]) -> Vec<(u64, u64)> {
     let id = |frame: Frame| {
         // The fields are type, term and index. A tag comes before each of them.
         let mut rest = &frame.data[3..];
-        let term = take_number(&mut rest);
+        let term = take_varint(&mut rest);
         rest = &rest[1..];
-        (take_number(&mut rest), term)
+        (take_varint(&mut rest), term)
     };
     entries.map(id).collect()
 }

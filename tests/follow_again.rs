@@ -1,5 +1,5 @@
-//! `inspect --follow` while an operator removes the log or puts another one in its place. raftlog
-//! must show the new log from the first different entry on, and nothing twice.
+//! Tests `inspect --follow` while an operator removes or replaces the log. raftlog must show the
+//! new log from the first different entry on, and nothing twice.
 
 use std::fs;
 use std::ops::ControlFlow;
@@ -20,7 +20,7 @@ fn next_ids(following: &mut Following, count: usize) -> Vec<(u64, u64)> {
     (0..count).map(|_| following.next_entry().expect("an entry")).collect()
 }
 
-/// Index and term of each entry in a part of a log that has one term.
+/// Pairs each of the `indexes` with `term`.
 fn ids(indexes: std::ops::RangeInclusive<u64>, term: u64) -> Vec<(u64, u64)> {
     indexes.map(|index| (index, term)).collect()
 }

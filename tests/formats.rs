@@ -66,7 +66,8 @@ fn encoded(entry: &Entry) -> Vec<u8> {
     bytes
 }
 
-/// The line of a dump for an entry. `has_group` says whether the lines of this dump have a group.
+/// The line of a dump for an entry. `has_group` is set if the lines of this dump have a `group`
+/// field.
 fn dump_line(entry: &Entry, group: &GroupId, faults: &[Fault], has_group: bool) -> Value {
     let wrong_index = faults.iter().find(|fault| fault.code == WRONG_INDEX);
     let index = match wrong_index.and_then(|fault| fault.kind.found()) {
@@ -302,8 +303,8 @@ fn assert_redb_reads_the_same(path: &Path, store: &dyn Store, format: RedbFormat
 /// The entries by index, and the stable keys with their values.
 type Rows = (BTreeMap<u64, Vec<u8>>, BTreeMap<Vec<u8>, Vec<u8>>);
 
-/// A function that reads the entries and the stable keys of a file with one version of the redb
-/// package. It uses a copy of the file, because redb writes to a file when it opens it.
+/// Defines a function that reads the entries and the stable keys of a file with one version of the
+/// redb package. It uses a copy of the file, because redb writes to a file when it opens it.
 macro_rules! rows_by {
     ($function:ident, $package:ident, $($trait:ident),+) => {
         fn $function(path: &Path, logs: &str, conf: &str) -> Rows {

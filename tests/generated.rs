@@ -1,5 +1,5 @@
-//! The committed completions and manual pages must equal those that the definition of the command
-//! line generates. `UPDATE=1` rewrites them.
+//! Checks that the committed shell completions and manual pages equal those generated from the clap
+//! definition of the command line. `UPDATE=1` rewrites them.
 
 use std::collections::BTreeMap;
 use std::fs;

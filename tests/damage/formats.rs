@@ -74,7 +74,7 @@ const FASTLOG: FormatRules = FormatRules {
         assert!(matches!(code, 0 | 3), "{out}\n{err}");
         vec![path]
     },
-    // Checksum and length of a frame; its type, flags and number; its sequence.
+    // Checksum and length of a frame; its type, flags and number; its sequence number.
     numbers: &[(0, 4), (4, 4), (8, 8), (16, 8)],
     entries_stand_alone: false,
     ..WITH_CHECKSUMS
@@ -116,8 +116,8 @@ const RAFT_FASTLOG: FormatRules = FormatRules {
     extra_check: |case| {
         if case.damage.kind == Kind::Cut {
             let records = case.subject.records(case.damage.file);
-            let is_border = records.iter().any(|record| record.end == case.damage.at);
-            assert_eq!(case.after.has(TORN_TAIL), !is_border, "{}", case.description());
+            let is_boundary = records.iter().any(|record| record.end == case.damage.at);
+            assert_eq!(case.after.has(TORN_TAIL), !is_boundary, "{}", case.description());
             assert!(!case.after.has(DAMAGE), "{}", case.description());
         }
     },
@@ -191,7 +191,8 @@ fn is_newest(case: &Case<'_>) -> bool {
     case.damage.file + 1 == case.subject.files.len()
 }
 
-/// Where the batches of the damaged segment end: after a commit frame of 8 bytes.
+/// The end offsets of the batches in the damaged segment. A batch ends with a commit frame of 8
+/// bytes.
 fn batch_ends(case: &Case<'_>) -> Vec<usize> {
     let commits = case.subject.sound.records.iter().filter(|(kind, _)| kind == "commit");
     let here = commits.filter(|(_, place)| *place.file == *case.path());
@@ -203,8 +204,8 @@ fn raft_wal_segments() {
     damage(&RAFT_WAL);
 }
 
-/// The list of segments has no checksum, so a changed number may hide entries or show deleted ones.
-/// But no entry may have other contents than before.
+/// The list of segments in `wal-meta.db` has no checksum, so a changed number may hide entries or
+/// show deleted ones. But no entry may have other contents than before.
 #[test]
 fn raft_wal_metadata() {
     damage(&FormatRules {
@@ -292,7 +293,7 @@ const ETCD: FormatRules = FormatRules {
                     (frame.data_at..frame.data_at + frame.data.len()).contains(&damage.at)
                 };
                 // An interrupted write leaves a sector of zeros, and no record after it. A flipped
-                // bit does not, so raftlog must not take it for an interrupted write.
+                // bit does not, so raftlog must not mistake it for an interrupted write.
                 let is_right = after.has(DAMAGE) || !frames(case.original()).iter().any(is_in_data);
                 assert!(is_right, "{description}: not called damaged");
             }
@@ -335,12 +336,12 @@ fn check_cut_segment(case: &Case<'_>) {
     if len >= *ends.last().expect("records") {
         return;
     }
-    let is_border = len == 0 || ends.contains(&len);
+    let is_boundary = len == 0 || ends.contains(&len);
     let found = [TORN_TAIL, DAMAGE, MISSING_FILES].map(|code| after.has(code));
     if is_newest(case) {
-        let is_incomplete = !is_border || lacks_state(&case.original()[..len]);
+        let is_incomplete = !is_boundary || lacks_state(&case.original()[..len]);
         // etcd never leaves a segment without metadata.
-        let lacks_metadata = is_border && len <= ends[0];
+        let lacks_metadata = is_boundary && len <= ends[0];
         assert_eq!(found, [is_incomplete, false, lacks_metadata], "{description}");
         // The current term may have been in the part that is gone. So raftlog must not report that
         // it is too low (R106) or missing (R113).
@@ -352,14 +353,14 @@ fn check_cut_segment(case: &Case<'_>) {
     // a segment is damaged too. The chain begins with the metadata of the first segment, so without
     // them it cannot be checked.
     let lacks_metadata = len <= ends[0];
-    let breaks_chain = is_border && !(damage.file == 0 && lacks_metadata);
-    assert_eq!(found, [false, !is_border || lacks_metadata, breaks_chain], "{description}");
+    let breaks_chain = is_boundary && !(damage.file == 0 && lacks_metadata);
+    assert_eq!(found, [false, !is_boundary || lacks_metadata, breaks_chain], "{description}");
 }
 
-/// Whether no state records the term of the last entry. etcd writes such an entry and the state at
-/// once, so the end of this write is missing.
+/// Whether the last entry has a higher term than the last HardState record. etcd saves such an
+/// entry and the HardState in one write, so the end of this write is missing.
 fn lacks_state(bytes: &[u8]) -> bool {
-    let number = |bytes: &[u8]| {
+    let varint = |bytes: &[u8]| {
         let len = bytes.iter().position(|byte| byte & 0x80 == 0).expect("ends") + 1;
         bytes[..len].iter().rev().fold(0, |all, byte| all << 7 | u64::from(byte & 0x7f))
     };
@@ -367,9 +368,9 @@ fn lacks_state(bytes: &[u8]) -> bool {
     for frame in frames(bytes) {
         match frame.kind {
             // An entry: its type, then its term.
-            2 => last_entry_term = number(&frame.data[3..]),
-            // A state, which begins with the current term.
-            3 => current_term = number(&frame.data[1..]),
+            2 => last_entry_term = varint(&frame.data[3..]),
+            // A HardState, which begins with the current term.
+            3 => current_term = varint(&frame.data[1..]),
             _ => {}
         }
     }
@@ -462,8 +463,8 @@ const D_ENGINE: FormatRules = FormatRules {
     // written.
     may_lose: |case| {
         let records = case.subject.records(case.damage.file);
-        let is_border = |at| at == 0 || records.iter().any(|record| record.end == at);
-        case.damage.kind == Kind::Cut && is_border(case.damage.at)
+        let is_boundary = |at| at == 0 || records.iter().any(|record| record.end == at);
+        case.damage.kind == Kind::Cut && is_boundary(case.damage.at)
     },
     ..WITH_CHECKSUMS
 };

@@ -1,4 +1,5 @@
-//! Damage that only one format can have.
+//! Tests with targeted damage that is specific to one format, such as forged pages or swapped
+//! segments.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fs;
@@ -48,7 +49,7 @@ fn wrong_boltdb_metas_with_correct_checksums_do_not_panic() {
     let dir = tempfile::tempdir().expect("directory");
     let rules = FormatRules { has_checksums: false, ..WITH_CHECKSUMS };
     let subject = Subject::new(bolt::file(&bolt::DUMPED[2], dir.path()), &rules);
-    // As the number of the freelist, this means that the file has none.
+    // A freelist page number of `u64::MAX` means that the file has no freelist.
     let max = u64::MAX;
     let metas = [
         meta(0, 2, max, 16, 99),
@@ -120,14 +121,15 @@ fn wrong_redb_pages_with_correct_checksums_do_not_panic() {
     }
 }
 
-/// Finds the checksum of each page in use, without knowing the structure of the pages. Returns for
-/// the offset of a page: how many of its bytes the checksum covers, and the offset of the checksum.
+/// Finds the checksum of each page in use, without knowing the structure of the pages. Maps the
+/// offset of each page to the number of bytes that its checksum covers and the offset of the
+/// checksum.
 fn find_checksums(bytes: &[u8]) -> BTreeMap<usize, (usize, usize)> {
-    let places: HashMap<&[u8], usize> =
+    let offsets: HashMap<&[u8], usize> =
         bytes.windows(16).enumerate().map(|(at, window)| (window, at)).collect();
     let find_checksum = |page: usize| {
         let checksum = |len: usize| xxh3_128(&bytes[page..page + len]).to_le_bytes();
-        (8..PAGE).find_map(|len| Some((page, (len, *places.get(&checksum(len)[..])?))))
+        (8..PAGE).find_map(|len| Some((page, (len, *offsets.get(&checksum(len)[..])?))))
     };
     (PAGE..bytes.len()).step_by(PAGE).filter_map(find_checksum).collect()
 }
@@ -148,7 +150,7 @@ fn correct_checksums(forged: &mut [u8], checksums: &BTreeMap<usize, (usize, usiz
     }
 }
 
-/// Makes a file in which as many deletions as possible split the range of entries. [`read`] checks
+/// Builds a file whose deletions split the entries into as many ranges as possible. [`read`] checks
 /// that the number of steps fits the size of the file.
 #[test]
 fn a_hostile_raft_fastlog_file_is_read_in_few_steps() {
@@ -178,7 +180,7 @@ fn a_hostile_raft_fastlog_file_is_read_in_few_steps() {
         contents.expect("a log").entries.len() as u64
     };
     assert_eq!(count(&bytes, Reading::Meant), 0);
-    // The first 9 bytes, all entries, and the deletions of every second entry.
+    // Keep the header of 9 bytes, all entries, and the deletions of every second entry.
     let halved = &bytes[..9 + 25 * entries as usize + 17 * (entries / 2) as usize];
     assert_eq!(count(halved, Reading::Meant), entries / 2);
     // The loader of tidwall/raft-fastlog brings back all deleted entries.

@@ -1,5 +1,5 @@
-//! The log of a node in redb, as the old log for `DualLog`. It has one table of entries and one of
-//! states, and each write is a transaction.
+//! A `NodeLog` in redb, which the tests of `DualLog` use as the old log. It has one table of
+//! entries and one of states, and each write is a transaction.
 
 use std::path::Path;
 

@@ -8,7 +8,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use raftlog::vfs::sim::{SimFs, Tries};
 use raftlog::vfs::{Held, LockError, LockMode, OpenMode, Vfs, VfsFile};
 
-/// Calls on segments.
+/// Numbers of writes and syncs of segment files.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Counts {
     pub writes: usize,
@@ -64,7 +64,8 @@ impl GatedFs {
         self.gates.lock().reads.is_closed = true;
     }
 
-    /// Unblocks when the result is dropped. So the threads of a test end even if the test fails.
+    /// Returns a guard that calls `unblock` when it is dropped, so that the threads of a test end
+    /// even if the test fails.
     pub fn unblock_on_drop(&self) -> impl Drop {
         struct Unblocks<'g>(&'g GatedFs);
         impl Drop for Unblocks<'_> {

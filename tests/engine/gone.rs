@@ -1,5 +1,5 @@
-//! Directories that are removed, renamed or replaced while their log is open. Nobody could find the
-//! entries that are written afterwards, so the log must notice the change.
+//! Removes, renames or replaces the directory of an open FastLog. Entries that are written
+//! afterwards would be lost at the next start, so the log must notice the change.
 
 use std::io::ErrorKind;
 

@@ -1,4 +1,4 @@
-//! Writes while a log is purged, or while the next segment is created in advance.
+//! Tests writes to a FastLog while it purges old segments or creates its next segment in advance.
 
 use super::*;
 
@@ -26,7 +26,7 @@ fn entries_that_are_written_during_a_purge_are_kept() {
             let log = &log;
             scope.spawn(move || log.create_group(&GroupId::named(name)).expect("created"));
         }
-        // A log that accepts these batches too early does so within this time.
+        // Allow 20 ms for a faulty log to accept these batches too early.
         for _ in 0..20 {
             if log.watermarks().accepted == ticket.op() {
                 std::thread::sleep(Duration::from_millis(1));
@@ -69,7 +69,7 @@ fn a_segment_can_be_used_while_it_is_being_created() {
     assert_eq!(log.entries(group, IndexRange::ALL).count(), 20);
 }
 
-/// Each group of a node may call `purge` after its snapshot.
+/// Such purges are common, because each group of a node may call `purge` after its snapshot.
 #[test]
 fn a_purge_that_can_remove_nothing_does_not_wait_for_writers() {
     let gated = GatedFs::new(SimFs::new(Profile::StrictPosix));
@@ -109,7 +109,7 @@ fn a_purge_waits_for_a_compaction_that_was_submitted_before() {
         scope.spawn(|| ticket.wait().expect("compacted"));
         wait_until("the compaction's sync", || gated.waiting_syncs() == 1);
         let purge = scope.spawn(|| log.purge().expect("purged"));
-        // A purge that does not wait ends within this time.
+        // Allow time for a faulty purge to finish without waiting.
         std::thread::sleep(Duration::from_millis(20));
         gated.unblock();
         assert_eq!(purge.join().expect("ended").segments, 2);

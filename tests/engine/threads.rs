@@ -1,4 +1,5 @@
-//! A log that runs its own threads.
+//! Tests FastLog with its background threads (`Stepping::Thread`), and with callers that race each
+//! other.
 
 use std::sync::mpsc::channel;
 
@@ -13,8 +14,8 @@ fn options_with_threads(level: Durability) -> Options {
     Options { level: Some(level), strategy, stepping: Stepping::Thread, ..options() }
 }
 
-/// Entries that are only in memory may not be older than two flushes. At level 0
-/// ([`Durability::Mid`]) a flush does not include a sync, so it must not wait for one.
+/// An entry may stay only in memory for at most two flushes. At level 0 ([`Durability::Mid`]) a
+/// flush does not include a sync, so it must not wait for one.
 #[test]
 fn a_slow_sync_does_not_delay_writes() {
     let gated = GatedFs::new(SimFs::new(Profile::StrictPosix));
@@ -168,7 +169,7 @@ fn assert_writers_poll_only_for_a_while(follow_load: bool) {
     let first_sync_ns = 100 * writers;
     let gated = GatedFs::new(SimFs::new(Profile::StrictPosix));
     let clock = Arc::new(CountingClock::default());
-    // Without spares and with one segment, only the writers sync.
+    // With one segment and none created in advance, only the writers sync.
     let (stepping, segment_bytes) = (Stepping::Thread, Some(64 << 20));
     let with_threads = Options { stepping, follow_load, spares: false, segment_bytes, ..options() };
     let with_threads = Options { queue_entries: u32::MAX, ..with_threads };

@@ -35,7 +35,7 @@ impl Engine {
     /// Uses the groups `name` and `name meta` of `log`. Creates them if they do not exist.
     ///
     /// # Errors
-    /// Those of the log.
+    /// If the log cannot create a group.
     pub fn new(log: FastLog, name: &str) -> Result<Engine, Error> {
         let entries_id = GroupId::named(name);
         find_or_create(&log, &entries_id)?;
@@ -75,7 +75,7 @@ impl Stores {
         Ok(self.log.state(self.entries_group()?).unwrap_or_default())
     }
 
-    /// Writes the batch that `fill` fills, and waits until it is durable.
+    /// Writes the batch that the callback `fill` builds, and waits until it is durable.
     fn write(
         &self,
         group: GroupNo,

@@ -1,7 +1,7 @@
 //! Implements openraft's log storage with one group of a FastLog.
 //!
-//! The FastLog must use the strategy memory first: openraft requires that appended entries can be
-//! read at once. It learns from a callback when they are durable.
+//! The FastLog must use `Strategy::MemFirst`, because openraft requires that appended entries can
+//! be read at once. A callback notifies openraft when they are durable.
 
 use std::fmt::Debug;
 use std::io;
@@ -21,13 +21,13 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 openraft::declare_raft_types!(
-    /// Commands and answers are text.
+    /// Commands and responses are strings.
     pub Types: D = String, R = String, SnapshotData = io::Cursor<Vec<u8>>
 );
 
 type Failure = StorageError<u64>;
 
-// Keys beside the entries. Their values are JSON.
+// Keys in the key-value state of the group. Their values are JSON.
 const VOTE: &[u8] = b"vote";
 const COMMITTED: &[u8] = b"committed";
 /// openraft needs the leader of the last purged entry, but the log records only its term.
@@ -44,7 +44,7 @@ impl LogStore {
     /// Uses the group `id`. Creates it if it does not exist.
     ///
     /// # Errors
-    /// Those of the log.
+    /// If the log cannot create the group.
     pub fn new(log: Arc<FastLog>, id: &GroupId) -> Result<LogStore, raftlog_fastlog::Error> {
         let group = match log.group(id) {
             Some(group) => group,

@@ -1,7 +1,7 @@
 //! Implements raft-rs's storage with one group of a FastLog. Several groups can share the FastLog.
 //!
-//! raft-rs reads through its storage, but writes nothing itself. It gives its caller everything
-//! that must be written, and the caller adds this to a batch with the functions of [`GroupStore`].
+//! raft-rs reads through its storage, but writes nothing itself. It returns everything that must be
+//! written in a `Ready`, and the caller adds that to a batch with the functions of [`GroupStore`].
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 

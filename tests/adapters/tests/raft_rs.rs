@@ -27,10 +27,10 @@ const GROUPS: usize = 4;
 /// Number of entries that are applied between two snapshots of a state machine.
 const SNAPSHOT_EVERY: u64 = 40;
 
-/// Pseudo-random numbers from a fixed seed (xorshift64), so that each run of a test is the same.
-struct Dice(u64);
+/// Pseudo-random numbers from a fixed seed (xorshift64).
+struct Rng(u64);
 
-impl Dice {
+impl Rng {
     fn below(&mut self, limit: u64) -> u64 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
@@ -70,7 +70,7 @@ struct Group {
     machine: Machine,
     /// The file with the newest snapshot of the state machine.
     file: PathBuf,
-    /// The last index in this file.
+    /// The last index that this snapshot covers.
     saved_index: u64,
 }
 
@@ -213,7 +213,7 @@ struct Cluster {
     nodes: Vec<Node>,
     /// Messages that were sent and not delivered yet, each with the number of its group.
     network: VecDeque<(usize, Message)>,
-    dice: Dice,
+    rng: Rng,
     restarts: usize,
     delivered_snapshots: usize,
     proposed_commands: u64,
@@ -226,9 +226,9 @@ impl Cluster {
             std::fs::create_dir(&dir).expect("a directory");
             Node::open(id, dir, options)
         };
-        let (network, dice) = (VecDeque::new(), Dice(88_172_645_463_325_252));
+        let (network, rng) = (VecDeque::new(), Rng(88_172_645_463_325_252));
         let nodes = (1..=NODES).map(node).collect();
-        Cluster { nodes, network, dice, restarts: 0, delivered_snapshots: 0, proposed_commands: 0 }
+        Cluster { nodes, network, rng, restarts: 0, delivered_snapshots: 0, proposed_commands: 0 }
     }
 
     /// Delivers all messages, and lets the nodes handle them.
@@ -270,8 +270,8 @@ impl Cluster {
                 if group.raw.raft.state != StateRole::Leader {
                     continue;
                 }
-                for _ in 0..self.dice.below(4) {
-                    let len = self.dice.below(600) as usize;
+                for _ in 0..self.rng.below(4) {
+                    let len = self.rng.below(600) as usize;
                     let mut command = format!("{number}:{}:", self.proposed_commands).into_bytes();
                     command.resize(command.len() + len, b'x');
                     if group.raw.propose(Vec::new(), command).is_ok() {
@@ -332,7 +332,7 @@ fn run(options: Options) {
     let mut cluster = Cluster::new(dir.path(), options);
     // Restarts have their own random numbers, so that they do not depend on the number of
     // proposals.
-    let mut outages = Dice(0x9e37_79b9_7f4a_7c15);
+    let mut outages = Rng(0x9e37_79b9_7f4a_7c15);
     for round in 0..300 {
         cluster.tick();
         cluster.propose();

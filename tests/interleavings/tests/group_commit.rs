@@ -1,6 +1,6 @@
 //! Tests group commit: FastLog writes and syncs the batches of several threads together. The
 //! package shuttle switches threads at every lock and inside every sync. It tries thousands of
-//! orders, each of which can be replayed, and reports a hang as a deadlock.
+//! schedules, each of which can be replayed, and reports a hang as a deadlock.
 
 #![cfg(shuttle)]
 
@@ -20,8 +20,8 @@ use raftlog_vfs::{Held, LockError, LockMode, OpenMode, Vfs, VfsFile};
 const DIR: &str = "/log";
 const WRITERS: u32 = 3;
 const ENTRIES_PER_WRITER: u64 = 3;
-/// How many orders of the threads are tried for each durability level and strategy.
-const ORDERS: usize = 1_000;
+/// How many thread schedules are tried for each durability level and strategy.
+const SCHEDULES: usize = 1_000;
 const SYNC_TIME: Duration = Duration::from_micros(100);
 
 /// A disk that lets other threads run during its writes and syncs. A sync takes some time, and one
@@ -52,7 +52,7 @@ impl SlowDisk {
 
     fn begin_sync(&self) -> io::Result<()> {
         shuttle::thread::yield_now();
-        // This gives a flush some time to wait for the threads that the previous flush released.
+        // This gives a flush some time to wait for the threads that the previous flush woke.
         self.clock.advance(SYNC_TIME);
         let number = self.syncs.fetch_add(1, Ordering::SeqCst);
         if self.fails_at != Some(number) {
@@ -259,7 +259,7 @@ fn entries_acknowledged_as_durable_survive_in_every_order_of_threads() {
             check_after_a_power_cut(&disk, &options, &acknowledged);
             Arc::into_inner(log).expect("nobody else").close().expect("closed");
         };
-        shuttle::check_random(run, ORDERS);
+        shuttle::check_random(run, SCHEDULES);
     }
 }
 
@@ -278,11 +278,11 @@ fn a_failed_sync_stops_all_waiting_threads_and_loses_no_acknowledged_entry() {
             let acknowledged = run_threads(&log);
             check_after_a_power_cut(&disk, &options, &acknowledged);
         };
-        // This switches threads only where a thread waits or yields, and at two (3 - 1) random
-        // steps.
-        shuttle::check_pct(run, ORDERS / 5, 3);
+        // The PCT scheduler with depth 3 switches threads only where a thread waits or yields, and
+        // at two random steps.
+        shuttle::check_pct(run, SCHEDULES / 5, 3);
     }
-    assert!(failures.load(Ordering::SeqCst) > ORDERS, "too few syncs failed");
+    assert!(failures.load(Ordering::SeqCst) > SCHEDULES, "too few syncs failed");
 }
 
 /// Every wait with a deadline returns, and every callback is called once.
@@ -312,6 +312,6 @@ fn every_waiting_thread_continues_in_every_order_of_threads() {
             Arc::into_inner(log).expect("nobody else").close().expect("closed");
             assert_eq!(callbacks.load(Ordering::SeqCst), WRITERS as usize);
         };
-        shuttle::check_random(run, ORDERS / 3);
+        shuttle::check_random(run, SCHEDULES / 3);
     }
 }

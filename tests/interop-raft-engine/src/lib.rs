@@ -1,5 +1,5 @@
-//! Reads stores of raft-engine, TiKV's log engine, with the package raft-engine and with the
-//! `raftlog` program.
+//! Test helpers that read a store of raft-engine, TiKV's log engine, both with the crate
+//! raft-engine and with the `raftlog` binary, so that the results can be compared.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -50,8 +50,8 @@ pub fn open_engine(dir: &Path) -> Result<Engine, String> {
         batch_compression_threshold: ReadableSize::kb(1),
         ..Config::default()
     };
-    // Other tests start programs. While a program starts, it holds all files that this process has
-    // open, and their locks. So try again.
+    // Other tests spawn processes. Between fork and exec, a child holds all open files of this
+    // process, and their locks. So retry.
     for _ in 0..500 {
         match Engine::open(config.clone()) {
             Err(error) if error.to_string().contains("Failed to lock file") => {
@@ -63,7 +63,7 @@ pub fn open_engine(dir: &Path) -> Result<Engine, String> {
     Err(format!("{} stays locked", dir.display()))
 }
 
-/// What raft-engine reads in `dir`. Opens a copy, because opening may change a store.
+/// Reads `dir` with raft-engine. Opens a copy, because opening may change a store.
 pub fn read_by_raft_engine(dir: &Path) -> Result<Groups, String> {
     let temp = tempfile::tempdir().expect("a directory");
     for file in fs::read_dir(dir).expect("a store") {
@@ -129,7 +129,7 @@ pub fn raftlog(codes: &[i32], arguments: &[&str]) -> String {
     out
 }
 
-/// What raftlog reads in `dir`.
+/// Reads `dir` with raftlog.
 pub fn read_by_raftlog(dir: &Path) -> Groups {
     let path = dir.to_str().expect("UTF-8");
     let mut groups = Groups::new();
