@@ -1,3 +1,5 @@
+//! The codes of the rules that `raftlog verify` checks, and their severities.
+
 use std::fmt;
 
 /// The severity of a finding.

@@ -1,5 +1,5 @@
-//! Compares two entries, or what two logs store beside their entries (their states). The caller
-//! says which fields are compared, and whether equal values may have different encodings.
+//! Compares two entries, or the states of two logs (what they store beside their entries). The
+//! caller chooses which fields are compared, and whether equal values may have different encodings.
 
 use std::fmt;
 
@@ -12,7 +12,7 @@ pub enum Field {
     Presence,
     /// The term.
     Term,
-    /// The kind, or its number.
+    /// The kind, or its numeric code.
     Kind,
     /// The payload.
     Payload,
@@ -52,8 +52,8 @@ pub struct EntryFields {
     pub term: bool,
     /// Kinds.
     pub kind: bool,
-    /// The numbers of equal kinds. The numbers of unknown kinds are always compared, because
-    /// nothing else distinguishes them.
+    /// Whether equal kinds must also have the same numeric code. The codes of unknown kinds are
+    /// always compared, because nothing else distinguishes them.
     pub kind_code: bool,
     /// Payloads.
     pub payload: bool,
@@ -65,7 +65,7 @@ pub struct EntryFields {
     pub appended_at: bool,
     /// Encoding and zone of append times, and whether they are nil, absent or zero.
     pub time_form: bool,
-    /// Notes.
+    /// Data that only the format of the source can store: [`crate::EntryExtra::note`].
     pub note: bool,
 }
 

@@ -1,3 +1,5 @@
+//! The durability levels, which determine when a log engine syncs its writes.
+
 use std::fmt;
 
 /// The durability level of a log engine, with the names and numbers that Dkron uses.

@@ -1,4 +1,4 @@
-//! Functions of earlier releases, which programs may still call.
+//! Deprecated aliases that keep code written for earlier releases compiling.
 
 use crate::event::{Meter, Observer, Stopped};
 use crate::rules::Checker;

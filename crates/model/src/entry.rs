@@ -22,7 +22,7 @@ pub enum EntryKind {
     ConfChange,
     /// A change of several members: etcd's raftpb.ConfChangeV2.
     ConfChangeV2,
-    /// The number of the kind is not defined by the Raft libraries that use this format.
+    /// A numeric code that the Raft libraries of this format do not define.
     Unknown,
 }
 
@@ -77,7 +77,7 @@ pub enum Zone {
     },
 }
 
-/// A time, with the encoding and the zone in the source.
+/// A timestamp, with the encoding and the time zone that it has in the source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct AppendInstant {
     /// Seconds since 1970-01-01T00:00:00Z, negative before. Go's zero time is -62135596800.
@@ -143,7 +143,7 @@ pub struct Entry {
     pub term: Term,
     /// What it is for.
     pub kind: EntryKind,
-    /// The number of the kind in the source, if it has one.
+    /// The numeric code of the kind in the source, if it has one.
     pub kind_code: Option<u32>,
     /// Data of the application. `None` is nil, which some formats distinguish from empty.
     pub payload: Option<SharedBytes>,
@@ -204,7 +204,7 @@ pub struct HeadRun {
     pub term: Term,
     /// What they are for.
     pub kind: EntryKind,
-    /// The number of the kind in the source, if it has one.
+    /// The numeric code of the kind in the source, if it has one.
     pub kind_code: Option<u32>,
     /// Length of all payloads together.
     pub payload_bytes: u64,
@@ -215,8 +215,8 @@ pub struct HeadRun {
 }
 
 impl HeadRun {
-    /// The run that consists of one entry. A head does not know the length of the encoded entry, so
-    /// `encoded_bytes` only counts payload and extensions.
+    /// The run that consists of one entry. An [`EntryHead`] lacks the length of the encoded entry,
+    /// so `encoded_bytes` only includes payload and extensions.
     #[inline]
     pub fn single(head: &EntryHead) -> HeadRun {
         HeadRun {
@@ -265,12 +265,12 @@ pub struct EntryHead {
     pub term: Term,
     /// What it is for.
     pub kind: EntryKind,
-    /// The number of the kind in the source, if it has one.
+    /// The numeric code of the kind in the source, if it has one.
     pub kind_code: Option<u32>,
     /// Length of the payload.
     pub payload_len_bytes: u64,
     /// Length of the extensions.
     pub extensions_len_bytes: u64,
-    /// Where the entry is in the file, if the format knows that.
+    /// Where the entry is in the file, if the reader of the format provides that.
     pub place: Option<Place>,
 }

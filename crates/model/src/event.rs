@@ -32,7 +32,7 @@ pub enum Phase {
 }
 
 impl Phase {
-    /// The word for one unit of work of this phase, and for several.
+    /// The singular and the plural name of the unit of work of this phase.
     pub fn units(self) -> (&'static str, &'static str) {
         match self {
             Phase::Simulating => ("image", "images"),
@@ -42,8 +42,8 @@ impl Phase {
         }
     }
 
-    /// Whether the field `bytes` of the events of this phase counts bytes. A simulation reports its
-    /// progress there instead: 1000 for each part that is done.
+    /// Whether `bytes` in the events of this phase is really a number of bytes. A simulation uses
+    /// the field for its progress instead: 1000 for each completed part.
     pub fn counts_bytes(self) -> bool {
         self != Phase::Simulating
     }
@@ -73,9 +73,9 @@ pub enum Event {
     Started {
         /// Which phase.
         phase: Phase,
-        /// All bytes to be handled, if known.
+        /// Total number of bytes to process, if known.
         total_bytes: Option<u64>,
-        /// All entries to be handled, if known.
+        /// Total number of entries to process, if known.
         total_entries: Option<u64>,
     },
     /// Some work was done. This is not sent for each single entry.
@@ -94,19 +94,18 @@ pub enum Event {
     },
     /// Something that the operator should know while the job goes on.
     Noted {
-        /// The line.
+        /// The message, in one line.
         message: String,
     },
 }
 
-/// Watches a job.
+/// Receives the events of a job, and can cancel the job.
 pub trait Observer {
     /// Receives an event. `Break` stops the job, which then removes its incomplete files.
     fn on(&mut self, event: &Event) -> ControlFlow<()>;
 }
 
-/// The caller of a job may need the observer while the job uses it. In a `RefCell`, both can borrow
-/// it.
+/// Lets a job and its caller share one observer.
 impl<O: Observer> Observer for &RefCell<O> {
     fn on(&mut self, event: &Event) -> ControlFlow<()> {
         self.borrow_mut().on(event)
@@ -154,8 +153,8 @@ impl Meter {
         Ok(Meter { phase, bytes: 0, entries: 0, reported_bytes: 0, reported_entries: 0 })
     }
 
-    /// Does `work` as a phase. `work` gets a function, which it calls with the number of bytes that
-    /// it has handled so far. If this function returns `Break`, `work` must end early.
+    /// Runs `work` as a phase. `work` gets a callback, which it calls with the number of bytes
+    /// handled so far. If the callback returns `Break`, `work` must end early.
     ///
     /// # Errors
     /// [`Stopped`] when the observer wants the job to stop.
@@ -212,7 +211,7 @@ impl Meter {
     /// [`Stopped`] when the observer wants the job to stop.
     pub fn reached(&mut self, bytes: u64, observer: &mut dyn Observer) -> Result<(), Stopped> {
         self.bytes = bytes;
-        // A job that reads its files again also counts from 0 again, so the number may go down.
+        // A job that rereads its files restarts at 0, so the number may go down.
         if bytes.abs_diff(self.reported_bytes) < Self::BYTES_STEP {
             return Ok(());
         }

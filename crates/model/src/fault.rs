@@ -1,4 +1,4 @@
-//! Faults: what is wrong with data, by which rule, and where. Also errors of the operating system.
+//! Faults, which describe wrong data by rule and location, and I/O errors.
 
 use std::fmt;
 use std::io;
@@ -63,7 +63,7 @@ pub enum FaultKind {
         /// The bytes that it has.
         found_bytes: u64,
     },
-    /// Pages refer to each other in a circle, or a page is used twice.
+    /// Pages form a cycle, or a page is used twice.
     Cycle {
         /// The kind of pages.
         what: &'static str,
@@ -119,7 +119,7 @@ impl FaultKind {
         FaultKind::Field { what, expected: expected.into(), found: found.into() }
     }
 
-    /// What was expected. `None` if no particular value was.
+    /// The expected value, or `None` if the fault has none.
     pub fn expected(&self) -> Option<String> {
         match self {
             FaultKind::Checksum { expected, .. }
@@ -134,7 +134,7 @@ impl FaultKind {
         }
     }
 
-    /// What was found. `None` if the message is the only description of it.
+    /// The actual value, or `None` if only the message describes it.
     pub fn found(&self) -> Option<String> {
         match self {
             FaultKind::Checksum { found, .. } | FaultKind::Field { found, .. } => {
@@ -176,7 +176,7 @@ impl fmt::Display for FaultKind {
     }
 }
 
-/// A fault in data: the broken rule, the place and the details.
+/// A fault in data: the broken rule, the location and the details.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fault {
     /// The rule.
@@ -209,7 +209,7 @@ impl Fault {
         }
     }
 
-    /// Adds the place.
+    /// Adds the file range.
     pub fn at(mut self, place: Place) -> Fault {
         self.place = Some(place);
         self
@@ -239,9 +239,9 @@ impl Fault {
         self
     }
 
-    /// Whether `known` already says everything that this fault says. One damaged place can hold
-    /// entries of many groups, so the group counts too. The indexes may differ, because a reader
-    /// names the first entry that it wanted.
+    /// Whether this fault adds nothing to `known`. The groups must match, because one damaged range
+    /// can hold entries of many groups. The indexes may differ, because a reader reports the first
+    /// entry that it tried to read.
     pub fn repeats(&self, known: &Fault) -> bool {
         let group = |fault: &Fault| fault.group.clone().unwrap_or(GroupId::Unnamed);
         (self.code, &self.place, &self.kind) == (known.code, &known.place, &known.kind)

@@ -43,8 +43,8 @@ impl Findings {
         }
     }
 
-    /// Copies group, index and term of `fault` to those kept faults with the same code and place
-    /// that have none. Such a fault was found before it was known to which entry its bytes belong.
+    /// Fills in a missing group, index or term from `fault`, in all kept faults with the same code
+    /// and place. This is for damage that was found before its entry could be identified.
     pub fn complete(&mut self, fault: &Fault) {
         let faults = self.by_code.get_mut(&fault.code);
         let kept = faults.map(|faults| faults.kept.iter_mut()).into_iter().flatten();
@@ -139,7 +139,7 @@ impl Findings {
     }
 }
 
-/// Faults that were already reported, by code and place.
+/// The codes and places of faults that were already reported, to detect duplicates.
 #[derive(Clone, Debug, Default)]
 pub struct KnownFaults(BTreeSet<(Code, Place)>);
 

@@ -1,4 +1,4 @@
-//! What identifies entries and logs: index, term and group.
+//! The identifiers of entries and logs: index, term and group.
 
 use std::fmt;
 use std::sync::Arc;

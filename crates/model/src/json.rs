@@ -1,5 +1,5 @@
-//! Writes the types of this crate as JSON, and describes that JSON as a schema. An enum becomes a
-//! word. A group becomes its name, or null if it has none.
+//! JSON serialization and JSON schemas for the types of this crate. An enum becomes a string. A
+//! group becomes its name, or null if it has none.
 
 use std::borrow::Cow;
 
@@ -60,7 +60,7 @@ impl JsonSchema for Place {
     }
 }
 
-/// Writes enums as the word that their `as_str` returns. `$all` lists the values of an enum.
+/// Serializes enums as the string that their `as_str` returns. `$all` lists the values of an enum.
 macro_rules! enums_as_words {
     ($($name:ident in $all:expr),*) => {$(
         impl Serialize for $name {

@@ -1,6 +1,6 @@
 //! The types that describe a Raft log, independent of any file format. All other crates share them.
 //!
-//! Nothing here opens a file, prints, or knows the layout of a format.
+//! Nothing here opens a file, prints, or depends on the layout of a format.
 
 pub mod bytes;
 mod code;

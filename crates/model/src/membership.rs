@@ -42,7 +42,7 @@ impl Suffrage {
         }
     }
 
-    /// The value that hashicorp/raft stores as the number `code`; `None` if there is none.
+    /// Decodes the numeric code that hashicorp/raft stores; `None` for an unknown code.
     pub fn of_code(code: u64) -> Option<Suffrage> {
         match code {
             0 => Some(Suffrage::Voter),

@@ -1,15 +1,15 @@
-//! Checks whether a log obeys the rules of Raft. The checker gets the entries one after the other,
-//! without their payloads, and needs constant memory.
+//! Checks whether a log obeys the rules of Raft. The checker receives the entries in order, without
+//! their payloads, and needs constant memory.
 //!
-//! It knows no file formats. [`Surroundings`] contains the limits of a format, and facts from
-//! outside the log. Each rule has a [`Code`], which `docs/codes.md` explains.
+//! It is independent of file formats: [`Surroundings`] supplies the limits of a format, and facts
+//! from outside the log. Each rule has a [`Code`], which `docs/codes.md` explains.
 
 use crate::{
     Code, EntryHead, EntryKind, Fault, FaultKind, Findings, GroupId, HardState, HeadRun,
     IndexRange, LogId, LogIndex, LogState, Place, Severity, Term,
 };
 
-/// What the rules need to know in addition to the state of the group.
+/// The inputs of the rules in addition to the entries and the state of the group.
 ///
 /// "The library" is the code that reads and writes the format for a server, such as
 /// hashicorp/raft-wal.
@@ -19,8 +19,8 @@ pub struct Surroundings {
     pub index_usual_min: LogIndex,
     /// The largest payload that a server accepts.
     pub payload_bytes_max: u64,
-    /// Whether raftlog has looked for snapshots next to the log. If not, a snapshot may exist that
-    /// the rules do not know.
+    /// Whether raftlog has looked for snapshots next to the log. If not, the log may have a
+    /// snapshot that is missing from its state.
     pub snapshots_in_view: bool,
     /// Whether the newest snapshot, or a database beside the log, contains the members of the
     /// cluster.
@@ -39,17 +39,17 @@ pub struct Surroundings {
 }
 
 /// Whether a program can start without a snapshot of the entries that were purged. Some logs record
-/// through which entry they were purged, in [`LogState::compacted`], and this record may be enough.
+/// the last purged entry, in [`LogState::compacted`], and this record may be enough.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum PurgeMark {
     /// No, the program needs a snapshot.
     #[default]
     Nothing,
-    /// Yes. The program stores its applied data itself, and purges only entries that are in it.
+    /// Yes. The program persists its state machine, and purges only entries that are in it.
     Enough,
     /// Like [`PurgeMark::Enough`], but the program does not start if the record is missing.
     Needed,
-    /// The program keeps the record, the members and its applied data in another store, which
+    /// The program keeps the record, the members and its state machine in another store, which
     /// raftlog has not read.
     Elsewhere,
 }
@@ -79,10 +79,10 @@ impl Surroundings {
 /// The stable keys from which hashicorp/raft reads term and vote when it starts.
 const SERVER_KEYS: [&str; 3] = ["CurrentTerm", "LastVoteTerm", "LastVoteCand"];
 
-/// Finds the place of an entry in the file, if possible.
+/// Looks up the file range of an entry.
 type PlaceOf<'a> = dyn Fn(LogIndex) -> Option<Place> + 'a;
 
-/// Checks one group. It needs every entry in the order of the log, and then [`Checker::finish`].
+/// Checks one group. Pass it every entry in log order, and then call [`Checker::finish`].
 #[derive(Debug)]
 pub struct Checker<'s> {
     group: GroupId,
@@ -303,13 +303,13 @@ impl<'s> Checker<'s> {
     }
 
     /// Index and term of the last purged and of the last committed entry, as the state records
-    /// them, each with a word that says which of the two it is.
+    /// them, labelled "purged" and "committed".
     fn recorded_ids(&self) -> impl Iterator<Item = (&'static str, LogId)> {
         let purged = self.state.compacted.map(|id| ("purged", id));
         purged.into_iter().chain(self.state.committed_id().map(|id| ("committed", id)))
     }
 
-    /// Checks what needs no other entry.
+    /// Checks the rules that involve no other entry.
     fn check_entry_alone(&self, head: &EntryHead, findings: &mut Findings) {
         let differs = |(_, id): &(&str, LogId)| id.index == head.index && id.term != head.term;
         for (what, id) in self.recorded_ids().filter(differs) {
@@ -463,7 +463,7 @@ impl<'s> Checker<'s> {
             let fault = self.fault(Code::R106, message, values, None);
             findings.add(self.with_log_end(fault, last, place_of));
         }
-        // If the log has the entry, its term was already compared.
+        // If the log has the entry, `check_entry_alone` has already compared its term.
         let is_missing = |id: &LogId| end.is_none_or(|end| end.index < id.index);
         for (what, id) in self.recorded_ids().filter(|(_, id)| current < id.term && is_missing(id))
         {
@@ -484,9 +484,9 @@ impl<'s> Checker<'s> {
         }
     }
 
-    /// Reports that one of the [`SERVER_KEYS`] is missing if there is a key that differs from it in
-    /// a single byte. The key was damaged, and a server would not notice that its term or vote is
-    /// gone.
+    /// Reports a missing one of the [`SERVER_KEYS`] if another key differs from it in a single
+    /// byte. That key is the damaged original, and a server would not notice that its term or vote
+    /// is gone.
     fn check_stable_keys(&self, findings: &mut Findings) {
         let stable = &self.state.stable;
         let missing = SERVER_KEYS.iter().filter(|key| !stable.contains_key(key.as_bytes()));
@@ -569,7 +569,7 @@ impl<'s> Checker<'s> {
         }
     }
 
-    /// Adds index and term of `end`, where the log ends, and its place if it is an entry.
+    /// Adds index and term of `end`, the end of the log, and its file range if it is an entry.
     fn with_log_end(&self, fault: Fault, end: LogId, place_of: &PlaceOf<'_>) -> Fault {
         let fault = fault.at_index(end.index).at_term(end.term);
         let find_place = || if self.previous == Some(end) { place_of(end.index) } else { None };

@@ -1,3 +1,5 @@
+//! Parses the ranges of indexes or terms that are given on the command line.
+
 use std::fmt;
 use std::str::FromStr;
 
@@ -7,11 +9,11 @@ use std::str::FromStr;
 pub enum Selection {
     /// From the first to the last number, both included. An end that is `None` is open.
     Between(Option<u64>, Option<u64>),
-    /// The highest numbers. The field says how many.
+    /// The highest `n` numbers.
     Last(u64),
 }
 
-/// The error for a text that is no [`Selection`].
+/// The error for a text that is not a [`Selection`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{text:?} is not a range: {reason}; write 100..200, ..200, 100.., 42 or ~50 (the last 50)")]
 pub struct SelectionError {

@@ -1,3 +1,5 @@
+//! A reference-counted byte slice for payloads.
+
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::ops::{Deref, Range};
@@ -16,7 +18,7 @@ pub struct SharedBytes {
 }
 
 impl SharedBytes {
-    /// Number of bytes. Unlike the length of the slice, this does not read the buffer.
+    /// Number of bytes. Unlike `len` of the dereferenced slice, this does not access the buffer.
     #[inline]
     pub fn len(&self) -> usize {
         self.end - self.start
@@ -28,7 +30,7 @@ impl SharedBytes {
         self.len() == 0
     }
 
-    /// A part of these bytes, or `None` if `range` reaches outside.
+    /// A subslice, or `None` if `range` is out of bounds.
     #[inline]
     pub fn slice(&self, range: Range<usize>) -> Option<SharedBytes> {
         if range.start > range.end || range.end > self.len() {

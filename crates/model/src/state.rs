@@ -70,8 +70,8 @@ impl StableValue {
         }
     }
 
-    /// Whether both values are the same number, whatever their byte orders are. If one of them is
-    /// no number, their bytes must be equal.
+    /// Whether both values are the same number, in any byte order. If either is not a number, the
+    /// bytes are compared.
     pub fn means_same(&self, other: &StableValue) -> bool {
         match (self.as_u64(), other.as_u64()) {
             (Some(a), Some(b)) => a == b,

@@ -1,10 +1,10 @@
-//! Checksums. If a single byte is wrong, the difference between the expected and the found checksum
-//! says which one.
+//! CRC checksums, and the search for a single wrong byte from the difference between the expected
+//! and the actual checksum.
 //!
-//! A CRC is computed bit by bit. Its value between two bits is called the register. Bits can also
-//! be taken away again, which leads from a later register to an earlier one.
+//! A CRC shifts its input through a register, bit by bit. Each step can be reversed, so the search
+//! runs the CRC backwards.
 
-/// CRC-32 (IEEE, as in gzip and zlib) of bytes that come in parts.
+/// Incremental CRC-32 (IEEE, as in gzip and zlib).
 #[derive(Clone, Debug, Default)]
 pub struct Crc32 {
     hasher: crc32fast::Hasher,
@@ -77,13 +77,13 @@ fn before_zero_byte(polynomial: u32, register: u32) -> u32 {
     (0..8).fold(register, |register, _| before_zero_bit(polynomial, register))
 }
 
-/// Finds a single wrong byte among `len_bytes` bytes. `difference` is the exclusive-or of the
-/// expected and the found CRC-32C. Returns the distance of the byte from the last one, and the
-/// wrong bits.
+/// Finds a single wrong byte among `len_bytes` bytes. `difference` is the XOR of the expected and
+/// the actual CRC-32C. Returns the distance of the byte from the last one, and a mask of its wrong
+/// bits.
 ///
-/// Other damage can have the same `difference` by chance, and the more bytes there are, the more
-/// often it does. So that this happens in at most one of 8,000 cases, a single wrong bit is
-/// searched for in up to 64 KiB, and a byte with several wrong bits in up to 2 KiB.
+/// Other damage can cause the same `difference` by chance, more often in longer inputs. To keep
+/// false matches below one in 8,000, the search for a single wrong bit is limited to 64 KiB, and
+/// the search for a byte with several wrong bits to 2 KiB.
 pub fn crc32c_wrong_byte(difference: u32, len_bytes: u64) -> Option<(u64, u8)> {
     wrong_byte(CASTAGNOLI, difference, len_bytes)
 }
@@ -105,9 +105,9 @@ pub fn crc32_likely_wrong_byte(difference: u32, len_bytes: u64) -> Option<(u64, 
 /// more bytes follow them.
 #[doc(hidden)]
 pub fn crc32_four_bytes(difference: u32, later_bytes: u64) -> [u8; 4] {
-    // Each step takes one bit away. Steps are linear: it is enough to know what they make of a
-    // register that has only bit 0, only bit 1 and so on. So `results` can be computed for 1, 2, 4,
-    // 8 ... steps at once, and a gigabyte takes hardly longer than a byte.
+    // Each step runs the CRC backwards by one bit. A step is linear, so `results` describes it as a
+    // 32 x 32 bit matrix. Repeated squaring yields the matrices for 1, 2, 4, 8 ... steps, so a
+    // gigabyte takes hardly longer than a byte.
     let (mut steps, mut register) = (later_bytes.saturating_add(4).saturating_mul(8), difference);
     let mut results: [u32; 32] = std::array::from_fn(|bit| before_zero_bit(IEEE, 1 << bit));
     while steps > 0 {
@@ -120,8 +120,8 @@ pub fn crc32_four_bytes(difference: u32, later_bytes: u64) -> [u8; 4] {
     register.to_le_bytes()
 }
 
-/// Applies steps to `register`. `results` says what these steps make of a register that has only
-/// bit 0, only bit 1 and so on.
+/// Multiplies `register` by the bit matrix `results`, whose element `n` is the result for a
+/// register in which only bit `n` is set.
 fn after_steps(results: &[u32; 32], register: u32) -> u32 {
     let set_bits = (0u32..32).zip(results).filter(|(bit, _)| (register >> *bit) & 1 == 1);
     set_bits.fold(0, |sum, (_, result)| sum ^ *result)
@@ -129,8 +129,8 @@ fn after_steps(results: &[u32; 32], register: u32) -> u32 {
 
 /// See [`crc32c_wrong_byte`].
 fn wrong_byte(polynomial: u32, difference: u32, len_bytes: u64) -> Option<(u64, u8)> {
-    /// Maximum number of errors to try. Other damage looks like a certain error in one of 2^32
-    /// cases, so it looks like any of these in one of 2^13.
+    /// Maximum number of candidate errors. Other damage matches a given candidate in one of 2^32
+    /// cases, so it matches any of them in one of 2^13.
     const ERRORS_MAX: u64 = 1 << 19;
     // A byte can have 8 errors of a single bit, and 255 errors in all.
     let tries_one_bit = len_bytes.saturating_mul(8) <= ERRORS_MAX;
@@ -146,9 +146,9 @@ fn find_wrong_byte(
     len_bytes: u64,
     any_bits: bool,
 ) -> Option<(u64, u8)> {
-    // `register` is the difference between the registers of the right and the wrong bytes. The
-    // bytes after the wrong one do not differ, so they count as zeros and can be taken away. When
-    // the wrong byte is taken away like a zero, too, its wrong bits are left.
+    // `register` is the XOR of the registers for the correct and the damaged input. The bytes after
+    // the wrong one are equal, so their XOR is zero. Undoing these zero bytes, and one more for the
+    // wrong byte itself, leaves just its wrong bits in the register.
     let (mut register, mut several_bits) = (difference, Vec::new());
     for from_end in 0..len_bytes {
         register = before_zero_byte(polynomial, register);
@@ -161,7 +161,7 @@ fn find_wrong_byte(
     if several_bits.len() == 1 { several_bits.pop() } else { None }
 }
 
-/// CRC-64/XZ (ECMA-182 reflected, as in snapshots of hashicorp/raft) of bytes that come in parts.
+/// Incremental CRC-64/XZ (ECMA-182 reflected, as in snapshots of hashicorp/raft).
 #[derive(Clone, Default)]
 pub struct Crc64 {
     digest: crc64fast::Digest,

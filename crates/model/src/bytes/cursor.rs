@@ -1,11 +1,13 @@
+//! A bounds-checked reader for bytes from a file.
+
 use std::path::Path;
 use std::sync::Arc;
 
 use crate::Place;
 use crate::bytes::{BytesError, Overlong, varint};
 
-/// Reads untrusted bytes from front to back, never beyond their end. A cursor knows the offset of
-/// the bytes in the file.
+/// Reads untrusted bytes from front to back, never beyond their end, and tracks their file offset
+/// for error messages.
 ///
 /// Every read gets the name of the expected value as `what`, for the error. A read that fails does
 /// not move the cursor. To return to a position later, clone the cursor there.
@@ -80,12 +82,12 @@ impl<'a> Cursor<'a> {
         self.bytes.get(start..self.position).unwrap_or_default()
     }
 
-    /// The place of the next `len_bytes` bytes, which need not exist.
+    /// The file range of the next `len_bytes` bytes, which need not exist.
     pub fn place_ahead(&self, file: &Arc<Path>, len_bytes: u64) -> Place {
         Place { file: Arc::clone(file), offset_bytes: self.offset_bytes(), len_bytes }
     }
 
-    /// The place of the bytes from position `start` to the cursor.
+    /// The file range of the bytes from position `start` to the cursor.
     pub fn place_since(&self, file: &Arc<Path>, start: usize) -> Place {
         Place {
             file: Arc::clone(file),
@@ -109,7 +111,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Reads as many bytes as a length field says, at most `limit_bytes`.
+    /// Reads `len_bytes` bytes, where `len_bytes` is untrusted and must not exceed `limit_bytes`.
     ///
     /// # Errors
     /// [`BytesError::Bounds`] above the limit, [`BytesError::Short`] when fewer are left.
@@ -126,8 +128,8 @@ impl<'a> Cursor<'a> {
 
     /// Checks that a length is at most `limit` and at most the number of bytes that are left.
     ///
-    /// This also works for a count of items with at least one byte each. Memory for a checked
-    /// number can be allocated safely.
+    /// This also works for a count of items with at least one byte each. The result is safe to use
+    /// as the size of an allocation.
     ///
     /// # Errors
     /// [`BytesError::Bounds`] above the limit, [`BytesError::Short`] above what is left.

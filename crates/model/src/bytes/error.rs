@@ -1,10 +1,12 @@
+//! The errors of a [`Cursor`](crate::bytes::Cursor), and their conversion to faults.
+
 use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
 use crate::{FaultKind, Place};
 
-/// The error of reading bytes. Offsets are positions in the file.
+/// Why a value could not be read. Offsets are relative to the start of the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BytesError {
     /// The bytes end before the value does.
@@ -58,8 +60,8 @@ impl BytesError {
         }
     }
 
-    /// The place of the value, as far as its bytes exist. For [`BytesError::Bounds`] it is only the
-    /// position after the number.
+    /// The file range of those bytes of the value that exist. For [`BytesError::Bounds`] it is the
+    /// empty range after the number.
     pub fn place(&self, file: &Arc<Path>) -> Place {
         let len_bytes = match self {
             BytesError::Short { found_bytes, .. }

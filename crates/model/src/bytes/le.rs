@@ -1,5 +1,6 @@
-/// The number in the two bytes from `at` on, least significant byte first; `None` if the bytes end
-/// before it does.
+//! Bounds-checked reads of little-endian integers.
+
+/// The little-endian `u16` at offset `at`; `None` if `bytes` is too short.
 pub fn u16_at(bytes: &[u8], at: usize) -> Option<u16> {
     bytes.get(at..)?.first_chunk().map(|found| u16::from_le_bytes(*found))
 }

@@ -1,5 +1,4 @@
-//! Reads untrusted bytes within their bounds, and computes checksums. This module knows no file
-//! formats.
+//! Bounds-checked reading of untrusted bytes, and checksums, independent of any file format.
 //!
 //! No input can cause a panic, and no unchecked length from a file determines the size of an
 //! allocation.

@@ -1,3 +1,5 @@
+//! Splits a protobuf message into its fields, without a schema.
+
 use crate::bytes::varint::{Decoded, decode};
 
 /// The value of a field of a protobuf message, by its wire type. Its type in the schema is unknown.
@@ -9,17 +11,17 @@ pub enum Field<'b> {
     Fixed64(u64),
     /// Four bytes.
     Fixed32(u32),
-    /// Text, bytes, a message inside, or packed numbers.
+    /// A string, bytes, a nested message, or packed numbers.
     Bytes(&'b [u8]),
 }
 
-/// The error for bytes that are no protobuf message: a field does not end, has an unknown type,
-/// or has the number 0.
+/// The error for bytes that are not a protobuf message: a field is truncated, has an unknown wire
+/// type, or has the number 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NoMessage;
 
-/// The number and value of each field of a message. The first error ends the list. Fields of the
-/// old wire type "group" are errors, because no known program writes them.
+/// Iterates over the number and value of each field of a message, until the first error. Fields of
+/// the deprecated wire type "group" are errors, because no known program writes them.
 pub fn fields(message: &[u8]) -> Fields<'_> {
     Fields { rest: message, is_unfinished: false }
 }

@@ -13,7 +13,7 @@ pub enum Overlong {
     Refuse,
 }
 
-/// What is at the beginning of some bytes.
+/// The result of [`decode`].
 pub(super) enum Decoded {
     Value {
         value: u64,
@@ -69,7 +69,7 @@ pub fn put_varint(bytes: &mut Vec<u8>, mut value: u64) {
     bytes.push(value.to_le_bytes()[0]);
 }
 
-/// Bytes that [`put_varint`] takes for `value`, 1 to 10.
+/// Number of bytes that [`put_varint`] writes for `value`, 1 to 10.
 #[inline]
 pub fn varint_len_bytes(value: u64) -> usize {
     let bits = (u64::BITS - (value | 1).leading_zeros()) as usize;
@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_at_the_borders_have_known_bytes() {
+    fn boundary_values_have_the_known_encoding() {
         let known: [(u64, &[u8]); 6] = [
             (0, &[0]),
             (127, &[0x7f]),

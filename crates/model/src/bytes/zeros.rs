@@ -1,5 +1,7 @@
-/// Position of the first byte that is not zero. Files may reserve much space with zeros, so this
-/// compares whole blocks, which is fast even in debug builds.
+//! Skips over zero-filled space.
+
+/// Position of the first byte that is not zero. Preallocated files contain long runs of zeros, so
+/// this compares whole blocks, which is fast even in debug builds.
 pub fn first_nonzero(bytes: &[u8]) -> Option<usize> {
     const ZEROS: [u8; 4096] = [0; 4096];
     let is_zero = |block: &[u8]| block == ZEROS.get(..block.len()).unwrap_or_default();
@@ -13,7 +15,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_byte_is_found_wherever_it_lies() {
+    fn a_nonzero_byte_is_found_at_any_offset() {
         for len in [0, 1, 4095, 4096, 4097, 10_000] {
             let mut bytes = vec![0; len];
             assert_eq!(first_nonzero(&bytes), None);

@@ -1,5 +1,5 @@
-//! The tests write a log as pairs of index and term: `log(&[(1, 1), (2, 4)])` has entry 1 in term 1
-//! and entry 2 in term 4. `state(4)` is the state of a node whose current term is 4.
+//! Tests of the rules. A log is written as pairs of index and term: `log(&[(1, 1), (2, 4)])` has
+//! entry 1 in term 1 and entry 2 in term 4. `state(4)` is the state of a node in term 4.
 
 use super::*;
 use crate::{HardState, IndexRange, SharedBytes, SnapshotNote, StableValue, Vote};
