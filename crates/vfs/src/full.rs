@@ -21,7 +21,7 @@ pub struct FullDisk {
 
 impl FullDisk {
     /// Lets the files of `below` grow by `free_bytes` in total. [`Fs::free_bytes`] does not report
-    /// this limit, as on a disk that fills up after a program has asked.
+    /// this limit, like a disk that fills up after a program has checked the free space.
     pub fn over(below: Arc<dyn Fs>, free_bytes: u64) -> FullDisk {
         FullDisk {
             below,
@@ -35,7 +35,7 @@ impl FullDisk {
         FullDisk { reports_free_space: true, ..self }
     }
 
-    /// The name that [`FullDisk::reporting_free_space`] had before.
+    /// The former name of [`FullDisk::reporting_free_space`].
     #[deprecated = "use `reporting_free_space`"]
     pub fn telling(self) -> FullDisk {
         self.reporting_free_space()
@@ -57,9 +57,9 @@ struct FullFile {
 }
 
 impl FullFile {
-    /// Takes the space that the file needs to grow to `size_bytes`. If there is not enough, this
-    /// takes everything that is left if `allow_part` is true, otherwise nothing. Returns how large
-    /// the file may become.
+    /// Reserves the space that the file needs to grow to `size_bytes`. If there is not enough,
+    /// reserves all that is left with `allow_part`, and nothing without it. Returns how large the
+    /// file may become.
     fn take_space(&self, size_bytes: u64, allow_part: bool) -> io::Result<u64> {
         let current_bytes = self.below.size()?;
         let needed = size_bytes.saturating_sub(current_bytes);
@@ -75,7 +75,7 @@ fn full() -> io::Error {
     io::ErrorKind::StorageFull.into()
 }
 
-/// Implements methods that only call the same method of the file or file system below.
+/// Implements methods by delegating to `self.below`.
 macro_rules! pass_on {
     ($($name:ident($($argument:ident: $type:ty),*) $(-> $result:ty)?;)*) => {
         $(fn $name(&self, $($argument: $type),*) $(-> $result)? {

@@ -56,7 +56,7 @@ pub struct Holder {
     pub name: Option<String>,
 }
 
-/// A lock that lasts until it is dropped.
+/// A lock guard. Dropping it releases the lock.
 pub trait Held: Send + Sync {}
 
 /// Why a lock was not obtained.
@@ -73,7 +73,7 @@ pub const PRIVATE_FILE_MODE: u32 = 0o600;
 /// Permission bits of a new directory.
 pub const PRIVATE_DIR_MODE: u32 = 0o700;
 
-/// The calls that reach the disk. What is certain to survive a power cut is called durable: a name
+/// The file system calls. Whatever is certain to survive a power cut is called durable: a name
 /// after [`Vfs::sync_dir`] of its directory, and bytes after a sync of their file.
 /// `docs/crash-model.md` lists what is durable after each call.
 pub trait Vfs: Send + Sync {
@@ -98,12 +98,12 @@ pub trait Vfs: Send + Sync {
 
 /// An open file. It has no position; every call names its offset.
 pub trait VfsFile: Send + Sync {
-    /// Fills `buf` with the bytes from `offset` on, as far as the file has them. Returns how many
-    /// bytes it read.
+    /// Reads into `buf` at `offset`, and returns the number of bytes read. A read is short only at
+    /// the end of the file.
     fn read_at(&self, offset: u64, buf: &mut [u8]) -> io::Result<usize>;
     /// Writes all of `bytes` at `offset`. After an error, any part of them may have been written.
     fn write_at(&self, offset: u64, bytes: &[u8]) -> io::Result<()>;
-    /// Like [`VfsFile::write_at`], for pieces that are written one after the other.
+    /// A vectored [`VfsFile::write_at`]: writes the concatenation of `pieces`.
     fn write_pieces_at(&self, offset: u64, pieces: &[&[u8]]) -> io::Result<()> {
         self.write_at(offset, &pieces.concat())
     }
@@ -114,15 +114,15 @@ pub trait VfsFile: Send + Sync {
     fn set_size(&self, size: u64) -> io::Result<()>;
     /// The size in bytes.
     fn size(&self) -> io::Result<u64>;
-    /// The next range from `offset` on that is not a hole. A hole is a part of the file that takes
-    /// no space on the disk and reads as zeros. `None` if only a hole or the end of the file
-    /// follows. If the system does not report holes, the file counts as one without holes.
+    /// The next range of data from `offset` on, skipping the holes of a sparse file. `None` if only
+    /// a hole or the end of the file follows. If the system does not report holes, the whole file
+    /// is data.
     fn stored_from(&self, offset: u64) -> io::Result<Option<Range<u64>>> {
         let size = self.size()?;
         Ok((offset < size).then_some(offset..size))
     }
-    /// Tells the system that it may begin to write `len` bytes from `offset` on to the disk,
-    /// because they will not change soon. This promises nothing; the next sync reports errors.
+    /// Hints that the system may start writeback of `len` bytes at `offset`, because they will not
+    /// change soon. This guarantees nothing; the next sync reports any errors.
     fn write_out(&self, _offset: u64, _len: u64) {}
     /// Makes the bytes and the size durable. After an error, it is unknown what is durable.
     fn sync_data(&self) -> io::Result<()>;
@@ -131,10 +131,10 @@ pub trait VfsFile: Send + Sync {
         self.write_at(offset, bytes)?;
         self.sync_data()
     }
-    /// Like [`VfsFile::write_synced_at`], but past the page cache, so the next read of these bytes
-    /// has to wait for the disk. The pieces are written one after the other. This writes whole
-    /// pages and cannot lengthen the file. `Unsupported` if the file system cannot do that, or if
-    /// the file ends inside or before the last page; then nothing was written.
+    /// Like [`VfsFile::write_synced_at`] for the concatenation of `pieces`, but bypasses the page
+    /// cache, so the next read of these bytes has to wait for the disk. This writes whole pages and
+    /// cannot extend the file. `Unsupported` if the file system has no direct I/O, or if the file
+    /// ends before the end of the last page; then nothing was written.
     fn write_past_cache(&self, _offset: u64, _pieces: &[&[u8]]) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
     }
@@ -260,7 +260,7 @@ pub trait Fs: Vfs {
         while let Some(next) = waiting.pop() {
             let paths = match self.list(&next) {
                 Ok(paths) => paths,
-                // Only root can read `lost+found`, where a check of the file system puts files.
+                // Only root can read `lost+found`, where fsck puts orphaned files.
                 Err(_) if next.ends_with("lost+found") && next != dir => continue,
                 Err(error) => return Err(error),
             };
@@ -276,7 +276,7 @@ pub trait Fs: Vfs {
                 walked.push((path, found));
             }
         }
-        // Paths are compared by their parts, so parents come before children.
+        // Paths are compared by component, so parents come before children.
         walked.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
         Ok(walked)
     }
@@ -291,8 +291,8 @@ pub trait Fs: Vfs {
     }
     /// Sets permission bits and modification time.
     fn set_attributes(&self, path: &Path, mode: u32, modified_unix_ns: i128) -> io::Result<()>;
-    /// Changes the owner of a file or directory, and then its permission bits. Links and files with
-    /// a second name are refused.
+    /// Changes the owner of a file or directory, and then its permission bits. Refuses symbolic
+    /// links, and files with several hard links.
     ///
     /// # Errors
     /// `PermissionDenied` if only root may do that; then nothing was changed.
@@ -313,7 +313,7 @@ pub trait Fs: Vfs {
     /// Checks whether this process may create files in `dir`, without doing so.
     ///
     /// # Errors
-    /// The error that the attempt would have: no permission, or a read-only file system.
+    /// The error that creating a file would return: no permission, or a read-only file system.
     fn check_writable(&self, _dir: &Path) -> io::Result<()> {
         Ok(())
     }
@@ -338,12 +338,12 @@ pub trait Fs: Vfs {
     }
 }
 
-/// The directory of `path`; `.` for a name alone.
+/// The parent directory of `path`; `.` for a bare file name.
 pub fn parent_of(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-/// Appends `components` to a path without links. `..` removes the last name of the path.
+/// Appends `components` to a path that has no symbolic links, so `..` can just pop a name.
 fn append_components<'a>(path: &mut PathBuf, components: impl Iterator<Item = Component<'a>>) {
     for component in components {
         match component {
@@ -367,8 +367,7 @@ impl OpenMode {
     }
 }
 
-/// Refuses sizes that real file systems refuse too. `None` stands for a size with more than 64
-/// bits.
+/// Refuses sizes that real file systems refuse too. `None` stands for a size that overflowed `u64`.
 fn check_file_size(size_bytes: Option<u64>) -> io::Result<()> {
     // The limit of ext4 with blocks of 4 KiB.
     const FILE_BYTES_MAX: u64 = 1 << 44;

@@ -1,4 +1,4 @@
-//! File locks for the overlay and the simulated disk. They exist only in the memory of this process.
+//! In-memory file locks for the overlay and the simulated disk.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 

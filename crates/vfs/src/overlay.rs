@@ -1,8 +1,8 @@
-//! A file system that reads from another one and keeps every write in memory.
+//! A copy-on-write file system that reads from another one and keeps every write in memory.
 //!
-//! The other one is called "below" here. Its files are opened for reading only and never change.
-//! The overlay keeps written pages, and the names that were created, removed or renamed. Memory
-//! grows with what is written, not with what is read. Syncs do nothing.
+//! The underlying file system is called "below" here. Its files are opened for reading only and
+//! never change. The overlay keeps written pages, and the names that were created, removed or
+//! renamed. Memory grows with what is written, not with what is read. Syncs do nothing.
 //!
 //! A lock excludes other users of the same overlay, but not those of the file system below.
 //! [`Fs::probe_lock`] finds locks of both.
@@ -24,7 +24,7 @@ use crate::{
 /// An argument of [`Overlay::file`].
 const ADD_TO_CHANGES: bool = true;
 
-/// A file system over another one. Clones share their writes.
+/// A copy-on-write view of another file system. Clones share their writes.
 #[derive(Clone)]
 pub struct Overlay {
     below: Arc<dyn Fs>,
@@ -40,8 +40,8 @@ enum Node {
 
 #[derive(Clone)]
 struct Dir {
-    /// Where the directory is below; `None` if it was created here. Its names are visible here,
-    /// except those in [`State::changes`].
+    /// The path of the directory below; `None` if it was created in the overlay. The names below
+    /// stay visible unless [`State::changes`] overrides them.
     below: Option<PathBuf>,
     /// [`Metadata::identity`] of a directory that was created here.
     identity: (u64, u64),
@@ -49,7 +49,7 @@ struct Dir {
     attributes: Option<(u32, i128)>,
 }
 
-/// What a path leads to.
+/// The result of a path lookup.
 enum Found<'a> {
     Changed(&'a Node),
     /// Nothing was changed. The file or directory has this path below, if it exists.
@@ -61,16 +61,16 @@ struct State {
     /// Everything that differs from below, by its resolved path (see [`Overlay::resolve`]); `None`
     /// if it was removed.
     changes: BTreeMap<PathBuf, Option<Node>>,
-    /// Files from below that are open, by their identity there. If one is opened again, it must be
-    /// the same [`OverlayFile`], so that all users see each other's writes.
+    /// The open files from below, by device and inode. Opening one again must return the same
+    /// [`OverlayFile`], so that all users see each other's writes.
     open_files: HashMap<(u64, u64), Weak<OverlayFile>>,
     /// How many files and directories were created here.
     created: u64,
 }
 
 impl State {
-    /// Finds out what is at a resolved path. The nearest change decides: that of the path itself,
-    /// or of a directory above it.
+    /// Looks up a resolved path. The nearest change decides: that of the path itself, or of one of
+    /// its ancestors.
     fn find(&self, path: &Path) -> io::Result<Found<'_>> {
         let mut changed = path.ancestors().filter_map(|at| Some((at, self.changes.get(at)?)));
         let Some((at, change)) = changed.next() else { return Ok(Found::Below(path.to_owned())) };
@@ -85,7 +85,7 @@ impl State {
         }
     }
 
-    /// Removes and returns all changes at `path` and below it.
+    /// Removes and returns all changes of `path` and its descendants.
     fn take_changes(&mut self, path: &Path) -> Vec<(PathBuf, Option<Node>)> {
         let inside = self.changes.range(path.to_owned()..).map(|(changed, _)| changed.clone());
         let inside: Vec<PathBuf> = inside.take_while(|changed| changed.starts_with(path)).collect();
@@ -152,7 +152,7 @@ impl Overlay {
         Ok(resolved)
     }
 
-    /// Opens the file at a resolved path. With `add_to_changes`, it counts as changed from now on.
+    /// Opens the file at a resolved path. With `add_to_changes`, adds it to [`State::changes`].
     fn file(
         &self,
         state: &mut State,
@@ -195,8 +195,8 @@ impl Overlay {
         Ok(Metadata { mode, modified_unix_ns, ..found })
     }
 
-    /// The node at a resolved path. If nothing was changed there, this creates a node that shows
-    /// the file or directory below.
+    /// The node at a resolved path. If nothing was changed there, this creates a node that is
+    /// backed by the file or directory below.
     fn node(&self, state: &mut State, path: &Path) -> io::Result<Node> {
         let below = match state.find(path)? {
             Found::Changed(node) => return Ok(node.clone()),
@@ -360,7 +360,7 @@ impl Vfs for Overlay {
 
     fn lock(&self, path: &Path, mode: LockMode) -> Result<Box<dyn Held>, LockError> {
         let resolved = self.resolve_link(path).map_err(LockError::Io)?;
-        // The file is added to the changes, so that its locks stay there when nobody has it open.
+        // The file is added to the changes, so that its locks persist while nobody has it open.
         let file =
             self.file(&mut self.state(), &resolved, ADD_TO_CHANGES).map_err(LockError::Io)?;
         file.locks.lock(mode)

@@ -283,8 +283,8 @@ fn metadata_describes_files_and_directories() {
     });
 }
 
-/// A random call. A file or directory is given as its position in [`NAMES`]; it comes first. Other
-/// numbers are offsets and sizes in bytes.
+/// A random call. The first field is an index into [`NAMES`], and so is the second field of a
+/// rename. Other numbers are offsets and sizes in bytes.
 #[derive(Clone, Debug)]
 pub(super) enum Call {
     Create(usize),

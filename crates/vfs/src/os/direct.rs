@@ -1,6 +1,6 @@
-//! Writes to the disk directly, past the page cache. The bytes are durable when the call returns.
-//! The system accepts only whole pages at page boundaries. So if new bytes fill only a part of a
-//! page, the other bytes of this page are written again unchanged.
+//! Direct I/O (`O_DIRECT`): writes that bypass the page cache and are durable when the call
+//! returns. The system accepts only whole, aligned pages, so the other bytes of a partly written
+//! page are written again unchanged.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -14,36 +14,35 @@ use rustix::fs::OFlags;
 /// Offset, length and memory address of every write must be multiples of this number of bytes.
 const PAGE_BYTES: usize = 4096;
 
-/// Buffers consist of huge pages. A disk reads a huge page as one piece of memory, which is up to
-/// twice as fast as reading the same bytes from many small pages.
+/// Buffers consist of huge pages. A huge page is physically contiguous, so the disk can transfer it
+/// up to twice as fast as the same bytes in many small pages.
 const HUGE_PAGE_BYTES: usize = 2 << 20;
-/// The most that one call writes. A huge page takes memory only after a write has used it.
+/// Maximum size of one write call. Only the huge pages that a write has used occupy memory.
 const BUFFER_BYTES: usize = 4 * HUGE_PAGE_BYTES;
 
-/// The buffers that no write uses now. All files share them, because the system may need a long
-/// time to find a free huge page.
+/// The pool of idle buffers. All files share it, because the system may need a long time to find a
+/// free huge page.
 static BUFFERS: Mutex<Vec<MmapMut>> = Mutex::new(Vec::new());
 
-/// A second descriptor of an open file, for writes past the page cache.
+/// A second descriptor of an open file, for direct writes.
 pub(super) struct Direct {
     file: File,
     known: Mutex<Known>,
 }
 
-/// What is known of the file, so that a write need not ask the system.
+/// Cached facts about the file, which save system calls.
 #[derive(Default)]
 struct Known {
     /// Offset and content of the last page of the previous write. The next write usually continues
     /// in this page.
     last_page: Option<(u64, Vec<u8>)>,
-    /// The file has at least this length. Asking the system before each write would be slow: after
-    /// such a question, Linux has to record the exact time of the next write.
+    /// The file has at least this length. A `stat` before each write would be slow, because it
+    /// makes Linux record a fine-grained timestamp for the next write.
     file_len_min: u64,
 }
 
 impl Direct {
-    /// Opens the file `cached` again. Fails if the file system does not support writes past the
-    /// page cache.
+    /// Reopens the file `cached`. Fails if the file system does not support direct I/O.
     pub(super) fn open(cached: &File) -> io::Result<Direct> {
         let flags = OFlags::DIRECT | OFlags::DSYNC | OFlags::NONBLOCK;
         let mut options = OpenOptions::new();
@@ -134,14 +133,14 @@ fn read(file: &File, offset: u64, len: usize) -> io::Result<Vec<u8>> {
     file.read_exact_at(&mut bytes, offset).map(|()| bytes)
 }
 
-/// Memory with room for a buffer that begins at a huge page.
+/// Maps enough memory for a buffer that is aligned to a huge page.
 fn allocate() -> Option<MmapMut> {
     let memory = MmapMut::map_anon(BUFFER_BYTES + HUGE_PAGE_BYTES).ok()?;
     let _small_pages_work_too = memory.advise(Advice::HugePage);
     Some(memory)
 }
 
-/// The buffer in the result of [`allocate`].
+/// The aligned buffer within memory from [`allocate`].
 fn aligned(memory: &mut MmapMut) -> &mut [u8] {
     let skip = memory.as_ptr().addr().wrapping_neg() % HUGE_PAGE_BYTES;
     &mut memory[skip..skip + BUFFER_BYTES]

@@ -1,5 +1,5 @@
 //! Regular files of the operating system. Most writes go through its page cache and are durable
-//! after a sync. `direct` contains the writes past the page cache.
+//! after a sync. The module `direct` has the writes that bypass the page cache.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, IoSlice};
@@ -16,7 +16,7 @@ use rustix::io::{Errno, pwritev};
 use crate::os::direct::Direct;
 use crate::{OpenMode, PRIVATE_FILE_MODE, VfsFile};
 
-/// Maximum number of pieces that the system writes with one call.
+/// Maximum number of buffers in one `pwritev` call (`IOV_MAX`).
 const PIECES_MAX: usize = 1024;
 
 /// An open regular file.
@@ -24,11 +24,11 @@ pub(super) struct OsFile {
     file: File,
     /// Whether the system syncs each write before the call returns.
     syncs_writes: bool,
-    /// Whether the page cache may contain written bytes that no sync has covered yet. A write past
-    /// the page cache syncs them first.
+    /// Whether the page cache may contain written bytes that no sync has covered yet. A direct
+    /// write syncs them first.
     has_unsynced: AtomicBool,
-    /// For writes past the page cache: opened before the first of them. `None` if the file system
-    /// does not support them.
+    /// The descriptor for direct writes, opened on first use. `None` if the file system does not
+    /// support them.
     direct: OnceLock<Option<Direct>>,
 }
 
@@ -51,8 +51,8 @@ impl OsFile {
     }
 }
 
-/// Opens an existing file for writes past the page cache. Offset, length and memory address of
-/// every write must be multiples of the block size, usually 4,096 bytes.
+/// Opens an existing file for direct I/O, which bypasses the page cache. Offset, length and memory
+/// address of every write must be multiples of the block size, usually 4,096 bytes.
 ///
 /// # Errors
 /// `InvalidInput` if the file system does not support such writes, or the error of opening the
@@ -62,14 +62,14 @@ pub fn open_direct(path: &Path) -> io::Result<Box<dyn VfsFile>> {
     Ok(Box::new(OsFile::open(path, OpenMode::ReadWrite, flags)?))
 }
 
-/// Opens a regular file. The system gets `flags` in addition to those of `mode`.
+/// Opens a regular file, with `flags` in addition to those that `mode` implies.
 pub(super) fn open_regular(path: &Path, mode: OpenMode, flags: OFlags) -> io::Result<File> {
     let is_new = mode == OpenMode::CreateNew;
     if !is_new {
         // Opening a pipe or a device may already have an effect.
         refuse_irregular(&std::fs::metadata(path)?)?;
     }
-    // The name may belong to a pipe by now. With this flag, opening a pipe does not wait.
+    // A pipe may have replaced the file since the check. With this flag, opening it cannot block.
     let flags = flags | OFlags::NONBLOCK;
     let file = OpenOptions::new()
         .read(true)
@@ -186,8 +186,8 @@ impl VfsFile for OsFile {
     fn write_out(&self, offset: u64, len: u64) {
         // A length of 0 would mean the whole file.
         if let Some(len) = NonZeroU64::new(len) {
-            // `DontNeed` makes Linux begin to write the changed pages. It would also drop unchanged
-            // pages from the cache, but here all pages were just changed.
+            // `DontNeed` makes Linux start writeback of dirty pages. It would also evict clean
+            // pages from the cache, but here all pages were just written.
             let _only_a_hint = fadvise(&self.file, offset, Some(len), Advice::DontNeed);
         }
     }
@@ -205,8 +205,8 @@ impl VfsFile for OsFile {
             return self.sync_data();
         }
         if self.has_unsynced.load(Ordering::SeqCst) {
-            // To the caller, `Unsupported` means that the file system has no writes past the cache.
-            // So an error of this sync must not have this kind.
+            // To the caller, `Unsupported` means that the file system has no direct I/O, so an
+            // error of this sync must not have that kind.
             self.sync_data().map_err(io::Error::other)?;
         }
         direct.write(&self.file, offset, pieces).map_err(|error| match error.kind() {

@@ -102,8 +102,8 @@ fn holder(file: &File, mode: LockMode) -> Holder {
         rustix::fs::minor(device),
         found.ino()
     );
-    // While other processes take and release locks, a line of the table may be missing. So this
-    // reads the table up to three times.
+    // A read of the table can skip a line while other processes take and release locks, so try up
+    // to three times.
     let named = (0..3).find_map(|_| {
         let table = fs::read_to_string("/proc/locks").unwrap_or_default();
         let mut pids = pids_in_lock_table(&table, &file_id, mode);
@@ -112,9 +112,9 @@ fn holder(file: &File, mode: LockMode) -> Holder {
     if let Some((pid, name)) = named {
         return Holder { pid: Some(pid), name: Some(name) };
     }
-    // The table names no process for OFD locks, and on some file systems it shows another device
-    // than the file has. In both cases, this names a process that has the file open, if possible
-    // one whose descriptor has a lock.
+    // The table has no pid for OFD locks, and on some file systems its device number differs from
+    // that of the file. Fall back to a process that has the file open, preferably one whose
+    // descriptor holds a lock.
     let mut pid = None;
     visit_descriptors(&found, |process, fdinfo| {
         let has_lock = fdinfo.is_some_and(|text| text.contains("lock:"));

@@ -23,7 +23,7 @@ pub fn processor() -> Option<String> {
     Some(line.split_once(':')?.1.trim().to_owned())
 }
 
-/// On how many processors this thread may run. A quota of processor time does not count.
+/// Number of CPUs in the affinity mask of this thread. CPU quotas are ignored.
 pub fn processors() -> Option<u32> {
     rustix::thread::sched_getaffinity(None).ok().map(|allowed| allowed.count())
 }

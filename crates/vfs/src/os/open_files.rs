@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use crate::{Holder, Writers, parent_of};
 
-/// The bits in the flags of a descriptor (`O_ACCMODE`) that are 0 if it is open for reading only.
+/// `O_ACCMODE`: the bits in the flags of a descriptor that are 0 if it is read-only.
 const ACCESS_MODE: u32 = 0o3;
 
 /// How many other processes were found.
@@ -16,12 +16,12 @@ const ACCESS_MODE: u32 = 0o3;
 pub(super) struct ProcessCounts {
     /// Processes that were examined.
     examined: u64,
-    /// Processes that this one may not examine.
+    /// Processes that this one has no permission to examine.
     hidden: u64,
 }
 
-/// The number and the directory in `/proc` of every other process, the oldest first. So a server is
-/// found before the programs that it has started, which may have its files open, too.
+/// The pid and the `/proc` directory of every other process, oldest first, so that a server is
+/// found before its child processes, which may have inherited its descriptors.
 fn other_processes() -> Vec<(u32, PathBuf)> {
     let numbered = |process: fs::DirEntry| {
         let pid = process.file_name().to_str()?.parse().ok()?;
@@ -42,7 +42,7 @@ fn start_time(process: &Path) -> Option<u64> {
 }
 
 /// Calls `visit` for each descriptor with which another process has `file` open, until `visit`
-/// returns true. `visit` gets the number of the process and the text of the descriptor's `fdinfo`.
+/// returns true. `visit` gets the pid and the text of the descriptor's `fdinfo`.
 /// Returns how many processes were examined until then.
 pub(super) fn visit_descriptors(
     file: &fs::Metadata,

@@ -1,3 +1,5 @@
+//! Tests of what only the real file system has: special files, locks, owners, holes, direct I/O.
+
 use std::fs;
 use std::io::ErrorKind;
 use std::os::unix::fs::{MetadataExt, symlink};
@@ -147,8 +149,8 @@ fn attributes_are_set_and_read_back() {
     assert!(OsFs.free_bytes(dir.path()).expect("known").is_some());
 }
 
-/// Writes past the cache replace whole pages. They must keep the bytes around the new ones, even if
-/// those were written through the cache.
+/// Direct writes replace whole pages. They must keep the bytes around the new ones, even if those
+/// were written through the cache.
 #[test]
 fn writes_past_the_cache_can_be_read_and_keep_the_bytes_around_them() {
     const SIZE: usize = 64 << 10;
@@ -173,8 +175,7 @@ fn writes_past_the_cache_can_be_read_and_keep_the_bytes_around_them() {
         at = if is_jump { random_below(SIZE - 9000) } else { at };
         let len_max = if round % 8 == 0 { 9000 } else { 300 };
         let bytes = vec![round as u8; 1 + random_below(len_max)];
-        // One write in three goes through the cache. On file systems without writes past the cache,
-        // all do.
+        // One write in three goes through the cache. On file systems without direct I/O, all do.
         let result = match random_below(3) {
             0 => Err(ErrorKind::Unsupported.into()),
             _ => {

@@ -29,7 +29,7 @@ struct State {
 }
 
 impl OverlayFile {
-    /// A file that shows the content of the file `below`; `None` makes an empty file.
+    /// A file that is backed by the file `below`, or an empty file for `None`.
     pub(super) fn new(
         below: Option<(Box<dyn VfsFile>, PathBuf)>,
         metadata: Metadata,
@@ -65,8 +65,8 @@ impl OverlayFile {
         self.state.write().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Fills `buf` with the bytes of the file below from `offset` on, as far as they are visible, and
-    /// the rest with zeros.
+    /// Fills `buf` from the file below, starting at `offset`. Bytes from `below_bytes` on read as
+    /// zeros.
     fn read_below(&self, below_bytes: u64, offset: u64, buf: &mut [u8]) -> io::Result<()> {
         let left = below_bytes.saturating_sub(offset);
         let visible_len = usize::try_from(left).unwrap_or(usize::MAX).min(buf.len());

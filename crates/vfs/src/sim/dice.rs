@@ -1,15 +1,15 @@
-//! The random numbers of simulations. The same seed always gives the same numbers, so a run that
-//! found an error can be repeated.
+//! The random number generator of simulations. The same seed always yields the same numbers, so a
+//! failed run can be reproduced.
 
-/// Random numbers from a seed, computed with splitmix64. They do not come from a library, because
-/// its next version could return other numbers for the same seed.
+/// A splitmix64 generator. It is implemented here because a new version of a library could return
+/// other numbers for the same seed.
 #[derive(Clone, Debug)]
 pub struct Dice {
     state: u64,
 }
 
 impl Dice {
-    /// The numbers that belong to `seed`.
+    /// A generator that starts from `seed`.
     pub fn new(seed: Seed) -> Dice {
         Dice { state: seed.0 }
     }
@@ -34,7 +34,7 @@ impl Dice {
         usize::try_from(self.below(len as u64)).unwrap_or_default()
     }
 
-    /// True in `chances` of 8 cases on average.
+    /// True with the probability `chances` / 8.
     pub(super) fn chance_in_8(&mut self, chances: u64) -> bool {
         self.below(8) < chances
     }

@@ -4,8 +4,9 @@
 //! certainly survives a power cut is called *durable*. The changes between the two are *pending*
 //! until a sync makes them durable.
 //!
-//! The [`Profile`] of the disk says what else a sync makes durable. For example, ext4 and XFS have
-//! one journal for the names and sizes of all files, and a sync of one file may write all of it.
+//! The [`Profile`] of the disk determines the side effects of a sync. For example, ext4 and XFS
+//! have one journal for the names and sizes of all files, and a sync of one file may commit all of
+//! it.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -25,7 +26,7 @@ pub struct CallNo(pub u64);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct ChangeNo(pub(super) u64);
 
-/// Identifies a file or directory, whatever its name is.
+/// An inode number: identifies a file or directory independently of its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Ino(pub(super) usize);
 
@@ -36,7 +37,7 @@ const DEVICE: u64 = 0x51;
 const EINVAL: i32 = 22;
 
 pub(super) type Name = Arc<OsStr>;
-/// The names in a directory, and what they lead to.
+/// The entries of a directory.
 pub(super) type Names = BTreeMap<Name, Ino>;
 
 #[derive(Clone)]
@@ -60,7 +61,7 @@ pub(super) struct DirNode {
     pub(super) attributes: Attributes,
 }
 
-/// A pending change of names.
+/// A pending change of a directory entry.
 #[derive(Clone)]
 pub(super) struct NameEvent {
     pub(super) change_no: ChangeNo,
@@ -115,8 +116,8 @@ impl NameEvent {
 #[derive(Clone)]
 pub struct Disk {
     pub(super) profile: Profile,
-    /// All files and directories, at the position of their [`Ino`]. `None` if a power cut left no
-    /// name that leads to it.
+    /// All files and directories, indexed by [`Ino`]. `None` for one that a power cut left
+    /// unreachable.
     pub(super) nodes: Vec<Option<Arc<Node>>>,
     /// The pending changes of names, oldest first.
     pub(super) name_events: Vec<NameEvent>,
@@ -152,8 +153,8 @@ impl Disk {
     pub fn with_profile(mut self, profile: Profile) -> Disk {
         let before = self.profile;
         if profile != before {
-            // Only the old profile tells which bytes a file has if the journal made its size
-            // durable, but not its pages.
+            // If the journal has made the size of a file durable but not its pages, the durable
+            // content depends on the old profile. So compute it before the switch.
             self.change_files(|file| file.apply_journalled_sizes(before));
         }
         self.profile = profile;
@@ -211,8 +212,8 @@ impl Disk {
         })
     }
 
-    /// Calls `change` for each file with pending changes. Copies of the disk still share all other
-    /// files.
+    /// Calls `change` for each file with pending changes. The other files stay shared with copies
+    /// of the disk.
     fn change_files(&mut self, change: impl Fn(&mut FileNode)) {
         for slot in self.nodes.iter_mut().flatten() {
             if matches!(&**slot, Node::File(file) if !file.events.is_empty())
@@ -265,7 +266,7 @@ impl Disk {
             return Err(io::ErrorKind::AlreadyExists.into());
         }
         let (dir, name) = self.parent_and_name(path)?;
-        // `dir` may be a file. Then nothing may be added.
+        // Fail before the node is added if `dir` is a file.
         self.dir(dir)?;
         let ino = Ino(self.nodes.len());
         self.nodes.push(Some(Arc::new(node)));
@@ -357,7 +358,7 @@ impl Disk {
                     NameChange::Add { ino: added, .. } => added == ino,
                     NameChange::Remove { .. } | NameChange::Move { .. } => false,
                 });
-                // `sync_data` can leave out the journal if only bytes of the file have changed.
+                // `sync_data` need not commit the journal if only the data of the file has changed.
                 let needs_journal = !data_only || is_new || self.file(ino)?.has_pending_size();
                 self.file_mut(ino)?.make_durable();
                 if needs_journal {

@@ -52,7 +52,7 @@ pub enum Fault {
     Fails(Refusal),
 }
 
-/// Number of a read, from 0. Reads are counted apart from the calls that change the disk.
+/// Number of a read, from 0. Reads are counted separately from the calls that change the disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ReadNo(pub u64);
 
@@ -109,7 +109,7 @@ pub enum Damage {
         /// The content, at most 4096 bytes. The rest is zeros.
         bytes: Vec<u8>,
     },
-    /// The file ends earlier.
+    /// The file is truncated.
     Shortened {
         /// The new size.
         size_bytes: u64,

@@ -38,7 +38,7 @@ pub(super) enum Change {
         no: PageNo,
         /// The whole page after the write.
         page: Page,
-        /// Whether the file ended before this page until it was written.
+        /// Whether the page was entirely beyond the end of the file before this write.
         is_new: bool,
     },
     Size {
@@ -88,8 +88,7 @@ impl FileNode {
         }
     }
 
-    /// Writes `bytes`. This is one change for each page, and `first` is the number of the first.
-    /// Returns how many changes there are.
+    /// Writes `bytes` as one change per page, numbered from `first`. Returns the number of changes.
     pub(super) fn write(
         &mut self,
         call: CallNo,
@@ -172,9 +171,9 @@ impl FileNode {
         self.durable = Arc::new(content);
     }
 
-    /// Does what a failed sync does: all pending writes are lost, and sizes stay pending until the
-    /// next sync. With `read_old`, programs now read the lost pages as they are on the disk, and
-    /// otherwise as they wrote them.
+    /// Simulates a failed sync: all pending writes are lost, and sizes stay pending until the next
+    /// sync. With `read_old`, later reads of the lost pages return what is on the disk, and
+    /// otherwise what was written.
     pub(super) fn lose_pages(&mut self, read_old: bool) {
         let mut lost: Vec<PageNo> = self
             .events
@@ -194,8 +193,8 @@ impl FileNode {
             self.lost_pages = lost;
             return;
         }
-        // If the file was shorter in between, all bytes after that shorter end read as zeros,
-        // whatever the disk still holds.
+        // If the file was truncated in the meantime, the bytes after its smallest size read as
+        // zeros, whatever the disk still holds.
         let shortest_bytes = self
             .events
             .iter()
@@ -212,9 +211,9 @@ impl FileNode {
         self.lost_pages.clear();
     }
 
-    /// Gives the durable content the size that the journal has made durable before the pages.
-    /// `profile` decides which bytes the file then certainly has. This change of size and all
-    /// earlier ones are not pending any more.
+    /// Moves the newest size that the journal has made durable into the durable content, and drops
+    /// it and all earlier sizes from the pending changes. `profile` determines which bytes the file
+    /// certainly has at that size.
     pub(super) fn apply_journalled_sizes(&mut self, profile: Profile) {
         let Some(newest) = self.events.iter().rposition(Event::is_durable_size) else { return };
         let certain = certain_content(self, profile);
@@ -230,7 +229,7 @@ impl FileNode {
         self.durable = Arc::new(certain);
     }
 
-    /// Removes everything after the first `size_bytes` bytes of the file from the pending writes.
+    /// Truncates the pending writes to the first `size_bytes` bytes of the file.
     fn cut_writes(&mut self, size_bytes: u64) {
         self.events.retain_mut(|event| match &mut event.change {
             Change::Write { no, page, .. } => {
@@ -248,7 +247,7 @@ impl FileNode {
             .any(|event| matches!(event.change, Change::Size { is_durable: false, .. }))
     }
 
-    /// Notes that the journal was synced, with all sizes of this file that are recorded there.
+    /// Marks the journalled sizes of this file as durable, after a sync of the journal.
     pub(super) fn make_journalled_sizes_durable(&mut self) {
         for event in &mut self.events {
             if let Change::Size { cause, is_durable, .. } = &mut event.change

@@ -1,4 +1,5 @@
-//! The simulated disk as a file system, with planned faults, a watcher and a record of all calls.
+//! The simulated disk as a file system, with fault injection, a callback before each change, and a
+//! trace of all calls.
 
 use std::collections::HashMap;
 use std::io;
@@ -101,8 +102,8 @@ impl SimFs {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Makes a call that changes the disk and is neither a write nor a sync of a file. If it is
-    /// planned to fail, it has no effect.
+    /// Runs a call that changes the disk, other than a write or a sync of a file. An injected
+    /// failure leaves the disk unchanged.
     fn mutate<T>(
         &self,
         path: &Path,
@@ -120,7 +121,7 @@ impl SimFs {
 }
 
 impl State {
-    /// Shows the next call to the watcher, and returns the fault that is planned for it.
+    /// Passes the next call to the watcher, and returns the fault that is planned for it.
     fn begin_call(&mut self, path: &Path, operation: &Operation) -> Option<Fault> {
         let call = self.disk.next_call;
         if let Some(watcher) = &mut self.watcher {

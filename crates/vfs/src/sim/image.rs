@@ -1,8 +1,8 @@
 //! The images of a disk: the states in which a power cut may leave it.
 //!
-//! If few images are possible, all of them are listed. Otherwise some are sampled at random. An
-//! image has a *layout*, which are the names that survived, and a content for each file in it. A
-//! page is *torn* if it is a mixture of two of its versions.
+//! If few images are possible, all of them are *listed* (enumerated). Otherwise some are *sampled*
+//! at random. An image has a *layout*, the set of names that survived, and a content for each file
+//! in it. A page is *torn* if it is a mixture of two of its versions.
 
 use std::collections::{HashMap, HashSet};
 use std::path::Path;
@@ -36,8 +36,8 @@ pub struct Tries {
     pub exhaustive_max: u64,
     /// If more images are possible, this many are sampled.
     pub samples: u64,
-    /// Whether a write that the power cut interrupts leaves the bytes outside its range alone, even
-    /// those in the same sector (power-safe overwrite).
+    /// Power-safe overwrite: whether a write that the power cut interrupts leaves the bytes outside
+    /// its range intact, even those in the same sector.
     pub psow: bool,
 }
 
@@ -65,9 +65,9 @@ pub struct Images {
     /// How each sampled image is drawn.
     draws: Vec<Draw>,
     len: u64,
-    /// The layouts of sampled images so far.
+    /// A cache of the layouts of sampled images.
     known_layouts: HashMap<(KeptNames, ChangeNo), Arc<Layout>>,
-    /// The possible contents so far, by file and [`PossibleContents::key`].
+    /// A cache of the possible contents, by file and [`PossibleContents::key`].
     known_contents: HashMap<(Ino, usize), Arc<PossibleContents>>,
 }
 
@@ -82,7 +82,7 @@ struct Layout {
     count: u64,
 }
 
-/// An image that is chosen, but whose disk is not built.
+/// A compact description of an image. [`Images::build`] turns it into a disk.
 #[derive(Clone, Default)]
 pub struct Choice {
     /// `None` until an image is chosen.
@@ -94,8 +94,8 @@ pub struct Choice {
 struct ChosenFile {
     /// Position of its size in [`PossibleContents::sizes`].
     size: usize,
-    /// For each page that is visible with this size: its version, and the torn page that takes its
-    /// place, if any.
+    /// For each page that is visible with this size: its version, and the torn page that replaces
+    /// this version, if any.
     pages: Vec<(usize, Option<Page>)>,
 }
 
@@ -113,7 +113,7 @@ impl ChosenFile {
         possible.sizes[self.size].size_bytes
     }
 
-    /// The visible pages, with the chosen version of each and the torn page in its place.
+    /// The visible pages, each with its chosen version and, if it is torn, its torn content.
     fn pages<'a>(
         &'a self,
         possible: &'a PossibleContents,
@@ -123,7 +123,7 @@ impl ChosenFile {
     }
 }
 
-/// What a power cut may leave of a disk.
+/// A state in which a power cut may leave a disk.
 #[derive(Clone)]
 pub struct Image {
     /// Its number.
@@ -228,8 +228,8 @@ impl Images {
         };
     }
 
-    /// Chooses a layout, a content for each file, and a version for each page. All these choices
-    /// are in the number of the image, like digits.
+    /// Decodes the image number `no`, a mixed-radix number, into a layout, a size for each file,
+    /// and a version for each page.
     fn choose_listed(&self, no: u64) -> Choice {
         let next_layout = self.layouts.partition_point(|layout| layout.first <= no);
         let layout = &self.layouts[next_layout - 1];
@@ -315,8 +315,8 @@ impl Images {
         disk
     }
 
-    /// What a chosen image decides: which changes of names survived, and which size and which
-    /// version survived where there were several.
+    /// The decisions behind a chosen image: which changes of names survived, and which size and
+    /// which page version survived where there were several.
     pub fn decisions(&self, choice: &Choice) -> Vec<Decision> {
         let Some(layout) = &choice.layout else { return Vec::new() };
         let names = self.disk.name_events.iter().zip(layout.kept.flags());
@@ -389,7 +389,7 @@ impl Images {
         KeptNames::before(&self.disk.name_events, surviving.end())
     }
 
-    /// The pending changes that survive in their order: each only together with all before it.
+    /// The pending changes that reach the disk in order, so that only a prefix can survive.
     fn journal(&self) -> Vec<(CallNo, ChangeNo)> {
         let in_order = self.disk.profile == Profile::NoReorder;
         self.pending(|event| in_order || event.waits_for_journal())
@@ -412,7 +412,7 @@ impl Images {
         if let Some(layout) = self.known_layouts.get(&key) {
             return Arc::clone(layout);
         }
-        // Only listed images are found by the first number of their layout.
+        // `first` is only used to look up listed images.
         let first = 0;
         let layout = Arc::new(self.new_layout(key.0.clone(), surviving, first));
         self.known_layouts.insert(key, Arc::clone(&layout));

@@ -1,4 +1,5 @@
-//! The simulated disk: a file system in memory that knows what a power cut may leave of it.
+//! The simulated disk: a file system in memory that can enumerate its possible states after a power
+//! cut.
 //!
 //! Files consist of pages of 4096 bytes. Changes of pages, sizes and names are pending until a sync
 //! makes them durable. [`SimFs::disk`] copies the disk at any moment, which is cheap because copies

@@ -13,12 +13,12 @@ use xxhash_rust::xxh3::{xxh3_128, xxh3_128_with_seed};
 
 use super::disk::{ChangeNo, DirNode, Disk, Ino, NameEvent, Node, ROOT};
 
-/// Says for each change in [`Disk::name_events`] whether it survives.
+/// For each change in [`Disk::name_events`], whether it survives.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct KeptNames(Vec<bool>);
 
 impl KeptNames {
-    /// Keeps the changes that `keep` accepts, except those of a name that lost an earlier change.
+    /// Keeps the changes that `keep` accepts, unless an earlier change of the same name was lost.
     pub(super) fn choose(
         events: &[NameEvent],
         mut keep: impl FnMut(&NameEvent) -> bool,
@@ -70,13 +70,13 @@ impl KeptNames {
     }
 }
 
-/// All directories and files that a path leads to.
+/// All directories and files that are reachable from the root.
 pub(super) struct Tree {
     pub(super) dirs: Vec<(Ino, Arc<Node>)>,
     pub(super) files: Vec<TreeFile>,
     /// A digest of the paths of all directories.
     pub(super) dirs_digest: u128,
-    /// A digest of all paths, and of which file or directory each leads to.
+    /// A digest of all paths together with their inode numbers.
     pub(super) identity: u128,
 }
 

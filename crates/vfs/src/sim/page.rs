@@ -100,7 +100,7 @@ impl PageMap {
         self.0.insert(no, page);
     }
 
-    /// Removes everything after the first `size_bytes` bytes.
+    /// Truncates the pages to `size_bytes` bytes.
     pub(super) fn cut(&mut self, size_bytes: u64) {
         self.0.retain(|no, _| no.start_bytes() < size_bytes);
         if let Some((no, page)) = self.0.iter_mut().next_back() {
@@ -121,7 +121,8 @@ pub(super) struct Content {
 }
 
 impl Content {
-    /// Copies from `offset` into `buf`. It copies less only at the end of the file.
+    /// Copies from `offset` into `buf`, and returns the length. It is short only at the end of the
+    /// file.
     pub(super) fn read(&self, offset: u64, buf: &mut [u8]) -> usize {
         let left = self.size_bytes.saturating_sub(offset);
         let len = usize::try_from(left).unwrap_or(usize::MAX).min(buf.len());

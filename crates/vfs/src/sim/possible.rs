@@ -4,8 +4,8 @@
 //! *base*, and its content after each pending write. Shrinking a file removes pages, and growing it
 //! again adds zeros. So the versions of a page depend on which shrinks survive.
 //!
-//! ext4 and XFS have a journal. Changes in it survive in their order: all before some point, and
-//! none after it. It holds names, and sizes that were set by a shrink or an allocation.
+//! ext4 and XFS have a journal, of which a prefix survives. It holds names, and sizes that were set
+//! by a shrink or an allocation.
 
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -14,8 +14,8 @@ use super::file::{Cause, Change, Event, FileNode};
 use super::page::{Content, PAGE_BYTES, Page, PageNo, joined, masked, zero_page};
 use super::profile::Profile;
 
-/// Under ext4, a file that grows may end at the end of any page on the way. At most this many of
-/// these sizes are tried for each growth.
+/// Under ext4, a file that grows may end at any page boundary between its old and its new size. At
+/// most this many of these sizes are tried for each growth.
 const PAGE_ENDS_MAX: usize = 4096;
 
 /// All contents that a file may have.
@@ -93,7 +93,7 @@ impl Surviving {
         event.change_no < self.0
     }
 
-    /// Whether a change of size survives. It does in any case if the journal made it durable.
+    /// Whether a change of size survives. One that the journal made durable always does.
     fn has_size(self, event: &Event) -> bool {
         self.has(event) || event.is_durable_size()
     }
@@ -138,7 +138,8 @@ impl PossiblePage {
     }
 }
 
-/// A digest of a page and its position in the file. A page of zeros has 0, like a missing page.
+/// A digest of a page and its position in the file. It is 0 for a page of zeros, as for a missing
+/// page.
 pub(super) fn digest_at(no: PageNo, page: &Page) -> u128 {
     if page.is_zero() {
         return 0;
@@ -151,8 +152,8 @@ pub(super) fn digest_at(no: PageNo, page: &Page) -> u128 {
 }
 
 impl PossibleContents {
-    /// What `file` may hold if the `surviving` changes survive. [`Profile::StrictPosix`] ignores
-    /// them, because any change may survive there without those before it.
+    /// The possible contents of `file` if the `surviving` changes survive. [`Profile::StrictPosix`]
+    /// ignores `surviving`, because there any change may survive without those before it.
     pub(super) fn of(file: &FileNode, profile: Profile, surviving: Surviving) -> PossibleContents {
         match profile {
             Profile::StrictPosix => PossibleContents::strict(file),
@@ -165,8 +166,8 @@ impl PossibleContents {
         }
     }
 
-    /// A key for results of [`PossibleContents::of`]: if two values of `surviving` have the same
-    /// key, the result is the same.
+    /// A cache key for [`PossibleContents::of`]: two values of `surviving` with the same key have
+    /// the same result.
     pub(super) fn key(file: &FileNode, profile: Profile, surviving: Surviving) -> usize {
         match profile {
             Profile::StrictPosix | Profile::Kill | Profile::Drop => 0,
@@ -179,7 +180,7 @@ impl PossibleContents {
         }
     }
 
-    /// Finds content `number` of all that are possible. Returns the position of its size, and its
+    /// Splits the number of a possible content into the position of its size in `sizes`, and its
     /// number among the contents with this size.
     pub(super) fn locate(&self, mut number: u64) -> (usize, u64) {
         for (at, size) in self.sizes.iter().enumerate() {
@@ -286,8 +287,8 @@ impl PossibleContents {
         possible
     }
 
-    /// Adds sizes, each with the call that set it, and the pages that belong to all of them. The
-    /// same size may come from several calls.
+    /// Adds a page set, and the sizes that share it, each with the call that set it. The same size
+    /// may come from several calls.
     fn add(&mut self, pages: Vec<PossiblePage>, sizes: &[(Option<CallNo>, u64)]) {
         let first = self.sizes.len();
         for (call, size_bytes) in sizes {
@@ -306,7 +307,7 @@ impl PossibleContents {
 }
 
 impl PossibleSize {
-    /// A size of a file with `pages`, which are at position `page_set`.
+    /// `pages` is the page set at position `page_set` in [`PossibleContents::page_sets`].
     fn new(size_bytes: u64, pages: &[PossiblePage], page_set: usize) -> PossibleSize {
         let whole_pages = pages.partition_point(|page| page.no.end_bytes() <= size_bytes);
         let next = pages.get(whole_pages).filter(|page| page.no.start_bytes() < size_bytes);
@@ -332,7 +333,7 @@ pub(super) fn certain_content(file: &FileNode, profile: Profile) -> Content {
     content
 }
 
-/// The ends of pages between two sizes. If there are more than [`PAGE_ENDS_MAX`], those in the
+/// The page boundaries between two sizes. If there are more than [`PAGE_ENDS_MAX`], those in the
 /// middle are left out.
 fn page_ends_between(from_bytes: u64, to_bytes: u64) -> impl Iterator<Item = u64> {
     let first = PageNo::holding(from_bytes);
@@ -355,7 +356,7 @@ struct PageVersions {
     is_base_possible: bool,
     /// The page after each write.
     history: Vec<(CallNo, Page)>,
-    /// Of the shrinks that do not survive, the one that would have left the least of this page.
+    /// Among the lost shrinks, the one that would have left the fewest bytes of this page.
     lost_shrink: Option<LostShrink>,
 }
 
@@ -370,8 +371,7 @@ struct LostShrink {
 
 /// The possible versions of every page that the file has or had.
 ///
-/// `survives` is asked about each shrink, and with `data_first` also about each allocation, in
-/// their order.
+/// `survives` is called in order for each shrink, and with `data_first` also for each allocation.
 ///
 /// With `data_first`, pages reach the disk before the size that makes them visible, as in ext4. So
 /// a page that a write added to the file always has one of its written versions, unless a surviving

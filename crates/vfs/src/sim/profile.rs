@@ -1,4 +1,4 @@
-//! Which unsynced changes may survive a power cut, for each file system.
+//! The crash models of the simulated file systems, and how pages can tear.
 
 use std::fmt;
 
@@ -66,7 +66,7 @@ pub enum Torn {
     /// By sectors of 512 bytes.
     #[default]
     Sectors,
-    /// By bytes: the border may lie inside a sector.
+    /// By bytes: the boundary may be inside a sector.
     Bytes,
 }
 

@@ -8,8 +8,7 @@ use super::page::{PAGE_BYTES, Page, SECTOR_BYTES, page_of};
 use super::possible::{PossibleContents, PossiblePage, Surviving};
 use super::profile::Torn;
 
-/// For at most this many calls, one image keeps only the changes of the call, and another image
-/// loses only these.
+/// Maximum number of calls that get a [`Draw::Only`] and a [`Draw::Except`] image of their own.
 const ALONE_MAX: usize = 64;
 
 /// How one image is drawn.
@@ -19,7 +18,7 @@ pub(super) enum Draw {
     Only(CallNo),
     /// Keeps all but the changes of one call.
     Except(CallNo),
-    /// Gives every possible size, every version of a page and every part of a journal the same
+    /// Gives every possible size, every version of a page and every prefix of the journal the same
     /// chance.
     Uniform,
     /// Keeps each change with this probability, in eighths: none of them with 0, and all with 8.
@@ -29,7 +28,7 @@ pub(super) enum Draw {
     Torn,
 }
 
-/// How each image is drawn. `calls` made the changes that are pending.
+/// One [`Draw`] for each sampled image. `calls` are the calls with pending changes.
 pub(super) fn plan_draws(calls: &[CallNo], tries: Tries) -> Vec<Draw> {
     let alone = sample_calls(calls, tries.seed);
     let mut draws = vec![Draw::Eighths(0), Draw::Eighths(8)];
@@ -70,8 +69,7 @@ impl Draw {
         matches!(self, Draw::Uniform | Draw::Eighths(1..=7) | Draw::Torn)
     }
 
-    /// Chooses how much of `journal` survives. A change in it survives only together with all
-    /// before it.
+    /// Chooses the prefix of `journal` that survives.
     pub(super) fn surviving(self, journal: &[(CallNo, ChangeNo)], dice: &mut Dice) -> Surviving {
         match self {
             Draw::Only(only) => {
@@ -154,7 +152,7 @@ pub(super) fn torn_page(
         }
     }
     if torn == Torn::Bytes {
-        // The border between the versions may lie inside one more sector.
+        // Tear one more sector, at a random byte.
         let end = dice.index(PAGE_BYTES);
         let start = end - end % SECTOR_BYTES;
         bytes[start..end].copy_from_slice(&other.page.bytes()[start..end]);

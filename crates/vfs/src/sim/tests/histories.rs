@@ -93,7 +93,7 @@ impl Calls<'_> {
         self.0.remove(Path::new(name)).expect("removed");
     }
 
-    /// Creates a durable file of equal letters.
+    /// Creates a durable file that consists of `len` times `letter`.
     fn create_durable(&self, name: &str, letter: char, len: usize) {
         self.create(name);
         if len > 0 {
@@ -104,8 +104,8 @@ impl Calls<'_> {
     }
 }
 
-/// Runs `prepare` and then `history` under each profile. Then compares all images with those that
-/// `lists` has for the profile.
+/// Runs `prepare` and then `history` under each profile, and compares all images with the expected
+/// ones in `lists`.
 fn check_images(prepare: fn(&Calls), history: fn(&Calls), lists: &[(&[Profile], &[&str])]) {
     for profile in Profile::ALL {
         let fs = SimFs::new(profile);
@@ -310,7 +310,7 @@ fn growing_within_the_last_page() {
 }
 
 #[test]
-fn cutting_a_tail_and_writing_a_new_one() {
+fn truncating_a_tail_and_writing_a_new_one() {
     let prepare = |fs: &Calls| fs.create_durable("a", 'A', 8192);
     let history = |fs: &Calls| {
         fs.set_size("a", 100);
@@ -331,7 +331,7 @@ fn cutting_a_tail_and_writing_a_new_one() {
 }
 
 #[test]
-fn cutting_everything_and_growing_again() {
+fn truncating_to_zero_and_growing_again() {
     let prepare = |fs: &Calls| fs.create_durable("a", 'A', 4096);
     let history = |fs: &Calls| {
         fs.set_size("a", 0);
@@ -477,7 +477,7 @@ fn one_file_is_created_and_another_is_removed() {
 }
 
 #[test]
-fn a_sparse_write_shows_what_lies_before_it() {
+fn a_write_past_the_end_leaves_zeros_before_it() {
     let prepare = |fs: &Calls| fs.create_durable("a", 'A', 0);
     let history = |fs: &Calls| fs.write("a", 4096, 'B', 10);
     check_images(

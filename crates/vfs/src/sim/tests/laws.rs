@@ -1,8 +1,8 @@
-//! Rules that hold after any calls on the simulated disk, and the effects of faults and damage.
+//! Invariants of the simulated disk under random calls, and the effects of faults and damage.
 //!
-//! An image is a state in which a power cut may leave the disk. A profile says which images a file
-//! system allows. Under [`Profile::Kill`] the only image has everything that was written, and under
-//! [`Profile::Drop`] everything that was synced.
+//! An image is a state in which a power cut may leave the disk. A profile defines which images a
+//! file system allows. Under [`Profile::Kill`] the only image has everything that was written, and
+//! under [`Profile::Drop`] everything that was synced.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
@@ -17,7 +17,7 @@ use crate::tests::{Call, any_call, contents, perform};
 use crate::{OpenMode, Vfs, VfsFile};
 
 const ROOT: &str = "/";
-/// The number of the error "input/output error" on Linux.
+/// The errno of Linux for an I/O error.
 const EIO: i32 = 5;
 /// For tests that must succeed with every seed.
 const ANY_SEED: Seed = Seed(11_755_305_465_781_230);
@@ -146,7 +146,7 @@ proptest! {
                 continue;
             }
             let all = digests(&disk, Tries::default());
-            let tries = whole_samples(Seed(seed));
+            let tries = untorn_samples(Seed(seed));
             let samples = digests(&disk, tries);
             prop_assert!(samples.is_subset(&all), "{}", profile);
             prop_assert!(samples.contains(&only_digest(&disk, Profile::Kill)), "{}", profile);
@@ -180,7 +180,7 @@ fn the_largest_surviving_size_counts_if_a_file_only_grew() {
         let file = create(&fs, "/a");
         file.write_at(6496, &[b'B'; 3000]).expect("written");
         file.write_at(0, &[b'C'; 1500]).expect("written");
-        let samples = digests(&fs.disk(), whole_samples(ANY_SEED));
+        let samples = digests(&fs.disk(), untorn_samples(ANY_SEED));
         for extreme in [Profile::Kill, Profile::Drop] {
             assert!(samples.contains(&only_digest(&fs.disk(), extreme)), "{profile}, {extreme}");
         }
@@ -188,8 +188,8 @@ fn the_largest_surviving_size_counts_if_a_file_only_grew() {
     }
 }
 
-/// Under ext4 and XFS, a sync of a directory makes the sizes of all files durable, but not their
-/// pages. These sizes must stay durable if the disk gets another profile.
+/// Under ext4 and XFS, a sync of a directory makes the shrinks and allocations of all files
+/// durable, but not their pages. These sizes must stay durable if the disk gets another profile.
 #[test]
 fn a_size_that_the_journal_made_durable_stays_so_under_another_profile() {
     let grown: fn(&dyn VfsFile) = |file| file.allocate(9000).expect("allocated");
@@ -211,7 +211,7 @@ fn a_size_that_the_journal_made_durable_stays_so_under_another_profile() {
             file.write_at(300, &[b'D'; 4000]).expect("written");
             let disk = fs.disk();
             let all = digests(&disk, Tries::default());
-            let samples = digests(&disk, whole_samples(ANY_SEED));
+            let samples = digests(&disk, untorn_samples(ANY_SEED));
             assert!(samples.is_subset(&all), "{profile}");
             for extreme in [Profile::Kill, Profile::Drop] {
                 let only = only_digest(&disk, extreme);
@@ -295,8 +295,8 @@ fn images_with_torn_pages_can_be_added_to_all_others() {
     assert_eq!(fs.disk().images(Tries { torn_more: 8, ..Tries::default() }).len(), 1);
 }
 
-/// Tries samples only, and tears no page.
-fn whole_samples(seed: Seed) -> Tries {
+/// Settings that sample all images instead of listing them, and tear no page.
+fn untorn_samples(seed: Seed) -> Tries {
     Tries { torn: Torn::No, seed, exhaustive_max: 0, samples: 64, ..Tries::default() }
 }
 
@@ -438,7 +438,7 @@ fn damage_changes_only_the_named_part_of_a_file() {
 #[test]
 fn a_watcher_sees_each_mutating_call_before_it_happens() {
     let fs = SimFs::new(Profile::StrictPosix);
-    // Of each call: its number, whether it is a sync, and how many images are possible before it.
+    // For each call: its number, whether it is a sync, and how many images are possible before it.
     let seen = Arc::new(Mutex::new(Vec::new()));
     let seen_by_watcher = Arc::clone(&seen);
     fs.watch(move |moment| {
