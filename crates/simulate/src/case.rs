@@ -1,4 +1,4 @@
-//! The name of a simulated crash, such as `7f3a:118:37`. With it, the crash can be tried again.
+//! Cases: the identifiers of simulated crashes, such as `7f3a:118:37`, which `--replay` accepts.
 
 use std::fmt;
 use std::str::FromStr;
@@ -10,7 +10,7 @@ use raftlog_vfs::sim::{ImageNo, Seed};
 /// leaves image 37. A point is a moment of the run. An image is one state of the disk that a power
 /// cut at this point may leave.
 ///
-/// Together with the flags of the run, a case gives the same bytes on every machine.
+/// Together with the flags of the run, a case reproduces the same bytes on every machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Case {
     /// Seed of the run.

@@ -1,6 +1,5 @@
-//! Counts the committed entries that a cluster loses if all its nodes lose power at the same
-//! moment. Before, all nodes had the same log. A committed entry is lost if no majority of the
-//! nodes has it any more.
+//! Counts the committed entries that a cluster loses if all its nodes have the same log and lose
+//! power at the same moment. A committed entry is lost if no majority of the nodes still has it.
 
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -60,10 +59,10 @@ impl Clusters {
         for _ in 0..CLUSTERS_TRIED {
             let any_image = |_| kept_in_images[dice.index(kept_in_images.len())];
             let mut nodes: Vec<Option<OpNumber>> = (0..self.counts.nodes).map(any_image).collect();
-            // Nodes with more operations first, and those that do not start at the end.
+            // Sort by surviving operations, descending. Nodes that do not start (`None`) come last.
             nodes.sort_unstable_by(|a, b| b.cmp(a));
-            // The first nodes, through the one in the middle, are the majority that kept the most.
-            // All of them have what the node in the middle has.
+            // The nodes up to and including the middle one are the majority that kept the most.
+            // Each of them has at least the operations of the middle one.
             let kept = nodes.get(nodes.len() / 2).copied().flatten().unwrap_or_default();
             let lost = losses[kept.0].entries;
             self.counts.cuts += 1;

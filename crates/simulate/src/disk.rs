@@ -1,5 +1,4 @@
-//! Says how long calls to the simulated disk take: as on a typical disk of some kind, or as on a
-//! disk of this machine that was measured.
+//! The latencies of the simulated disk: those of a typical kind of disk, or measured ones.
 
 use std::fmt;
 use std::io;
@@ -66,8 +65,8 @@ impl DiskModel {
     }
 }
 
-/// Written as the flag `--disk` takes it: `nvme`, or `3,212` for a measured disk, so that another
-/// machine can simulate a disk that is as fast.
+/// The syntax of the flag `--disk`: `nvme`, or `3,212` for a measured disk, so that another machine
+/// can simulate the same latencies.
 impl fmt::Display for DiskModel {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -56,8 +56,8 @@ pub struct Run {
     log: Option<Arc<FastLog>>,
     /// How many operations had been submitted in total when the log was opened.
     opened_at: OpNumber,
-    /// How many operations failed since the log was opened. An operation counts only if the log
-    /// gave it a number before it failed.
+    /// How many operations failed since the log was opened, after it had assigned them a sequence
+    /// number.
     failed_operations: usize,
     /// What went wrong without any crash.
     failed_checks: Vec<Wrong>,
@@ -109,8 +109,8 @@ impl Run {
             }
         }
         if matches!(error, Error::Io(_)) {
-            // After a failed write the log goes on, and the next operations take the place of the
-            // failed ones.
+            // After a failed write the log stays usable, and the next operations replace the failed
+            // ones.
             self.failed_operations += self.recorder.notes().history.take_back_unanswered();
             let notes = self.recorder.notes();
             let next = Continuation::after(&notes.history, notes.history.accepted());
@@ -147,8 +147,8 @@ impl Run {
         Ok(())
     }
 
-    /// Lets time pass. The log has no thread of its own here: `step` does what is due, and returns
-    /// the time at which it must be called again.
+    /// Lets time pass. The log has no background thread here: `step` does the work that is due, and
+    /// returns when it must be called again.
     fn advance(&mut self, time: Duration) -> Result<(), Error> {
         let end = self.recorder.clock.monotonic() + time;
         loop {
@@ -166,8 +166,8 @@ impl Run {
         }
     }
 
-    /// Records and returns how many operations the log reports as durable, which is its durable
-    /// watermark. The log counts from its opening, and counts failed operations too.
+    /// Records and returns how many operations the log reports as durable. The log's watermark
+    /// starts at 0 when it is opened and includes failed operations, so this corrects for both.
     fn note_watermark(&self) -> Result<OpNumber, Error> {
         let marks = self.log()?.watermarks();
         let since_opening = usize::try_from(marks.durable.0).unwrap_or(usize::MAX);
@@ -213,8 +213,8 @@ impl Run {
             } else {
                 let faults_hit = self.fs.faults_hit();
                 drop(log);
-                // Dropping a log writes what waits, and reports no error. If a call of this write
-                // failed, the run ends here as if the process had ended.
+                // Dropping a log flushes its queue and swallows errors. If that flush hit a fault,
+                // the run ends here as if the process had ended.
                 if self.fs.faults_hit() > faults_hit {
                     return Err(Error::Closed);
                 }
@@ -306,8 +306,8 @@ impl Run {
             Action::Append(entries) => entries.len().max(1),
             _ => 1,
         };
-        // If the queue were full, the late operation would wait for the sync to end, and the sync
-        // for the late operation, because both are in one thread.
+        // With a full queue, the late operation would block until the sync ends. That would be a
+        // deadlock, because both run in one thread.
         let queue_max = match self.mode.flushing {
             Flushing::Immediate => QUEUE_ENTRIES,
             Flushing::Batch { threshold_entries, .. } => {
@@ -354,7 +354,7 @@ impl Run {
     }
 
     /// The last operation that readers see. `None` in modes that also show operations that are not
-    /// durable, and if readers see what the log never held, which fails a check.
+    /// durable. Also `None` if readers see a state that the log never had, which fails check S16.
     fn last_visible(&mut self) -> Result<Option<OpNumber>, Error> {
         if !self.shows_only_durable() {
             return Ok(None);

@@ -19,7 +19,7 @@ use raftlog_model::{IndexRange, LogIndex};
 use raftlog_vfs::sim::{Disk, SimClock, SimFs};
 use raftlog_vfs::{OpenMode, Vfs, read_exact_at};
 
-/// How many entries may wait to be flushed. They are few, so that small workloads reach the limit.
+/// How many entries may wait to be flushed. The limit is low, so that small workloads reach it.
 pub const QUEUE_ENTRIES: u32 = 8;
 
 /// Directory of the log on the simulated disk.
@@ -41,7 +41,7 @@ pub fn options(mode: &Mode, segment_bytes: u64) -> Options {
         flush: Some(flush),
         segment_bytes: Some(segment_bytes),
         fill: Fill::Ahead { step_bytes: 4096 },
-        // Without threads of its own, the log does the same in each run.
+        // Without background threads, the log is deterministic.
         stepping: Stepping::Caller,
         uid: Some(LogUid(*b"simulated crash.")),
         queue_entries: QUEUE_ENTRIES,
@@ -55,14 +55,14 @@ pub fn open(fs: &SimFs, clock: &SimClock, options: &Options) -> Result<FastLog, 
     FastLog::open_or_create(Arc::new(fs.clone()), clock, dir(), options)
 }
 
-/// The batch of FastLog that does the changes of one operation.
+/// Converts one operation to a FastLog batch.
 pub fn encode(log: &FastLog, actions: &Actions) -> Result<Batch, Error> {
     let mut batch = Batch::new();
     // The log removes only entries that the program has applied. Here, all of them count as
     // applied.
     let applied = AppliedAndSynced::through(LogIndex(u64::MAX));
     for (id, action) in actions {
-        // `FastLog::create_group` creates groups, not a batch.
+        // Groups are created by `FastLog::create_group`, not in a batch.
         let Some(group) = log.group(id) else { continue };
         match action {
             Action::Append(entries) => batch.append(group, entries)?,
@@ -134,9 +134,7 @@ pub fn open_and_read(
         // A crash alone must never look like corruption.
         Ok(Err(Error::Fault(fault))) => {
             let place = fault.place.as_ref().map(|place| format!(", {place}")).unwrap_or_default();
-            let code = fault.code;
-            let message =
-                format!("the trace of a crash is reported as damage: {code} {fault}{place}");
+            let message = format!("the trace of a crash is reported as damage: {fault}{place}");
             return Err(Wrong::new(Check::S17, message));
         }
         Ok(Err(error)) => return Err(Wrong::new(Check::S01, format!("does not open: {error}"))),
@@ -152,7 +150,7 @@ pub fn open_and_read(
 }
 
 /// Recovers the log on `disk`. Returns how many operations of `history` it holds, or the checks
-/// that fail. `standing` says what was promised when the crash happened.
+/// that fail. `standing` holds the promises at the time of the crash.
 pub fn judge(
     disk: Disk,
     options: &Options,
@@ -236,7 +234,7 @@ pub fn read_file(fs: &SimFs, path: &Path) -> Option<Vec<u8>> {
     Some(bytes)
 }
 
-/// The range from the first to the last byte that was not zero `before` and is zero or missing
+/// The smallest range that covers all bytes that are nonzero in `before` and zero or missing in
 /// `after`; `None` if there is no such byte. Ignores the header of the file.
 fn overwritten_range(before: &[u8], after: &[u8]) -> Option<Range<u64>> {
     if before == after {

@@ -28,15 +28,15 @@ pub struct Budget {
     /// Stop after the point at which this number of different images is reached; `None` means no
     /// limit.
     pub images: Option<u64>,
-    /// Stop after the point at which the last of these checks has failed. If there are none, go on
-    /// to the end.
+    /// Stop after the point at which the last of these checks has failed. If the list is empty, go
+    /// on to the end.
     pub until: Vec<Check>,
     /// How many nodes lose power together; `None` tries no clusters.
     pub cluster: Option<u32>,
 }
 
-/// Called repeatedly with what was tried since the previous call: the number of images, and the
-/// share of all points in thousandths. `Break` ends the work.
+/// A progress callback. It gets the work done since the previous call: the number of images, and
+/// the share of all points in thousandths. `Break` ends the work.
 pub type Watch<'w> = dyn FnMut(u64, u64) -> ControlFlow<()> + 'w;
 
 /// Opens images as a server would, and judges the logs in them. Each engine has its own trial.
@@ -82,8 +82,8 @@ pub struct Explorer<'a> {
     record: &'a Record,
     seed: Seed,
     budget: Budget,
-    /// What [`Trial::try_image`] returned for each image. The key is how many operations were
-    /// promised and how many were accepted at the point, and the digest of the image.
+    /// A cache of the results of [`Trial::try_image`]. The key is the number of promised and of
+    /// accepted operations at the point, and the digest of the image.
     known: HashMap<(OpNumber, OpNumber, u128), Option<OpNumber>>,
     tally: Tally,
     trial: Box<dyn Trial + 'a>,
@@ -170,8 +170,7 @@ impl<'a> Explorer<'a> {
     }
 }
 
-/// The numbers of the points that are tried, if there are `len` points: all of them, or `max`
-/// ones that are spread evenly and include the last one.
+/// Which of `len` points are tried: all of them, or `max` evenly spread ones that include the last.
 fn chosen_points(len: usize, max: Option<usize>) -> Vec<usize> {
     match max {
         Some(max) if max < len => (1..=max).map(|part| part * len / max - 1).collect(),

@@ -1,10 +1,10 @@
 //! Faults of the device: calls that fail while FastLog writes or recovers, and damage to a closed
-//! log. FastLog may survive damage, or refuse to open the log and name the place. If the damage
-//! looks like an incomplete write at the end of the log (a torn tail), FastLog may cut the tail
-//! off, and must say that it could be damage. FastLog must never lose or change anything silently.
+//! log. FastLog may survive damage, or refuse to open the log and report where it is damaged. If
+//! the damage looks like an incomplete write at the end of the log (a torn tail), FastLog may
+//! truncate the tail, but must warn that it could be damage. FastLog must never lose or change
+//! anything silently.
 //!
-//! A case is the name of a simulated crash, and also names the fault, such as `sync-eio@42`. So
-//! each fault can be tried again alone.
+//! A [`Case`] includes its fault, such as `sync-eio@42`, so each fault can be replayed alone.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -33,18 +33,18 @@ use raftlog_vfs::sim::{
 };
 use raftlog_vfs::{Fs, Vfs};
 
-/// How many steps a run has in which a call fails. There is a run for each fault, so it is short.
+/// Number of steps in a run with a failing call. Each fault needs its own run, so runs are short.
 const STEPS: usize = 16;
-/// At how many moments after the failed call the power is cut. They are spread evenly.
+/// Number of evenly spread moments after the failed call at which the power is cut.
 const POINTS: usize = 6;
 
 /// The file system for damage to a closed log. [`Profile::Drop`] keeps only what was synced, and
 /// closing a log syncs everything.
 pub const AT_REST: Profile = Profile::Drop;
 const PAGE_BYTES: usize = 4096;
-/// Distance in bytes between two places of a file that are damaged, one at a time.
+/// Distance in bytes between the bit flips that are tried, one at a time, in a file.
 const BYTE_STRIDE: usize = 211;
-/// The share that [`Watch`] gets after each fault. The caller counts this work at its end instead.
+/// The progress that [`Watch`] gets after each fault: none, because the caller adds it at the end.
 const NO_SHARE: u64 = 0;
 /// How many earlier moments of the run are compared, to find old contents of pages.
 const EARLIER_MOMENTS: usize = 6;
@@ -142,8 +142,8 @@ pub struct DeviceFault {
 }
 
 impl DeviceFault {
-    /// Tells the simulated disk which call fails, and how; `None` for faults that happen after the
-    /// run.
+    /// The [`FaultPlan`] that injects this fault into the simulated disk; `None` for faults that
+    /// happen after the run.
     pub fn plan(self) -> Option<FaultPlan> {
         Some(FaultPlan::new().at(CallNo(self.number), self.kind.call_fault()?))
     }
@@ -206,7 +206,7 @@ impl Effect {
     }
 }
 
-/// What faults did to a log.
+/// The effects of a set of faults on a log.
 #[derive(Default)]
 pub struct TriedFaults {
     /// How often each fault had each effect.
@@ -216,7 +216,7 @@ pub struct TriedFaults {
 }
 
 impl TriedFaults {
-    /// Adds what other faults did.
+    /// Merges the results of other faults into these.
     pub fn with(mut self, other: TriedFaults) -> TriedFaults {
         add_rows(&mut self.rows, other.rows);
         self.tally.merge_violations(other.tally);
@@ -250,8 +250,8 @@ pub fn with_short_run(options: &Options) -> Options {
     Options { shape: Shape { steps: STEPS, ..options.shape.clone() }, ..options.clone() }
 }
 
-/// Repeats a run, and lets another call fail each time. Then cuts the power, and judges what is
-/// left. At level 1 with disk first, every call fails once in each possible way. In other modes, at
+/// Repeats a run with a different failing call each time. Then cuts the power, and judges what is
+/// left. At level 1 with disk-first, every call fails once in each possible way. In other modes, at
 /// most `options.images` of these faults are tried, chosen at random.
 pub fn try_failing_calls(options: &Options, job: Job, watch: &mut Watch<'_>) -> TriedFaults {
     let mut tried = TriedFaults::default();
@@ -312,8 +312,8 @@ pub fn try_faults_after_run(
     let mut tried = TriedFaults::default();
     let job = Job { fault: Some(DeviceFault { kind, number: 0 }), ..job };
     let record = record_run(options, job, &options.steps_of(job));
-    // A read fails on a disk with everything that was written, because only the process has ended.
-    // Damage hits what was synced, which is the only image under the profile `AT_REST`.
+    // Failing reads use a disk with everything that was written, as after a process kill. Damage is
+    // applied to what was synced, which is the only image under the profile `AT_REST`.
     let image = (kind != FaultKind::ReadEio).then_some(ImageNo(0));
     let case = Case { image, ..record.end_case(options.seed) };
     let Some(end) = record.points.last() else { return tried };
@@ -366,8 +366,8 @@ pub fn try_after_run(
     Some(TriedFault { name: damage.name, fault: damage.to_string(), image, effect })
 }
 
-/// Lets a read fail while the log on `disk` is recovered; `None` if there are fewer reads. The
-/// engine must report the error. It must not take the unreadable part for the end of the log.
+/// Injects a read error into the recovery of the log on `disk`; `None` if there are fewer reads.
+/// The engine must not mistake the unreadable part for the end of the log.
 fn try_failing_read(disk: &Disk, read: ReadNo, log: &LogOptions) -> Option<Result<Effect, Wrong>> {
     let fs = SimFs::on(disk.clone());
     fs.set_faults(FaultPlan::new().at_read(read));
@@ -455,7 +455,7 @@ pub fn list_damage(kind: FaultKind, disk: &Disk, record: &Record) -> Vec<FileDam
     damages.collect()
 }
 
-/// Changed bits, blank sectors and pages, and missing ends of a file.
+/// Flipped bits, zeroed sectors and pages, truncations, and the loss of the whole file.
 fn corrupted_parts(fs: &SimFs, path: &Path) -> Vec<(&'static str, Damage)> {
     let size = fs.metadata(path).map_or(0, |found| found.size_bytes);
     let mut damages = Vec::new();
@@ -475,8 +475,8 @@ fn corrupted_parts(fs: &SimFs, path: &Path) -> Vec<(&'static str, Damage)> {
     damages
 }
 
-/// Pages that hold the content of the next page, as if the device had confused them, or their own
-/// earlier content, as if a later write had never reached the disk.
+/// Misdirected and lost writes: pages that hold the content of the next page, or their own earlier
+/// content.
 fn exchanged_pages(fs: &SimFs, path: &Path, record: &Record) -> Vec<(&'static str, Damage)> {
     let now = pages(fs, path);
     let mut damages = Vec::new();
@@ -505,9 +505,9 @@ fn pages(fs: &SimFs, path: &Path) -> Vec<Vec<u8>> {
     bytes.chunks(PAGE_BYTES).map(<[u8]>::to_vec).collect()
 }
 
-/// Small blocks of a log file that end with their own checksum (sync slots). Here they are
-/// payloads, because an entry may hold a copy of a log. With plain CRCs, the checksum around such a
-/// block would not change if another block took its place. So FastLog masks its checksums.
+/// Payloads that end with their own checksum. They are FastLog sync slots, because an entry may
+/// hold a copy of a log. A plain CRC around such a block does not change if another such block
+/// replaces it, which is why FastLog masks its checksums.
 fn sync_slots() -> impl Iterator<Item = Vec<u8>> {
     (1..=8).map(|number| {
         let uid = LogUid(*b"simulated crash.");

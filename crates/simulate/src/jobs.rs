@@ -30,7 +30,7 @@ use raftlog_vfs::{FileKind, Fs, OpenMode, Vfs};
 const MADE: &str = "/made";
 /// How many entries the log has that the jobs read.
 const ENTRIES: u64 = 24;
-/// How many names below a directory are read at most.
+/// Limit for the walk of a directory tree.
 const NAMES_MAX: usize = 10_000;
 
 /// A job that makes something new from the log at `/log`.
@@ -77,10 +77,11 @@ pub struct JobResult {
     pub partial: u64,
 }
 
-/// Everything at a path and below it: the bytes of each file, and `None` for directories.
+/// A copy of a directory tree, by relative path: the bytes of each file, and `None` for
+/// directories.
 pub type Picture = BTreeMap<PathBuf, Option<Vec<u8>>>;
 
-/// Everything at `root` and below it; `None` if there is nothing.
+/// Copies the file or directory tree at `root`; `None` if it does not exist.
 pub fn picture(disk: &Disk, root: &Path) -> Option<Picture> {
     let fs = SimFs::on(disk.clone());
     let found = fs.symlink_metadata(root).ok()?;
@@ -138,8 +139,8 @@ pub struct JobMoment {
     pub before: String,
 }
 
-/// Calls `run` and returns its result. Also returns the moment before each call that changes the
-/// disk, if `is_wanted` accepts the call.
+/// Calls `run`, and returns its result together with the moment before each call that changes the
+/// disk and that `is_wanted` accepts.
 pub(crate) fn moments<T>(
     fs: &SimFs,
     is_wanted: fn(&Operation) -> bool,
@@ -343,8 +344,7 @@ pub(crate) fn cut_power(
     (JobResult { job: job.name, profile, ..cuts.counts }, broken.into_iter().collect())
 }
 
-/// The finding that says that check S18 failed. `case` is `None` if the job fails without any
-/// crash.
+/// The finding for a failure of check S18. `case` is `None` if the job fails without any crash.
 fn finding(options: &Options, job: &TargetJob, message: String, case: Option<&Case>) -> Finding {
     let mode = format!("--jobs {}", job.name);
     let flags = options.flags(job_profile(options));
@@ -355,7 +355,7 @@ fn finding(options: &Options, job: &TargetJob, message: String, case: Option<&Ca
     }
 }
 
-/// Tries a case of a job again.
+/// Replays a case of a job.
 ///
 /// # Errors
 /// When the job has no such moment, or the moment has no such image.

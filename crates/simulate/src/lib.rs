@@ -4,8 +4,8 @@
 //! A workload runs on the simulated disk ([`raftlog_vfs::sim`]). The simulator copies the disk at
 //! every moment at which a promise of the engine may change. An image is one state of the disk that
 //! a power cut at such a moment may leave. The simulator lists or samples the images of each
-//! moment, and lets the engine recover them. The module [`oracle`] knows what was promised, and
-//! says whether the recovered log is allowed. It shares no code with the engine.
+//! moment, and lets the engine recover them. The module [`oracle`] tracks what was promised, and
+//! decides whether the recovered log is allowed. It shares no code with the engine.
 //!
 //! The same seed gives the same result on every machine: work is limited by counts, never by time,
 //! and the random numbers do not come from the system.
@@ -44,7 +44,7 @@ pub use case::Case;
 pub use check::Check;
 pub use cluster::ClusterResult;
 pub use disk::{DiskModel, DiskTimes, measured};
-/// The name that [`JobPaths`] had before.
+/// The former name of [`JobPaths`].
 #[doc(hidden)]
 pub use jobs::JobPaths as About;
 pub use jobs::{

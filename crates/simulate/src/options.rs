@@ -46,7 +46,7 @@ impl Engine {
     }
 }
 
-/// Asks all threads of a simulation to end early. Clones share one request.
+/// A cancellation flag for all threads of a simulation. Clones share the flag.
 #[derive(Clone, Debug, Default)]
 pub struct Stop(Arc<AtomicBool>);
 
@@ -80,7 +80,7 @@ pub struct Options {
     pub torn: Torn,
     /// Determines the workload and every random choice.
     pub seed: Seed,
-    /// What the workload is like.
+    /// The groups, payload sizes and length of the workload.
     pub shape: Shape,
     /// How long the disk takes for a write and for a sync.
     pub disk: DiskModel,
@@ -102,7 +102,8 @@ pub struct Options {
     pub source: Option<String>,
     /// The most entries that were appended to this store in one second, if it records times.
     pub busiest_second: Option<u64>,
-    /// Ends the simulation early.
+    /// The cancellation flag. [`simulate`](crate::simulate) ignores it and uses a flag of its own,
+    /// which it sets when its observer returns `Break`.
     pub stop: Stop,
 }
 
@@ -131,7 +132,7 @@ impl Default for Options {
 
 impl Options {
     /// The flags that `raftlog simulate --replay CASE` needs in addition to those of the mode. Each
-    /// begins with a blank. Options with their default value need no flag.
+    /// begins with a space. Options with their default value need no flag.
     pub(crate) fn flags(&self, profile: Profile) -> String {
         let defaults = Options::default();
         let Shape { steps, left_out, payload_max_bytes, .. } = &self.shape;
@@ -145,8 +146,8 @@ impl Options {
             (!self.psow).then(|| "--no-psow".to_owned()),
             (!left_out.is_empty()).then(|| format!("--without {left_out}")),
             payload_max_bytes.map(|max| format!("--payload-max {max}")),
-            // The path of the store is no use here, because the store changes, and other machines
-            // do not have it.
+            // The shape is given instead of the path of the store, because the store changes and
+            // other machines do not have it.
             self.source.as_ref().map(|_| format!("--shape {}", ShapeText::of(&self.shape))),
         ];
         flags.into_iter().flatten().map(|flag| format!(" {flag}")).collect()
@@ -186,7 +187,8 @@ impl Options {
         assumptions
     }
 
-    /// These options for raft-fastlog. It has only one group, one strategy and one flush policy.
+    /// Adapts these options to raft-fastlog, which has one group, one strategy and one flush
+    /// policy.
     pub fn of_raft_fastlog(mut self) -> Options {
         self.engine = Engine::RaftFastlog;
         self.modes.retain(|mode| (mode.order, mode.flushing) == Default::default());

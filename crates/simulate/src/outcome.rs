@@ -50,9 +50,9 @@ pub struct Simulated {
     pub faults: Vec<FaultResult>,
     /// Other jobs of raftlog, such as `migrate`, during which the power was cut at each call.
     pub jobs: Vec<JobResult>,
-    /// The case that was tried again; null unless `--replay` was given.
+    /// The case that was replayed; null unless `--replay` was given.
     pub replayed: Option<Replayed>,
-    /// What killing real processes showed; null unless `--process` was given.
+    /// The result of killing real processes; null unless `--process` was given.
     pub process: Option<ProcessResult>,
     /// Whether everything that was asked for was tried.
     pub complete: bool,
@@ -114,13 +114,14 @@ pub struct Bound {
 /// What a mode promises.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Promise {
-    /// How far an operation must be before it is acknowledged: `accepted`, `written` or `durable`.
+    /// The stage that an operation must reach before it is acknowledged: `accepted`, `written` or
+    /// `durable`.
     pub ack: &'static str,
-    /// How far a change of term or vote must be before it is acknowledged.
+    /// The stage that a change of term or vote must reach before it is acknowledged.
     pub vote: &'static str,
-    /// What the end of the process may take.
+    /// What may be lost when the process is killed.
     pub kill: Bound,
-    /// What a power cut may take.
+    /// What may be lost in a power cut.
     pub power: Bound,
 }
 
@@ -157,7 +158,7 @@ pub struct AckTimes {
     pub p99: u64,
 }
 
-/// What a mode promises, what power cuts took, and how fast it is.
+/// What a mode promises, what it lost in power cuts, and how fast it is.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct ModeResult {
     /// -1, 0 or 1.
@@ -262,7 +263,7 @@ pub struct Finding {
     /// The first case in which this was found, for `--replay`. Null if a job such as `migrate`
     /// fails even without a power cut, and if real processes were killed.
     pub case: Option<String>,
-    /// The command that tries this case again.
+    /// The command that replays this case.
     pub command: Option<String>,
 }
 
@@ -293,7 +294,7 @@ pub struct Summary {
 }
 
 impl Simulated {
-    /// The result of trying one case again.
+    /// The result of replaying one case.
     pub fn of_case(options: &Options, replayed: Replayed) -> Simulated {
         Simulated { replayed: Some(replayed), complete: true, ..Simulated::of(options) }
     }
@@ -360,8 +361,8 @@ impl Finding {
         }
     }
 
-    /// Like [`Finding::new`], with the case in which the check failed, and the command that tries
-    /// it again. `flags` are the flags of this command beside those of `mode`.
+    /// Like [`Finding::new`], with the case in which the check failed, and the command that replays
+    /// it. `flags` are the flags of this command in addition to those of `mode`.
     pub(crate) fn of_case(
         wrong: &Wrong,
         severity: Severity,

@@ -1,6 +1,6 @@
 //! Checks that a log in a real directory keeps its promises when the process that writes to it is
-//! killed. The caller starts such processes, its children, and kills them. [`Rounds`] says what
-//! each child does, and judges the log that it left.
+//! killed. The caller starts these child processes and kills them. [`Rounds`] plans the work of
+//! each child, and judges the log that it left.
 
 use std::collections::VecDeque;
 use std::io;
@@ -26,7 +26,7 @@ use raftlog_vfs::{Clock, Vfs};
 /// Maximum time after which a child is killed, in milliseconds.
 const LIFE_MS_MAX: u64 = 70;
 
-/// What killing processes showed.
+/// The result of killing processes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct ProcessResult {
     /// Processes killed.
@@ -146,7 +146,7 @@ pub fn work(
     Ok(())
 }
 
-/// One child.
+/// The plan for one child process.
 #[derive(Clone, Copy, Debug)]
 pub struct Round {
     /// What it does.
@@ -155,13 +155,14 @@ pub struct Round {
     pub after: Duration,
 }
 
-/// The children, which write to the same directory one after the other, and what they showed.
+/// Plans the children, which write to one directory in turn, and collects their results.
 pub struct Rounds {
     modes: Vec<Mode>,
     seed: Seed,
     dice: Dice,
     shape: Shape,
-    /// The next operations, without end. Those that a child submitted move to `submitted`.
+    /// The endless sequence of next operations. An operation moves to `submitted` when a child
+    /// submits it.
     operations: Box<dyn Iterator<Item = Actions>>,
     /// Operations that a child submitted and that the log does not hold. The next child submits
     /// them again.
@@ -195,8 +196,8 @@ impl Rounds {
         let mut modes = self.modes.iter().copied().cycle();
         let mode = modes.nth(self.result.rounds as usize).unwrap_or_default();
         let after = Duration::from_millis(self.dice.below(LIFE_MS_MAX + 1));
-        // Each round adds the operations that are new in the log, so this is the number of all
-        // operations in it.
+        // Each round adds its surviving operations to `recovered`, so this is the number of all
+        // operations in the log.
         let from = self.result.recovered as usize;
         Round { task: Task { mode, seed: self.seed, from }, after }
     }
@@ -230,7 +231,7 @@ impl Rounds {
                 }
             }
         }
-        // How long a flush took in the child is unknown. It counts as no time.
+        // How long a flush took in the child is unknown, so it counts as zero.
         history.disk_took(now);
         let (_power_cut, standing) = history.standing(now);
         let options = options(&mode, &self.shape);

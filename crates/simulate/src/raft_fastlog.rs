@@ -2,7 +2,7 @@
 //! keeps a log in a single file. Dkron Pro uses it.
 //!
 //! [`Writer`] writes the same bytes as raft-fastlog. An image is one state of the disk that a power
-//! cut may leave. Images are read by raftlog's reader of the format, which knows two properties of
+//! cut may leave. Images are read by raftlog's reader of the format, which models two properties of
 //! raft-fastlog: which files it refuses to load, and which deleted entries come back when it loads
 //! a file (ghosts).
 
@@ -35,9 +35,9 @@ use raftlog_vfs::{Clock, OpenMode, Vfs, VfsFile, Writers};
 /// Name of the file in the directory of the log.
 const FILE: &str = "raft.fastlog";
 
-/// What hashicorp/raft does with such a log: it appends entries, replaces conflicting ones,
-/// compacts, and stores terms and votes. Each call to raft-fastlog is an operation of its own. The
-/// steps are always the same for the same seed and shape.
+/// A workload like that of hashicorp/raft: it appends entries, replaces conflicting ones, compacts,
+/// and stores terms and votes. Each call to raft-fastlog is an operation of its own. The steps
+/// depend only on seed and shape.
 pub fn plan(seed: Seed, shape: &Shape) -> Vec<Step> {
     let mut planner =
         Planner { dice: Dice::new(seed), model: empty_log(), term: shape.first_term, shape };
@@ -138,7 +138,7 @@ fn run_steps<'s>(
     let now = || recorder.clock.monotonic();
     let wait_until = |until: Duration| recorder.wait(until.saturating_sub(now()));
     let mut next_sync = SYNC_INTERVAL;
-    // What the log holds.
+    // The current content of the log, according to the model.
     let held = || recorder.notes().history.model().group(&GroupId::Unnamed).cloned();
     for step in steps {
         for operation in step.operations() {
@@ -155,7 +155,7 @@ fn run_steps<'s>(
             pace.busy += took;
             recorder.acknowledge(op, None);
             if writer.end_bytes >= writer.rewrite_bytes {
-                // In raft-fastlog a thread does this, while the caller continues.
+                // raft-fastlog does this in the background, so it is not part of the caller's wait.
                 writer.rewrite(&held().unwrap_or_default())?;
             }
         }

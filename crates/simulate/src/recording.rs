@@ -23,7 +23,8 @@ use raftlog_vfs::sim::{
     CallNo, Disk, ImageNo, Operation, Profile, Seed, SimClock, SimFs, TracedCall,
 };
 
-/// What one run tries: a mode on one kind of file system, perhaps with a fault of the device.
+/// The parameters of one run: a mode on one kind of file system, perhaps with a fault of the
+/// device.
 #[derive(Clone, Copy)]
 pub struct Job {
     pub mode: Mode,
@@ -33,7 +34,7 @@ pub struct Job {
 
 /// Everything about a run that is needed to try crashes, and to judge what they leave.
 pub struct Record {
-    /// How FastLog was opened. What is on the disk is opened in the same way.
+    /// The options with which FastLog was opened. Recovery uses the same ones.
     pub log: LogOptions,
     pub history: History,
     pub points: Vec<Point>,
@@ -48,7 +49,7 @@ pub struct Record {
     pub pace: Option<Pace>,
     /// What went wrong without any crash.
     pub failed_checks: Vec<Wrong>,
-    /// The fault that the run met.
+    /// The injected fault, if the run reached it.
     pub failure: Option<Failure>,
 }
 
@@ -64,7 +65,7 @@ pub struct Point {
     pub before: String,
 }
 
-/// A fault of the device that a run met.
+/// An injected fault that a run reached.
 #[derive(Clone, Copy, Debug)]
 pub struct Failure {
     pub fault: DeviceFault,
@@ -82,7 +83,7 @@ impl Point {
 }
 
 impl Record {
-    /// Notes that the run met `fault`.
+    /// Records that the run reached `fault`.
     pub fn with_failure(mut self, fault: DeviceFault, is_reported: bool) -> Record {
         let is_after = |point: &Point| point.disk.next_call() > CallNo(fault.number);
         let first_point = self.points.partition_point(|point| !is_after(point));
@@ -114,7 +115,7 @@ impl Record {
     }
 }
 
-/// Takes notes during a run: the history, and a copy of the disk at each point.
+/// Records a run: the history, and a copy of the disk at each point.
 ///
 /// It also advances the clock by the time that each call to the disk takes.
 pub struct Recorder {
@@ -165,7 +166,8 @@ impl Recorder {
         recorder
     }
 
-    /// The notes. While they are held, no call may change the disk.
+    /// Locks the notes. The disk's watcher takes the same lock, so no call may change the disk
+    /// meanwhile.
     pub fn notes(&self) -> MutexGuard<'_, Notes> {
         self.notes.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -221,7 +223,7 @@ pub fn record_run(options: &Options, job: Job, steps: &[Step]) -> Record {
         Engine::RaftFastlog => raft_fastlog::run(options, job, steps, &fs),
     };
     if options.stop.is_asked() {
-        // The run ended early, so its points are not those that the seed stands for.
+        // The run ended early, so a replay with the same seed would have other points.
         record.points.clear();
         record.failed_checks.clear();
     }

@@ -1,6 +1,5 @@
-//! Tries one case again, and reports everything that can be said about it. A case is the name of a
-//! simulated crash: the moment at which the power was cut, and the image (the state of the disk)
-//! that was left.
+//! Replays one case, and reports it in detail. A case identifies a simulated crash: the moment at
+//! which the power was cut, and the image (the state of the disk) that was left.
 
 use std::path::PathBuf;
 
@@ -34,7 +33,7 @@ const CALLS_SHOWN: usize = 40;
 /// of the log. Recovery cuts it off.
 const TAIL_BYTES: usize = 64;
 
-/// Why a case cannot be tried again.
+/// Why a case cannot be replayed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The run has no such moment, or the moment has no such image.
@@ -45,7 +44,7 @@ pub enum Error {
     },
 }
 
-/// A case that was tried again.
+/// The report on a replayed case.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Replayed {
     /// The case.
@@ -88,7 +87,7 @@ pub struct FirstBad {
     pub hex: String,
 }
 
-/// What trying a case again showed.
+/// The result of a replay.
 pub struct Found {
     /// The case.
     pub replayed: Replayed,
@@ -125,7 +124,7 @@ pub(crate) fn no_such_case(what: impl Into<String>) -> Error {
     Error::NoSuchCase { what: what.into() }
 }
 
-/// Tries a case again, in the first mode and profile of `options`.
+/// Replays a case, in the first mode and profile of `options`.
 ///
 /// # Errors
 /// When the run has no such moment, or the moment has no such image.
@@ -267,7 +266,7 @@ fn judge_fastlog(
         return Ok(judge_recovery(record, standing, disk));
     };
     let tries = second_tries(case.seed, moment);
-    // These two numbers mean a crash after the recovery. All others mean a crash during it.
+    // These two moment numbers stand for a crash after the recovery, all others for one during it.
     if !matches!(moment, AFTER_APPENDING | AFTER_REPLACING) {
         let moments = moments_of_recovery(disk, log);
         let crash = moments.get(moment);

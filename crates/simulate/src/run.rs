@@ -1,6 +1,5 @@
-//! Runs a whole simulation on all processors. It consists of parts, such as all power cuts of one
-//! mode. Each thread takes one part after the other and does all of it, so the parts share no
-//! state.
+//! Runs a whole simulation on all processors. It consists of independent parts, such as all power
+//! cuts of one mode, which the threads take from a shared list.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -44,8 +43,9 @@ enum Part {
 }
 
 /// Simulates every mode under every profile. `watch` sees the progress and may stop the simulation.
-/// `row` gets each result in order, as soon as all results before it are there. If the simulation
-/// is stopped, the outcome has what was done until then, and its field `complete` is false.
+/// `row` gets the result of each mode in order, as soon as all earlier ones are finished. If the
+/// simulation is stopped, the outcome has what was done until then, and its field `complete` is
+/// false.
 pub fn simulate(
     options: &Options,
     clock: &dyn Clock,
@@ -53,8 +53,8 @@ pub fn simulate(
     row: &mut dyn FnMut(&ModeResult),
 ) -> Outcome {
     let began = clock.monotonic();
-    // With a `Stop` of its own: if this simulation is stopped, a later one with the same options
-    // must still run.
+    // Use a new `Stop`, so that stopping this simulation does not stop a later one with the same
+    // options.
     let options = &Options { stop: Stop::default(), ..options.clone() };
     let work = Work {
         options,

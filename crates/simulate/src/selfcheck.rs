@@ -1,6 +1,6 @@
-//! Tests the simulator itself. The unchanged engine must pass all checks on four kinds of disk
-//! (profiles). Then each known way to lose data is added to a copy of the engine as a bug, and the
-//! check that is meant for it must fail. The feature `planted` turns on this second part.
+//! Tests the simulator itself. The unchanged engine must pass all checks under four file system
+//! profiles. With the feature `planted`, each known way to lose data is then added to a copy of the
+//! engine as a bug, and the check that is meant to find it must fail.
 #![cfg_attr(not(feature = "planted"), allow(dead_code))]
 
 #[cfg(feature = "planted")]
@@ -46,7 +46,7 @@ enum Search {
     Damage,
 }
 
-/// A mode that writes each operation at once. A mode is one of the ways in which the engine works.
+/// A mode that flushes each operation at once.
 const fn mode(durability: Durability, order: Order) -> Mode {
     Mode { durability, order, flushing: Flushing::Immediate }
 }
@@ -95,8 +95,8 @@ fn options_of(search: Search, seed: u64, profile: Profile) -> Options {
     }
 }
 
-/// Tries one seed. Power cuts end after `images` different images, or earlier if `until` names
-/// checks and all of them have failed.
+/// Runs `search` with one seed. Power cuts end after `images` different images, or earlier if
+/// `until` names checks and all of them have failed.
 fn try_seed(
     mode: Mode,
     search: Search,

@@ -20,14 +20,15 @@ const GROUPS_MAX: usize = 8;
 const ENTRIES_MAX: u64 = 100_000;
 /// Number of payload sizes in a shape. They represent all sizes of a store.
 const SIZES: usize = 16;
-/// Larger payloads of a store count as this large: a run has thousands of images, and each is read
-/// whole.
+/// Larger payloads of a store are capped at this size, because a run has thousands of images and
+/// each is read whole.
 const STORE_PAYLOAD_MAX_BYTES: u64 = 16 << 10;
-/// Largest payload in a `--shape`. Earlier versions printed shapes with payloads of this size.
+/// Largest payload that `--shape` accepts. Earlier versions printed shapes with payloads this
+/// large.
 const PAYLOAD_MAX_BYTES: usize = 64 << 10;
 /// Allowed segment sizes.
 const SEGMENT_BYTES: RangeInclusive<u64> = 16 << 10..=1 << 20;
-/// Maximum term of the first entries. The elections of a run need higher terms.
+/// Maximum term of the first entries. It leaves room for the elections of a run.
 const TERM_MAX: u64 = u64::MAX >> 1;
 /// Maximum number of stable keys. (A Raft library stores term and vote under such keys, and a
 /// program may add its own.)
@@ -50,12 +51,12 @@ pub struct Shape {
     pub keys: Vec<Vec<u8>>,
     /// Steps that are left out. Later steps that are impossible without them are left out too.
     pub left_out: StepList,
-    /// Maximum length of payloads in bytes. Longer ones are cut.
+    /// Maximum length of payloads in bytes. Longer ones are truncated.
     pub payload_max_bytes: Option<usize>,
 }
 
 impl Shape {
-    /// The shape without a store: four groups and payloads of up to 9 KiB.
+    /// The default shape: four groups and payloads of up to 9 KiB.
     pub fn usual(steps: usize) -> Shape {
         Shape {
             groups: vec![
@@ -74,8 +75,9 @@ impl Shape {
         }
     }
 
-    /// Whether a group behaves like a Raft node. The second half of the groups does. If there is
-    /// only one group, it behaves in both ways.
+    /// Whether the workload uses a group as a Raft node would, instead of with arbitrary
+    /// operations. That holds for the second half of the groups. If there is only one group, it is
+    /// used in both ways.
     pub(crate) fn is_node(&self, group: &GroupId) -> bool {
         let at = self.groups.iter().position(|id| id == group).unwrap_or_default();
         self.has_one_group() || at >= self.groups.len().div_ceil(2)
@@ -142,10 +144,11 @@ impl FromStr for StepList {
 }
 
 /// The part of a shape that comes from a store, as the value of `--shape`. With this flag, a case
-/// can be tried again on a machine without the store, or after the store has changed.
+/// can be replayed on a machine without the store, or after the store has changed.
 ///
-/// `-.6f7264:0.10.700:16384:7:6b30` has groups and stable keys in hexadecimal (`-` is the unnamed
-/// group), and between them payload sizes, segment size and first term.
+/// The syntax is `GROUPS:PAYLOAD_SIZES:SEGMENT_SIZE:FIRST_TERM:STABLE_KEYS`, as in
+/// `-.6f7264:0.10.700:16384:7:6b30`. Groups and keys are in hexadecimal, and `-` is the unnamed
+/// group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShapeText(Shape);
 
@@ -159,7 +162,7 @@ impl ShapeText {
         ShapeText(Shape { steps: 0, left_out, payload_max_bytes, ..shape.clone() })
     }
 
-    /// `shape` with the part that comes from the store.
+    /// Replaces the part of `shape` that comes from a store with this one.
     pub fn over(self, shape: Shape) -> Shape {
         let Shape { steps, left_out, payload_max_bytes, .. } = shape;
         Shape { steps, left_out, payload_max_bytes, ..self.0 }
@@ -288,7 +291,7 @@ fn newest(bounds: IndexRange) -> IndexRange {
 
 /// Up to [`SIZES`] sizes in ascending order, with about the same distribution as the counted ones.
 fn representative_sizes(counts: &Histogram) -> Vec<usize> {
-    // The middle of each of `SIZES` equal parts.
+    // The quantile in the middle of each of `SIZES` equal parts of the distribution.
     let middles = (0..SIZES as u64).map(|part| 2 * part + 1);
     let sizes = middles.filter_map(|middle| counts.share(middle, 2 * SIZES as u64));
     sizes.filter_map(|size| usize::try_from(size).ok()).collect()

@@ -1,7 +1,6 @@
-//! Makes a case small, so that it is easier to understand. A case is a simulated crash after which
-//! a check failed: a workload, the moment of the crash, and an image, which is what the disk kept.
-//! As long as the same check fails, the workload gets fewer steps and shorter payloads, and fewer
-//! of its writes are lost.
+//! Shrinks a failing case, so that it is easier to understand. A case is a simulated crash: a
+//! workload, the moment of the crash, and an image, which is what the disk kept. Steps are removed,
+//! payloads shortened and lost writes restored for as long as the same check still fails.
 
 use crate::case::Case;
 use crate::check::Check;
@@ -15,8 +14,7 @@ use crate::shape::Shape;
 use crate::tally::{Tally, Violation};
 use raftlog_vfs::sim::{Choice, ImageNo};
 
-/// Maximum number of cases that are made small for each mode of raft-fastlog, which fails many
-/// checks.
+/// Maximum number of cases that are shrunk for each mode of raft-fastlog, which fails many checks.
 const RAFT_FASTLOG_CASES_MAX: usize = 3;
 /// Maximum number of workloads that are tried for a case.
 const WORKLOADS_MAX: u32 = 120;
@@ -27,8 +25,7 @@ const OTHER_IMAGES_MAX: usize = 40;
 /// Maximum lengths of payloads, tried in this order.
 const PAYLOAD_LIMITS_BYTES: [usize; 4] = [0, 10, 100, 700];
 
-/// Makes the cases of failed checks small, and describes them. Does nothing once the simulation was
-/// stopped.
+/// Shrinks and describes the cases of failed checks. Does nothing once the simulation was stopped.
 pub fn explain(options: &Options, job: Job, tally: &mut Tally) {
     let cases_max = match options.engine {
         Engine::Fastlog => usize::MAX,
@@ -127,7 +124,7 @@ impl Search<'_> {
     }
 
     /// How many calls change the disk if none of them fails. 0 if the case has no fault of the
-    /// device, because then nobody needs the number.
+    /// device, because the number is only needed to renumber a fault.
     fn calls_of(&self, options: &Options) -> u64 {
         if self.job.fault.is_none() {
             return 0;
@@ -160,7 +157,8 @@ impl Search<'_> {
     /// Looks for another image of the same moment with fewer lost writes, in which the check fails
     /// too. Returns `small` if there is none.
     fn with_fewer_losses(&self, small: Violation) -> Violation {
-        // A case without an image loses nothing. A case with a second crash (`then`) is kept.
+        // A case without an image loses no writes, and one with a second crash (`then`) is left as
+        // is.
         let Some(image) = small.case.image.filter(|_| small.case.then.is_empty()) else {
             return small;
         };

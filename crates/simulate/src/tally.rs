@@ -1,4 +1,4 @@
-//! Counts what is found while images are tried, and turns the counts into figures and findings. An
+//! Accumulates the results of the images of a run, and turns them into figures and findings. An
 //! image is one state of the disk that a crash may leave.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -19,7 +19,7 @@ use crate::shape::Shape;
 use crate::throughput;
 use raftlog_model::{GroupId, Severity};
 
-/// How often each amount occurred.
+/// Maps each value to the number of its occurrences.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Histogram(pub BTreeMap<u64, u64>);
 
@@ -28,8 +28,8 @@ impl Histogram {
         *self.0.entry(amount).or_default() += 1;
     }
 
-    /// The quantile `part / whole`: the smallest amount that at least this share of all counted
-    /// amounts does not exceed. `None` if nothing was counted.
+    /// The quantile `part / whole`: the smallest value such that at least this share of all values
+    /// is not larger. `None` if the histogram is empty.
     pub fn share(&self, part: u64, whole: u64) -> Option<u64> {
         let total: u64 = self.0.values().sum();
         let wanted = total.saturating_mul(part).div_ceil(whole);
@@ -276,7 +276,8 @@ pub fn findings_of(options: &Options, job: Job, tally: &Tally) -> Vec<Finding> {
         && row_of(&job.mode, options).vote != Waits::Durable
     {
         let message = format!(
-            "an acknowledged vote or term is lost: the node may vote twice in a term; crash {before}"
+            "an acknowledged vote or term is lost: the node may vote twice in a term; \
+             crash {before}"
         );
         let wrong = Wrong::new(Check::S08, message);
         let count = tally.counts.lost_votes.max(tally.counts.lost_terms);

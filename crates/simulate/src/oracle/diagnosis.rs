@@ -1,6 +1,6 @@
-//! Judges a recovered log. It may hold what the log held after any number of operations that
-//! includes all promised ones. For any other log, this module finds out which checks fail, which is
-//! slow. `crate::check` lists the checks, `S01` to `S18`.
+//! Judges a recovered log. Its content must be that after some prefix of the operations, and this
+//! prefix must include all promised ones. For any other log, a slow diagnosis finds out which
+//! checks fail. `crate::check` lists the checks, `S01` to `S18`.
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -58,9 +58,9 @@ impl Wrong {
     }
 }
 
-/// Returns how many operations a recovered log has, or the checks that it fails. `found` is what
-/// the log holds, and `digest` the digest of `found`. `standing` says what was promised when the
-/// crash happened.
+/// Returns how many operations a recovered log has, or the checks that it fails. `found` is the
+/// content of the log, and `digest` its digest. `standing` holds the promises at the time of the
+/// crash.
 pub(crate) fn judge(
     history: &History,
     standing: &Standing,
@@ -84,8 +84,8 @@ pub fn diagnose(history: &History, standing: &Standing, found: &State) -> Vec<Wr
     // The log as a whole never was in this state, so each group is compared alone.
     let mut groups: BTreeSet<&GroupId> = found.keys().collect();
     groups.extend(states.iter().flat_map(|state| state.keys()));
-    // The groups that once were in the found state, and the first and the last number of operations
-    // after which they were in it.
+    // For each group whose recovered state occurred in the history: the range of operation counts
+    // after which the group had this state.
     let mut matches = Vec::new();
     for id in groups {
         let found_group = found.get(id);
@@ -171,7 +171,7 @@ fn inconsistent_groups(history: &History, matches: &[(&GroupId, RangeInclusive<u
     Wrong::new(check, message).of(early_group)
 }
 
-/// A group whose state was recovered, with its past.
+/// A group and all its past states, to compare the recovered state with.
 struct Group<'a> {
     id: &'a GroupId,
     history: &'a History,
@@ -230,15 +230,16 @@ impl Group<'_> {
         }
     }
 
-    /// From which to which number of operations exactly this entry was in the log; `None` if it
-    /// never was.
+    /// The first and the last operation count at which exactly this entry was in the log; `None` if
+    /// it never was.
     fn lifetime(&self, entry: &Entry) -> Option<RangeInclusive<usize>> {
         let holds = |held: &Option<&Held>| held.is_some_and(|held| held.holds(entry));
         Some(self.past.iter().position(holds)?..=self.past.iter().rposition(holds)?)
     }
 
     /// Finds entries that were never written, and ghosts: entries that are back although the log
-    /// had removed them. A ghost was removed before something else in the log was written.
+    /// had removed them. An entry is a ghost if it was removed before the newest part of the
+    /// recovered log was written.
     fn find_ghosts(&self, found: &Held, failed_checks: &mut Vec<Wrong>) {
         // The number of operations after which the newest part of the found log was written.
         let mut newest = 0;
@@ -268,8 +269,8 @@ impl Group<'_> {
         failed_checks.push(self.wrong(check, message).at(entry.index, Some(entry.term)));
     }
 
-    /// The first number of operations after which the group had the found state, without regard to
-    /// its entries; 0 if there is none.
+    /// The lowest operation count at which the group had the recovered state, ignoring its entries;
+    /// 0 if it never had.
     fn state_since(&self, found: &Held) -> usize {
         let is_same = |held: &Held| {
             let bounds = found.state.bounds;

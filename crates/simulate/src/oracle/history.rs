@@ -12,8 +12,8 @@ use raftlog_model::{GroupId, LogIndex};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct OpNumber(pub usize);
 
-/// The key in which hashicorp/raft keeps its term. Such keys lie beside the entries, and are called
-/// stable keys.
+/// The stable key in which hashicorp/raft keeps its term. Stable keys belong to a small key-value
+/// store beside the entries.
 pub const TERM_KEY: &[u8] = b"CurrentTerm";
 /// The stable keys in which hashicorp/raft keeps its vote: the term and the candidate.
 pub const VOTE_KEYS: [&[u8]; 2] = [b"LastVoteTerm", b"LastVoteCand"];
@@ -55,8 +55,8 @@ pub struct History {
     ops: Vec<Op>,
     /// `digests[n]` is the digest of the log after `n` operations.
     digests: Vec<u128>,
-    /// Failed operations may be in the log all the same. The key is the digest of a log with some
-    /// of them, and the value says how many other operations this log has.
+    /// The states that the log may have if failed operations reached the disk anyway. Maps the
+    /// digest of such a state to the number of successful operations in it.
     failed: HashMap<u128, OpNumber>,
     /// What the log held before the first operation.
     initial: Model,
@@ -71,18 +71,18 @@ pub struct History {
     /// The longest time for which an earlier call to the log kept the disk busy. Every call counts,
     /// because a flush may have to begin a new segment or wait for a purge.
     longest_call: Duration,
-    /// How long the disk has been busy with the current call. `None` while the log is being opened:
-    /// no operation can wait for that, so this time is no flush.
+    /// How long the disk has been busy with the current call. `None` while the log is being opened,
+    /// which delays no operation and so does not count as a flush.
     busy: Option<Duration>,
 }
 
-/// How many operations there were at a moment, and how many of them each promise covers. Each
-/// number means the first operations: `OpNumber(3)` covers the first three.
+/// The promises at one moment: how many operations there were, and how many of them each promise
+/// covers. Each number is a prefix: `OpNumber(3)` covers the first three operations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Standing {
     /// The time.
     pub at: Duration,
-    /// All operations. More cannot be there after a crash.
+    /// All operations so far. The log cannot have more after a crash.
     pub accepted: OpNumber,
     /// Operations through the last acknowledged one.
     pub acknowledged: OpNumber,
@@ -109,7 +109,7 @@ impl Standing {
     }
 }
 
-/// What a crash took of the acknowledged operations.
+/// The acknowledged operations that a crash lost.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Loss {
     /// How many entries are lost. Entries that had been deleted before the crash do not count.
@@ -231,7 +231,7 @@ impl History {
         self.busy = Some(Duration::ZERO);
     }
 
-    /// Notes that the log is being opened. No operation can wait for that.
+    /// Notes that the log is being opened, which does not count towards the duration of a flush.
     pub fn opening_begins(&mut self) {
         self.longest_call = self.longest_flush();
         self.busy = None;
@@ -255,10 +255,10 @@ impl History {
         (power, kill)
     }
 
-    /// What must survive a crash at `now` that may take `may_lose`.
+    /// What must survive a crash at `now` that is allowed to lose `may_lose`.
     fn standing_for(&self, may_lose: MayLose, now: Duration) -> Standing {
-        // The operations through the last acknowledged one that `is_wanted` accepts. It gets each
-        // operation and the time since its acknowledgement.
+        // The prefix that ends with the last acknowledged operation that `is_wanted` accepts.
+        // `is_wanted` gets each operation and the time since its acknowledgement.
         let through_last = |is_wanted: &dyn Fn(&Op, Duration) -> bool| {
             let is_wanted = |op: &Op| {
                 op.acknowledged.is_some_and(|time| is_wanted(op, now.saturating_sub(time)))
@@ -305,8 +305,8 @@ impl History {
         OpNumber(self.ops.iter().rposition(is_safe).map_or(0, |position| position + 1))
     }
 
-    /// After how many operations the log has this digest: the largest such number from `min` to
-    /// `max`, or `None`. Failed operations do not count, even if they are in the log.
+    /// The largest operation count from `min` to `max` at which the log has this digest, or `None`.
+    /// Failed operations are not counted, even if they are in the log.
     pub fn fitting(&self, digest: u128, min: OpNumber, max: OpNumber) -> Option<OpNumber> {
         let known = (min.0..=max.0).rev().map(OpNumber).find(|op| self.is_after(*op, digest));
         let is_allowed = |op: &OpNumber| (min..=max).contains(op);
@@ -319,15 +319,15 @@ impl History {
     }
 
     /// How many operations a reader has certainly seen if it sees a log with this digest; `None` if
-    /// the log never had this digest. If the log had it after several numbers of operations, the
-    /// result is the lowest of them that is not below `seen`, or the highest if all are below.
+    /// the log never had this digest. If several operation counts match, the result is the lowest
+    /// that is not below `self.seen`, or the highest if all are below.
     pub fn surely_seen(&self, digest: u128) -> Option<OpNumber> {
         let all = 0..self.digests.len();
         let mut possible = all.map(OpNumber).filter(|op| self.is_after(*op, digest));
         possible.clone().find(|op| *op >= self.seen).or_else(|| possible.next_back())
     }
 
-    /// What the log holds after `op` operations. This applies all of them again.
+    /// What the log holds after `op` operations. This replays them from the start.
     pub fn state_after(&self, op: OpNumber) -> State {
         self.model_after(op).state()
     }
@@ -380,7 +380,7 @@ impl History {
         for (group, entries) in self.writers(standing.acknowledged) {
             entries.into_values().for_each(|writer| groups_of_entries[writer].push(group));
         }
-        // From the newest operation back, each operation adds to the loss of those after it.
+        // Accumulate the losses from the newest operation backwards.
         let mut losses = vec![Loss::default()];
         let ops = self.ops.iter().enumerate().take(standing.accepted.0);
         for (position, op) in ops.rev() {
@@ -425,7 +425,7 @@ impl History {
     pub fn intact(&self, standing: &Standing, found: &State) -> OpNumber {
         let expected = self.state_after(standing.acknowledged);
         let writers = self.writers(standing.acknowledged);
-        // An operation is missing if the log would still show it, and `found` does not.
+        // An action is missing if its effect is visible in `expected`, but not in `found`.
         let is_missing = |position: usize, (id, action): &(GroupId, Action)| {
             let (Some(found), Some(expected)) = (found.get(id), expected.get(id)) else {
                 return true;
@@ -498,7 +498,7 @@ mod tests {
             self.history.standing(Duration::from_millis(5)).0
         }
 
-        /// What a power cut takes if the first `kept` operations survive.
+        /// What a power cut loses if the first `kept` operations survive.
         fn loss(&self, kept: usize) -> Loss {
             self.history.loss(OpNumber(kept), &self.standing())
         }

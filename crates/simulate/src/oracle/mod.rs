@@ -1,6 +1,6 @@
-//! The judge of the simulator. It records what callers did to a log and what the log promised, and
-//! knows what the log must hold after each operation. So it finds out what is wrong with a log that
-//! was recovered after a crash.
+//! The test oracle of the simulator. It records what callers did to a log and what the log
+//! promised, and computes what the log must hold after each operation. From that it diagnoses a log
+//! that was recovered after a crash.
 //!
 //! It shares no logic with the engine. Apart from the names of checks and modes, it uses only
 //! [`raftlog_model`].

@@ -1,5 +1,5 @@
-//! A simple model of a log, which applies the same operations as the real one. So it knows what the
-//! real log must hold after each of them.
+//! A simple in-memory model of a log. It applies the same operations as the real log, to predict
+//! what that must hold after each of them.
 
 use std::collections::BTreeMap;
 use std::hash::Hash;

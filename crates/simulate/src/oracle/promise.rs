@@ -1,7 +1,7 @@
 //! What FastLog promises in each mode: when it acknowledges an operation, and which acknowledged
-//! operations a crash may take. A mode is a durability level, a strategy and a flush policy.
+//! operations a crash may lose. A mode is a durability level, a strategy and a flush policy.
 //!
-//! FastLog computes the same in its module `policy`. This second version finds mistakes there.
+//! FastLog computes the same in its module `policy`. This independent version is a cross-check.
 
 use std::time::Duration;
 
@@ -11,12 +11,12 @@ use raftlog_model::Durability;
 /// Time between the beginnings of two syncs at level 0.
 pub const SYNC_INTERVAL: Duration = Duration::from_millis(1000);
 
-/// How far an operation must be before it is acknowledged.
+/// The stage that an operation must reach before it is acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Waits {
-    /// It has its place in the log.
+    /// It is queued in memory, and its position in the log is fixed.
     Accepted,
-    /// The operating system has it.
+    /// It is written to the file, but perhaps not synced.
     Written,
     /// It is synced.
     Durable,
@@ -72,9 +72,9 @@ pub enum MayLose {
 /// What a mode promises: a row of the table in `docs/durability.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Row {
-    /// How far an operation must be before it is acknowledged.
+    /// The stage that an operation must reach before it is acknowledged.
     pub ack: Waits,
-    /// How far a change of term or vote must be before it is acknowledged.
+    /// The stage that a change of term or vote must reach before it is acknowledged.
     pub vote: Waits,
     /// What may be lost when the process ends.
     pub kill: MayLose,

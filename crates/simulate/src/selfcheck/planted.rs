@@ -38,7 +38,7 @@ use Check::{S01, S02, S03, S04, S05, S06, S07, S08, S09, S10, S11, S12, S13, S14
 use Search::{Crashes, Damage, FailingCalls, FailingReads, RecycledSegments};
 
 /// The known ways to lose data, numbered from 1 to 29. For some numbers there are several bugs.
-/// [`Check`] says what the codes demand.
+/// [`Check`] defines the codes.
 const PLANTED: &[Planted] = &[
     planted(1, &[Bug::NameNotSynced], STRICT, Crashes, &[S02]),
     planted(2, &[Bug::AckBeforeSync], STRICT, Crashes, &[S02, S15]),
@@ -139,8 +139,8 @@ fn search_bug(planted: &Planted) -> Result<u64, Vec<Check>> {
     Err(failed_checks)
 }
 
-/// Tries a case again alone, from the text that was printed for it. The same check must fail with
-/// the same message.
+/// Replays a case from the text that was printed for it. The same check must fail with the same
+/// message.
 fn assert_fails_again(planted: &Planted, seed: u64, violation: &Violation) {
     let Violation { wrong, case, .. } = violation;
     let case: Case = case.to_string().parse().expect("a case is read as it is printed");
@@ -175,9 +175,9 @@ fn assert_found(which: impl Fn(&Planted) -> bool) {
     assert!(missed.is_empty(), "{missed:#?}");
 }
 
-/// A case that fails becomes small, and is still the same failure when it is tried again alone.
+/// A failing case can be shrunk, and its replay still fails the same check.
 #[test]
-fn a_failing_case_is_made_small_and_can_be_tried_again() {
+fn a_failing_case_can_be_shrunk_and_replayed() {
     plant(&[Bug::AckBeforeSync]);
     let options = Options { modes: vec![STRICT], ..options(0, Profile::StrictPosix) };
     let job = Job { mode: STRICT, profile: Profile::StrictPosix, fault: None };
@@ -198,9 +198,9 @@ fn a_failing_case_is_made_small_and_can_be_tried_again() {
     assert!(found.is_ok_and(|found| found.findings.is_empty()), "the case fails without the bug");
 }
 
-/// Steps before the failing call may also be left out. Then the call has a lower number.
+/// Shrinking may remove steps before the failing call, which lowers the number of that call.
 #[test]
-fn a_case_with_a_failing_call_is_made_small_and_can_be_tried_again() {
+fn a_case_with_a_failing_call_can_be_shrunk_and_replayed() {
     plant(&[Bug::SyncErrorIgnored]);
     let options = Options {
         modes: vec![STRICT],

@@ -64,7 +64,7 @@ fn explore(record: &Record, mode: Mode, seed: u64, tries: Tries) -> Tally {
     tally
 }
 
-/// Tries few images of each point. `torn` says how a page may be half written.
+/// Settings that try few images of each point. `torn` determines how finely pages tear.
 fn few(torn: Torn) -> Tries {
     Tries { samples: 16, exhaustive_max: 64, torn, ..Tries::default() }
 }
@@ -159,8 +159,8 @@ fn writes_of_a_killed_process_are_made_durable_before_the_log_continues() {
     assert!(images > 100, "{images}");
 }
 
-/// After a failed call, the engine repairs what the call left. In every other run, the first call
-/// of this repair fails, too.
+/// After a failed call, the engine repairs what the call left. In every second run, the first call
+/// of this repair fails too.
 #[test]
 fn two_failed_calls_in_a_row_lose_nothing_that_was_promised() {
     for (mode, seed) in Mode::all().into_iter().zip(410..) {
@@ -187,7 +187,8 @@ fn two_failed_calls_in_a_row_lose_nothing_that_was_promised() {
                 });
                 let (record, Some(_)) = run(&fs, mode, seed, NO_TIME, &steps) else { continue };
                 failed_runs += 1;
-                // If the second call is a sync, the system forgets pages.
+                // The second failed call may be a sync, which loses pages. So judge as after a
+                // failed sync.
                 let pages_lost = DeviceFault { kind: FaultKind::SyncEio, ..fault };
                 let tries = Tries { samples: 8, exhaustive_max: 8, ..few(Torn::No) };
                 let is_reported = true;
