@@ -1,21 +1,25 @@
-// Command interop opens files that raftlog wrote with the libraries that own the format: raft-boltdb
-// 1 and 2, raft-fastlog (fast) and raft-wal (wal; its FILE is a directory, with segments of 64 KiB).
+// Command interop reads and writes Raft logs with the Go libraries that own their formats. The
+// tests and benchmarks compare raftlog with it.
 //
-//	interop check  FILE                      bbolt's own check of pages, keys and freelist
-//	interop dump   v1|v2|fast|wal old|new FILE   stable keys and entries as JSON lines
-//	interop append v1|v2|fast|wal FILE COUNT     COUNT entries behind the last one, then the first one deleted
-//	interop elect  v1|v2|fast|wal FILE [DIR]     a node of hashicorp/raft on the file, with the snapshots in DIR;
-//	                                         prints the leader's term
-//	interop seed   v1|v2|fast|wal old|new SHAPE SEED FILE    a log of a shape: mixed, sizes, late, novote, empty, nothing
-//	interop restored v1|v2|fast|wal DIR          a node whose operator restored a snapshot: raft.db and snapshots in DIR
-//	interop fill   v1|v2 FILE COUNT SIZE     a long log, as a busy server writes one
-//	interop read   v1|v2|fast|wal FILE           every entry through GetLog
-//	interop route  v1|v2|fast|wal FILE v1|v2|fast|fast-low FILE
-//	                                         a log moved as its libraries let one; fast-low syncs once, at the end
-//	interop ghost  FILE                      raft-fastlog: the last five entries replaced by two of a new term
-//	interop shrink FILE                      raft-fastlog: its own rewrite of the file
-//	interop migrate FILE DIR                 raft-boltdb 2 to raft-wal, as raft-wal's own helpers do it
-//	interop cut    FILE COUNT                raft-wal: the last COUNT entries deleted, and two of a new term appended
+// LIB is v1 or v2 (raft-boltdb 1 or 2), fast (raft-fastlog), fast-low (raft-fastlog with one sync,
+// at the end) or wal (raft-wal with segments of 64 KiB; FILE is then a directory). TIMES is old or
+// new: how raft-boltdb 2 encodes append times. The commands are:
+//
+//	check FILE                      run bbolt's check of pages, keys and freelist
+//	dump LIB TIMES FILE             print the stable keys and the entries as JSON lines
+//	append LIB FILE COUNT           append COUNT entries, then delete the first entry
+//	elect LIB FILE [DIR]            run a hashicorp/raft node on FILE, with the snapshots in DIR;
+//	                                print its term and last index after its election
+//	seed LIB TIMES SHAPE SEED FILE  generate a log; SHAPE is mixed, sizes, late, novote, empty
+//	                                or nothing
+//	restored LIB DIR                create raft.db and snapshots of a node that restored a snapshot
+//	fill LIB FILE COUNT SIZE        write COUNT entries of SIZE bytes
+//	read LIB FILE                   read every entry with GetLog
+//	route LIB FILE LIB FILE         copy a log from the first file to the second
+//	ghost FILE                      raft-fastlog: replace the last five entries by two of a new term
+//	shrink FILE                     raft-fastlog: let the library rewrite the file
+//	migrate FILE DIR                copy from raft-boltdb 2 to raft-wal with raft-wal's CopyLogs
+//	cut FILE COUNT                  raft-wal: replace the last COUNT entries by two of a new term
 package main
 
 import (
@@ -34,10 +38,10 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// newTerm is above those of every log that is changed here.
+// newTerm is higher than every term in the logs that this program changes.
 const newTerm = 1 << 20
 
-// store is what all of them are.
+// store is the interface that every library implements.
 type store interface {
 	raft.LogStore
 	raft.StableStore
@@ -100,7 +104,7 @@ func run(args []string) error {
 		}
 		return replace("wal", args[1], count)
 	case len(args) == 3 && args[0] == "migrate":
-		return migrated(args[1], args[2])
+		return migrateToWAL(args[1], args[2])
 	}
 	return fmt.Errorf("usage: interop check|dump|append|elect|seed|restored|fill|read|route|ghost|shrink|cut|migrate ...")
 }
@@ -121,7 +125,7 @@ func open(version string, newTime bool, path string) (store, error) {
 	return boltdb2.New(boltdb2.Options{Path: path, MsgpackUseNewTimeFormat: newTime})
 }
 
-// bounds is the first and the last index, 0 in an empty log.
+// bounds returns the first and the last index. Both are 0 if the log is empty.
 func bounds(logs raft.LogStore) (first, last uint64, err error) {
 	if first, err = logs.FirstIndex(); err != nil {
 		return 0, 0, err
@@ -130,8 +134,8 @@ func bounds(logs raft.LogStore) (first, last uint64, err error) {
 	return first, last, err
 }
 
-// appended stores an entry of the term of whoever replaces or extends a log here.
-func appended(logs raft.LogStore, index uint64, kind raft.LogType, data []byte) error {
+// appendEntry stores one entry with the term newTerm.
+func appendEntry(logs raft.LogStore, index uint64, kind raft.LogType, data []byte) error {
 	log := &raft.Log{Index: index, Term: newTerm, Type: kind, Data: data}
 	if kind == raft.LogCommand {
 		log.AppendedAt = time.Unix(1700000000, 0)
@@ -207,7 +211,8 @@ func dump(version string, newTime bool, path string) error {
 	return nil
 }
 
-// extend appends entries, small and large, and deletes the first one: leaves split, pages are freed.
+// extend appends small and large entries and deletes the first entry of the log, so that BoltDB
+// splits leaves and frees pages.
 func extend(version, path string, count uint64) error {
 	logs, err := open(version, false, path)
 	if err != nil {
@@ -219,7 +224,7 @@ func extend(version, path string, count uint64) error {
 		return err
 	}
 	for n := uint64(1); n <= count; n++ {
-		if err := appended(logs, last+n, raft.LogCommand, make([]byte, n*n%5000)); err != nil {
+		if err := appendEntry(logs, last+n, raft.LogCommand, make([]byte, n*n%5000)); err != nil {
 			return err
 		}
 	}
@@ -235,8 +240,8 @@ func extend(version, path string, count uint64) error {
 	return logs.SetUint64([]byte("CurrentTerm"), newTerm)
 }
 
-// replace takes the last count entries away and appends two of a new term, as a follower does whose
-// leader disagrees.
+// replace deletes the last count entries and appends two of a new term, as a follower does after a
+// conflict with its leader.
 func replace(version, path string, count uint64) error {
 	logs, err := open(version, false, path)
 	if err != nil {
@@ -251,7 +256,7 @@ func replace(version, path string, count uint64) error {
 		return err
 	}
 	for index := last + 1 - count; index <= last+2-count; index++ {
-		if err := appended(logs, index, raft.LogNoop, nil); err != nil {
+		if err := appendEntry(logs, index, raft.LogNoop, nil); err != nil {
 			return err
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// machine counts what it applied; its snapshot is that count as text.
+// machine is a state machine that counts the applied entries. Its snapshot is that count as text.
 type machine struct{ applied uint64 }
 
 func (m *machine) Apply(*raft.Log) any { m.applied++; return nil }
@@ -35,7 +35,7 @@ func (i image) Persist(sink raft.SnapshotSink) error {
 
 func (image) Release() {}
 
-// lead starts the node n1 and waits until it leads.
+// lead starts the node n1 and waits until it is the leader.
 func lead(logs store, snapshots raft.SnapshotStore, bootstrap bool) (*raft.Raft, *machine, error) {
 	config := raft.DefaultConfig()
 	config.LocalID = "n1"
@@ -62,8 +62,8 @@ func lead(logs store, snapshots raft.SnapshotStore, bootstrap bool) (*raft.Raft,
 	}
 }
 
-// elect starts the single voter of the log and appends one command through it. With a directory
-// the snapshots in it count.
+// elect starts the single voter of the log and appends one command through it. If dir is not empty,
+// the node uses the snapshots in that directory.
 func elect(version, path, dir string) error {
 	logs, err := open(version, false, path)
 	if err != nil {
@@ -90,8 +90,8 @@ func elect(version, path, dir string) error {
 	return node.Shutdown().Error()
 }
 
-// restored makes a node in a directory whose operator restored a snapshot of his own: the index at
-// which it counts is skipped in the log.
+// restored runs a new node in dir and restores a snapshot, as an operator would. hashicorp/raft
+// gives the snapshot an index of its own, which leaves a hole in the log.
 func restored(version, dir string) error {
 	logs, err := open(version, false, filepath.Join(dir, "raft.db"))
 	if err != nil {

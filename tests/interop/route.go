@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// fill writes a log with raft-boltdb as a busy server does: batches of 64, one data size.
+// fill writes count entries of size bytes in batches of 64, as a busy server does.
 func fill(version, path string, count uint64, size int) error {
 	logs, err := open(version, false, path)
 	if err != nil {
@@ -30,8 +30,8 @@ func fill(version, path string, count uint64, size int) error {
 	return logs.SetUint64([]byte("CurrentTerm"), 3)
 }
 
-// route moves a log as its libraries let one: GetLog of each entry, StoreLogs in batches of 64, the
-// three stable keys; nothing is compared.
+// route copies a log through the API of the libraries: GetLog for each entry, StoreLogs in batches
+// of 64, and then the stable keys. It does not compare the copy with the source.
 func route(from, source, to, target string) error {
 	in, err := open(from, false, source)
 	if err != nil {
@@ -66,7 +66,7 @@ func route(from, source, to, target string) error {
 	return out.Close()
 }
 
-// copyStable copies the stable keys of a node, those that are there.
+// copyStable copies the current term and the last vote. It skips keys that are missing.
 func copyStable(out, in raft.StableStore) error {
 	for _, key := range []string{"CurrentTerm", "LastVoteTerm"} {
 		value, err := in.GetUint64([]byte(key))
@@ -84,7 +84,7 @@ func copyStable(out, in raft.StableStore) error {
 	return out.Set([]byte("LastVoteCand"), value)
 }
 
-// read reads every entry of a log through GetLog, as its libraries do at the start of a server.
+// read reads every entry of a log through GetLog, as a server does when it starts.
 func read(version, path string) error {
 	logs, err := open(version, false, path)
 	if err != nil {

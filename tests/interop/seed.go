@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// seed writes a log of a named shape with the library that owns the format. What it holds depends
-// on shape and seed alone: the same through every library.
+// seed generates a log. Its contents depend only on shape and on the random seed number, so they
+// are the same with every library.
 func seed(version, form, shape string, number uint64, path string) error {
 	logs, err := open(version, form == "new", path)
 	if err != nil {
@@ -38,7 +38,7 @@ func seed(version, form, shape string, number uint64, path string) error {
 	return state(shape, term, logs)
 }
 
-// extent is the first index and the number of entries.
+// extent returns the first index and the number of entries.
 func extent(shape string, random *rand.Rand) (uint64, uint64) {
 	switch shape {
 	case "nothing", "empty":
@@ -75,7 +75,8 @@ func entryOf(shape string, index, term uint64, random *rand.Rand) *raft.Log {
 	return log
 }
 
-// data is of 0 bytes to 1 MiB, around the sizes at which an encoding changes.
+// data returns a random payload of up to 1 MiB. The sizes include those at which MessagePack
+// changes the encoding of a length.
 func data(shape string, random *rand.Rand) []byte {
 	sizes := []int{0, 1, 31, 32, 255, 256, 4_000}
 	if shape == "sizes" {

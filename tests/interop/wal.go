@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft-wal/migrate"
 )
 
-// openWAL opens a directory of raft-wal, and makes it where there is none; 0 bytes are its usual
-// segments.
+// openWAL opens or creates a raft-wal directory. If segmentBytes is 0, segments have the default
+// size.
 func openWAL(path string, segmentBytes int) (store, error) {
 	if err := os.MkdirAll(path, 0o755); err != nil {
 		return nil, err
@@ -20,9 +20,9 @@ func openWAL(path string, segmentBytes int) (store, error) {
 	return raftwal.Open(path, raftwal.WithSegmentSize(segmentBytes))
 }
 
-// migrated moves a log of raft-boltdb 2 as raft-wal's own helpers do, with the batches that Nomad
-// asks for; nothing is compared.
-func migrated(source, target string) error {
+// migrateToWAL copies a log from raft-boltdb 2 with raft-wal's own CopyLogs and the batch size that
+// Nomad uses. It does not compare the copy with the source.
+func migrateToWAL(source, target string) error {
 	in, err := open("v2", false, source)
 	if err != nil {
 		return err
@@ -36,6 +36,6 @@ func migrated(source, target string) error {
 	if err := migrate.CopyLogs(context.Background(), out, in, 64<<20, nil); err != nil {
 		return err
 	}
-	// Its CopyStable fails on a node that never voted.
+	// migrate.CopyStable fails on a node that never voted.
 	return copyStable(out, in)
 }
