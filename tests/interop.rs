@@ -2,8 +2,8 @@
 //! and raft-fastlog. A node of hashicorp/raft also uses the files, elects itself and appends
 //! entries.
 //!
-//! These tests need Go and the modules in `tests/interop/go.sum`. Without them, each test prints a
-//! note and passes.
+//! These tests need Go and the modules in `tests/interop/go.sum`. Without them, or at the level
+//! `quick`, each test prints a note and passes.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -40,8 +40,8 @@ fn path_for(path: &Path, dir: &Path, extension: &str) -> PathBuf {
     dir.join(format!("{name}.{extension}"))
 }
 
-/// The versions of raft-boltdb that can read the append times of a file, each with the time form
-/// that it is set to. Version 1 reads only the old form.
+/// The versions of raft-boltdb that can read the append times of a file, each with the time
+/// encoding to configure it with. Version 1 reads only the old encoding.
 fn readers(bundled: &Bundled) -> &'static [(&'static str, &'static str)] {
     let has_new_times = ["bolt1-churn", "nomad-bolt", "openbao-raft", "wide-boltdb2-vault"];
     match has_new_times.contains(&bundled.fixture) {
@@ -200,8 +200,8 @@ fn a_node_starts_with_a_raft_fastlog_file_of_raftlog_but_not_with_a_ghost() {
     let elected = output_of(program, &["elect", "fast", text(&node)]);
     succeed(&["verify", "--strict", text(&node)]);
     assert_ends_as(&node, &serde_json::from_str(&elected).expect("JSON"));
-    // With a ghost after the end of its log, the node panics, as `verify` says. With a migrated log
-    // the node starts.
+    // With a ghost after the end of its log, the node panics, as `verify` predicts. With a migrated
+    // log the node starts.
     let ghost = copied(&target, "ghost");
     output_of(program, &["ghost", text(&ghost)]);
     expect_exit(1, &["verify", text(&ghost)]);

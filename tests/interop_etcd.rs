@@ -1,4 +1,4 @@
-//! Compares raftlog with the packages that etcd itself uses for its log. Both read every bundled
+//! Compares raftlog with the Go packages that etcd itself uses for its log. Both read every bundled
 //! log and logs generated from seeds, and must return the same records and entries. The packages
 //! also open the results of `repair` and append to them, and raftlog respects the lock of an open
 //! log.
@@ -170,7 +170,7 @@ fn generated_logs_are_read_as_by_etcds_packages() {
 }
 
 /// Lets the packages read a log, repair it if its last write was interrupted, and append an entry.
-/// Asserts that they read `expected`, and that they repaired the log exactly if `is_repaired`.
+/// Asserts that they read `expected`, and that they repair the log if and only if `is_repaired`.
 fn append(program: &Path, dir: &Path, expected: &[Value], is_repaired: bool) {
     let lines = parse_lines(&output_of(program, &["append", text(dir)]));
     let [_state, entries @ .., end] = &lines[..] else { panic!("{lines:?}") };

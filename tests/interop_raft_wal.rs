@@ -1,6 +1,7 @@
 //! hashicorp/raft-wal, a Go library, opens directories that raftlog wrote, appends to them and
 //! truncates them, and raftlog reads the results. The tests use bundled directories, logs generated
-//! from seeds, a node that elects itself, and a log with the hole that a restored snapshot leaves.
+//! from seeds, a node that elects itself, and a log with a hole that was left by restoring a
+//! snapshot.
 
 use std::path::Path;
 

@@ -1,6 +1,6 @@
-//! Runs jobs such as `migrate` and `backup` on a simulated disk. Cuts the power before every call,
-//! and also lets every call fail. Afterwards the target must be complete or missing, nothing else
-//! may be left, and the source must be unchanged. [`JOBS`] lists the jobs.
+//! Runs jobs such as `migrate` and `backup` on a simulated disk. One test cuts the power before
+//! each file system call, and another makes each call fail. Afterwards the target must be complete
+//! or missing, nothing else may be left, and the source must be unchanged. [`JOBS`] lists the jobs.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -134,8 +134,8 @@ fn a_power_cut_leaves_all_or_nothing_under_the_final_name() {
     }
 }
 
-/// The number of the next call or read that fails. At the level `deep` all of them fail, one after
-/// the other. Otherwise the distance to the next one doubles each time.
+/// The number of the next call or read to fail. The level `deep` tries every number. The other
+/// levels double the step each time.
 fn next_number(number: u64) -> u64 {
     number + 1 + ci_or_deep(number, 0)
 }
@@ -160,7 +160,7 @@ fn a_failed_call_is_reported_and_leaves_nothing() {
     }
 }
 
-/// Runs the job again and again, each time with another call that fails. `fault(7)` makes call 7
+/// Runs the job again and again, each time with a different failing call. `fault(7)` makes call 7
 /// fail. Returns how often the job failed.
 fn fail_everywhere(job: &Job, start: &Disk, fault: &dyn Fn(u64) -> FaultPlan) -> u32 {
     let (made, target) = (Path::new(MADE), Path::new(job.target));
@@ -295,8 +295,8 @@ fn shared(fs: &SimFs) -> Arc<dyn Fs> {
     Arc::new(fs.clone())
 }
 
-/// Options for [`two_files`]: the number in the name of a file is its group. raftlog cannot guess
-/// that.
+/// Options for [`two_files`]: the number in the name of a file is its group, which raftlog cannot
+/// detect by itself.
 fn with_groups_in_names() -> OpenOptions {
     let file_pattern = Some("group-{}.redb".to_owned());
     let redb = RedbSchema { file_pattern, ..RedbSchema::default() };

@@ -1,5 +1,6 @@
-//! The file format of FastLog as constants and expected bytes: `crates/fastlog/FORMAT.md` describes
-//! them. If a test fails here, the format has changed, and existing stores can no longer be read.
+//! Pins the file format of FastLog, which `crates/fastlog/src/FORMAT.md` describes, to constants
+//! and expected bytes. If a test fails here, the format has changed, and existing stores can no
+//! longer be read.
 
 use std::time::Duration;
 
@@ -32,8 +33,8 @@ fn sector(bytes: &[u8; SECTOR_BYTES]) -> String {
     format!("{} ({} zeros) {}", hex(&fields[..end]), fields.len() - end, hex(checksum))
 }
 
-/// The frame of a batch at the beginning of segment 3: its header, and on the next line its
-/// records, which `add` adds.
+/// The frame of a batch in segment 3, in hexadecimal digits: one line for the header, and one for
+/// the records that `add` adds.
 fn batch(add: impl FnOnce(&mut Payload)) -> String {
     let mut payload = Payload::default();
     add(&mut payload);
@@ -100,7 +101,7 @@ fn sizes_offsets_and_limits_are_those_of_version_1() {
     assert_eq!((SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX, BATCH_BYTES_MAX), (16384, 1 << 30, 1 << 30));
     assert_eq!(SegmentNo(42).file_name(), "00000042.seg");
     assert_eq!(FrameType::ALL.map(FrameType::number), [1, 2, 3]);
-    // Successive sync slots take turns in two places.
+    // Successive sync slots alternate between two offsets.
     let slot =
         |counter| SyncSlot { uid: UID, number: SegmentNo(1), counter, sync_point: Sequence(0) };
     assert_eq!([1, 2, 3].map(|counter| slot(counter).offset()), [4608, 4096, 4608]);

@@ -1,5 +1,5 @@
-//! Data directories of real servers: which program and node they belong to, which log the server
-//! opens, and what each command does with them.
+//! Tests data directories of real servers: which program and node they belong to, which log the
+//! server opens, and what each command does with them.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -184,8 +184,8 @@ fn layouts_of_consul_and_vault_are_told_apart_from_nomads() {
     assert_eq!(layout["product"], "consul");
     assert_eq!(layout["node"], "1c6e2a3e-0000-4000-8000-000000000001");
     assert_eq!(layout["opened"], "by Consul, whatever raft_logstore says");
-    // The state of OpenBao looks like that of Vault, and this log has nothing that only OpenBao
-    // writes.
+    // OpenBao's `vault.db` looks like Vault's, and this log has no command that only OpenBao
+    // writes, so the directory is detected as Vault.
     let bao = unpack_dir(temp.path(), "openbao-raft", "openbao-raft");
     let vault = temp.path().join("vault");
     fs::create_dir_all(vault.join("raft")).expect("directories");
@@ -197,7 +197,7 @@ fn layouts_of_consul_and_vault_are_told_apart_from_nomads() {
 }
 
 #[test]
-fn a_membership_that_waits_for_the_next_start_is_shown() {
+fn inspect_shows_what_the_next_start_does_with_peers_json() {
     let temp = tempfile::tempdir().expect("directory");
     let dir = unpack_dir(temp.path(), "dkron-single", "dkron-single");
     let (_, report) = run_json(&["inspect", text(&dir)]);
@@ -287,7 +287,7 @@ fn a_migrated_log_beside_the_old_one_is_a_leftover_to_every_command() {
     let (code, report) = run_json(&["verify", text(&dir)]);
     assert_eq!((code, problem_codes(&report)), (3, vec![LEFTOVER]), "{report:#}");
     assert_eq!(report["source"]["format"], "fastlog");
-    // Both are logs of one node, which has one vote.
+    // Both logs belong to one node, so `compare` must not count them as two voters.
     let (code, report) = run_json(&["compare", text(&dir), text(&old)]);
     let left_out = &report["result"]["nodes"][1]["left_out"]["kind"];
     assert_eq!((code, left_out), (3, &"copy".into()), "{report:#}");

@@ -1,5 +1,5 @@
-//! raftlog does not touch a store that a running process has locked. It exits with 11 and names the
-//! process.
+//! Tests that raftlog refuses a store that a running process has locked: it exits with 11 and names
+//! the process.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -29,7 +29,8 @@ fn assert_locked(path: &Path, target: &Path) {
     assert_eq!(fs::read(path).expect("readable"), before);
 }
 
-/// Copies a redb fixture. Returns the directory of the copy, the copy, and a free path beside it.
+/// Copies a redb fixture. Returns the directory of the copy, the copy, and an unused path beside
+/// it.
 fn copy(archive: &str, name: &str) -> (tempfile::TempDir, PathBuf, PathBuf) {
     let dir = tempfile::tempdir().expect("temporary directory");
     let path = dir.path().join("raft.db");

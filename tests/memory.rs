@@ -1,5 +1,5 @@
-//! How much memory the commands use. It must stay small for a large log, and for a damaged file
-//! with a length that is larger than its data.
+//! Tests that the commands use little memory for a large log, and for a damaged file in which a
+//! length field is larger than the data.
 
 use std::fs::{self, OpenOptions};
 use std::os::unix::fs::FileExt;
@@ -16,8 +16,7 @@ use crate::support::etcd::{BASIC, SNAP, frames, segment, unpack, wal, write_spar
 use crate::support::raft_wal::{TWO_SEGMENTS, shortened_copy, unpacked};
 use crate::support::{self, ci_or_deep};
 
-/// The most resident memory that a command may use. The documentation promises 128 MiB for a log of
-/// 1 GiB.
+/// The most resident memory that a command may use, whatever the size of the log.
 const RESIDENT_MAX_KIB: u64 = 100 << 10;
 /// The most address space that a command may reserve, used or not. The program and its threads
 /// alone need almost as much.
@@ -25,11 +24,11 @@ const ADDRESS_SPACE_MAX_KIB: u64 = 700 << 10;
 /// The name of the first segment of etcd.
 const SEGMENT: &str = "0000000000000000-0000000000000000.wal";
 
-/// A shell starts the program. If the highest resident memory is not above this, only the shell was
+/// A shell starts the program. If the peak resident memory is not above this, only the shell was
 /// measured.
 const SHELL_MAX_KIB: u64 = 2_000;
 
-/// Runs raftlog. Returns its exit code, and its highest resident memory in KiB. If the run was too
+/// Runs raftlog. Returns its exit code, and its peak resident memory in KiB. If the run was too
 /// short to be measured, removes `target` and starts again.
 fn measure(arguments: &[&str], target: &Path) -> (i32, u64) {
     let run = |_| {
@@ -60,8 +59,8 @@ fn large_size() -> u64 {
 }
 
 /// Runs commands that read all of a store. Each must end with one of `exit_codes`, and within the
-/// memory limit. At the level `deep`, all commands run. At other levels, the length of `case`
-/// chooses a single command.
+/// memory limit. At the level `deep`, all commands run. At other levels, only one runs, chosen by
+/// the length of `case` so that it varies between cases.
 fn assert_small_memory(store: &Path, case: &str, exit_codes: &[i32]) {
     let dir = tempfile::tempdir().expect("directory");
     let [target, repaired] = ["target", "repaired"].map(|name| dir.path().join(name));
@@ -145,8 +144,8 @@ fn a_record_of_etcd_that_claims_to_be_large_takes_no_memory() {
         }
     }
     // Write records with correct checksums in which one field claims a huge length: the contents of
-    // an entry (type 2), the members in a snapshot marker (type 5), and a field that no state
-    // (type 3) has.
+    // an entry (type 2), the members in a snapshot marker (type 5), and an unknown field in a
+    // HardState (type 3).
     let metadata = [8, 1, 0x10, 2];
     let huge = [0xff, 0xff, 0xff, 0xff, 0xff, 0x3f];
     let entry = [&[8, 0, 0x10, 1, 0x18, 1, 0x22][..], &huge].concat();
@@ -158,8 +157,7 @@ fn a_record_of_etcd_that_claims_to_be_large_takes_no_memory() {
     }
 }
 
-/// Changes a BoltDB file: every page after the two meta pages says that four billion pages belong
-/// to it.
+/// Changes a BoltDB file: every page after the two meta pages claims four billion overflow pages.
 fn claim_overflow_pages(path: &Path) {
     let mut pages = fs::read(path).expect("read");
     for page in 2..pages.len() / 4_096 {

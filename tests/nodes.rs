@@ -77,7 +77,7 @@ fn broken_rules_have_the_same_severity_in_every_command() {
 }
 
 #[test]
-fn a_backup_judges_both_logs_of_a_directory() {
+fn a_backup_verifies_both_logs_of_a_directory() {
     let temp = tempfile::tempdir().expect("directory");
     unpack("compacted-server", temp.path());
     let raft = temp.path().join("nomad/server/raft");

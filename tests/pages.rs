@@ -42,8 +42,8 @@ fn zero_page(path: &Path, page: usize) {
     fs::write(path, log).expect("written");
 }
 
-/// Runs a command in `temp`. If the exit code must be another than 0, the comment of the command
-/// says so, as in `(exit 4)`.
+/// Runs a command in `temp`. It must exit with 0, unless its comment names another code, as in
+/// `(exit 4)`. Returns stdout and stderr.
 fn run(command: &str, temp: &Path) -> String {
     let binary = Path::new(env!("CARGO_BIN_EXE_raftlog")).parent().expect("a directory");
     let path = format!("{}:{}", binary.display(), std::env::var("PATH").unwrap_or_default());

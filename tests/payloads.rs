@@ -131,7 +131,7 @@ fn a_new_type_of_command_of_consul_has_a_name() {
     let log = dir.join("raft/raft.db");
     let mut bytes = std::fs::read(&log).expect("log");
     // The first byte of a command is its type. All commands in this log change keys: they have type
-    // 2, followed by an empty map. Turn them into type 44, a change of the census.
+    // 2, followed by an empty map. Turn them into type 44, Consul's `Census` request.
     let commands: Vec<usize> =
         (0..bytes.len() - 8).filter(|at| &bytes[*at..at + 4] == b"Data").collect();
     for at in commands {
@@ -153,7 +153,7 @@ fn statistics(dir: &Path) -> Value {
 }
 
 #[test]
-fn statistics_say_what_fills_a_log_and_which_releases_cannot_read_it() {
+fn statistics_show_what_fills_a_log_and_which_releases_cannot_read_it() {
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-bolt", temp.path());
     let dir = temp.path().join("nomad-bolt");

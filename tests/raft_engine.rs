@@ -25,7 +25,7 @@ use crate::support::{ci_or_deep, fixtures, migrate, peak_kib, raftlog, result_of
 /// The length of the header of each log file.
 const HEADER_BYTES: usize = 69;
 
-/// Runs a command that must exit with `code`. Returns its output, including errors.
+/// Runs a command that must exit with `code`. Returns stdout followed by stderr.
 #[track_caller]
 pub fn expect_exit(code: i32, arguments: &[&str]) -> String {
     let (out, err) = support::expect_exit(code, arguments);
@@ -89,7 +89,7 @@ fn a_damaged_batch_is_reported_and_corrected() {
 }
 
 #[test]
-fn a_corrected_header_of_a_file_is_one_place_with_wrong_bytes() {
+fn a_damaged_file_header_is_corrected_and_reported_once() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("rotated", dir.path());
     let newest = path.join("0000000000000004.raftlog");
@@ -187,14 +187,14 @@ fn a_region_with_which_tikv_does_not_start_is_reported() {
     expect_exit(0, &["verify", text(&path), "--group", "2"]);
     let target = dir.path().join("two");
     expect_exit(0, &["migrate", text(&path), text(&target), "--to", "fastlog", "--group", "2"]);
-    // Without the data of TiKV beside it, the log looks sound.
+    // Without TiKV's key-value database beside it, the log looks sound.
     expect_exit(0, &["verify", "--alone", text(&path.join("raft-engine"))]);
 }
 
 /// The test removes the last three batches of the log, as if they had been in a newer file that is
 /// gone. The rest of the log is sound.
 #[test]
-fn only_the_data_of_tikv_shows_that_the_newest_log_file_is_gone() {
+fn only_the_database_of_tikv_shows_that_the_newest_log_file_is_gone() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("tikv-store", dir.path());
     let file = path.join("raft-engine/0000000000000001.raftlog");
@@ -210,7 +210,7 @@ fn only_the_data_of_tikv_shows_that_the_newest_log_file_is_gone() {
 
 /// Before 6.1, TiKV stored its log in `raft`, a RocksDB database.
 #[test]
-fn the_states_beside_an_old_log_of_tikv_are_read_too() {
+fn region_states_are_also_read_beside_a_tikv_log_in_rocksdb() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("tikv-store", dir.path());
     let log = rocksdb::unpack(rocksdb::TIKV, dir.path());
@@ -223,7 +223,7 @@ fn the_states_beside_an_old_log_of_tikv_are_read_too() {
     let region = groups.iter().find(|group| group["group"] == "10").expect("region 10");
     assert_eq!((code, &said["source"]["layout"]["node"]), (1, &json!("4")), "{said:#}");
     assert_eq!(region["snapshot"]["index"], 20, "{region:#}");
-    // The data of TiKV and this log come from two different fixtures, so they contradict each
+    // The key-value database and this log come from two different fixtures, so they contradict each
     // other.
     assert!(
         expect_exit(1, &["verify", text(&path)]).contains("this region stops TiKV from starting")
@@ -373,7 +373,7 @@ fn a_rewrite_file_without_its_entries_is_not_called_sound() {
 }
 
 #[test]
-fn a_tikv_without_its_data_is_not_called_sound() {
+fn a_tikv_without_its_database_is_not_called_sound() {
     let dir = tempfile::tempdir().expect("directory");
     let store = unpacked("tikv-store", dir.path());
     fs::remove_dir_all(store.join("db")).expect("removed");

@@ -273,8 +273,8 @@ fn a_torn_tail_is_left_out_and_reported_with_its_consequence() {
     let dir = tempfile::tempdir().expect("directory");
     let whole = std::fs::read(unpacked(named("ghosts.db"), dir.path())).expect("file");
     let path = dir.path().join("torn");
-    // Cut inside the last record, inside the one before it, and inside two records with several
-    // entries.
+    // Truncate inside the last record, inside the one before it, and inside two records with
+    // several entries.
     for cut in [24_830, 24_790, 24_100, 23_000] {
         std::fs::write(&path, &whole[..cut]).expect("write");
         // The deletion at 24,715 makes entry 300 a ghost, which is an error.
@@ -310,7 +310,7 @@ fn zeros_inside_a_record_of_entries_are_a_torn_tail() {
     let mut bytes = entries(&[(1, 1), (2, 1)]);
     let mut torn = entries(&[(3, 1), (4, 1), (5, 1)]);
     let whole = torn.len();
-    // The head of a record has 9 bytes, and each of these entries has 26.
+    // The header of a record has 9 bytes, and each of these entries has 26.
     torn.truncate(9 + 26);
     torn.resize(whole + 4096, 0);
     bytes.extend(torn);
@@ -318,7 +318,7 @@ fn zeros_inside_a_record_of_entries_are_a_torn_tail() {
     let said = json(3, &["inspect", "--json", text(&path)]);
     assert_eq!(said["result"]["groups"][0]["last_index"], 2);
     let torn = findings(&said, TORN_TAIL);
-    // The first of the three entries is there, but its end could be missing, too.
+    // The first of the three entries looks complete, but the zeros may have replaced its end.
     assert!(torn[0].1.contains("0 of the 3 entries in the last record"), "{torn:?}");
 }
 
@@ -328,7 +328,8 @@ fn damage_before_other_records_is_not_a_torn_tail_and_stops_a_migration() {
     let whole = std::fs::read(unpacked(named("plain.db"), dir.path())).expect("file");
     let path = dir.path().join("log");
     // Damage the number of entries in a record, the length of the first entry, and the marker of a
-    // record. The head of a record has 9 bytes. The length of an entry follows its first 17 bytes.
+    // record. The header of a record has 9 bytes. The length of an entry follows its first 17
+    // bytes.
     for (at, byte) in [(770, 0xff), (9 + 17 + 2, 0x7f), (769, b'x')] {
         let mut bytes = whole.clone();
         bytes[at] = byte;
@@ -408,8 +409,8 @@ fn repair_finds_the_next_entry_inside_a_damaged_record() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked(named("plain.db"), dir.path());
     let bytes = std::fs::read(&path).expect("file");
-    // Damage to the length of entry 3, to the marker of a record, and to the number of its entries,
-    // each with the entries that are lost.
+    // Each case has an offset, the byte to write there, and the entries that are lost. They damage
+    // the length of entry 3, the marker of a record, and its number of entries.
     let cases: [(usize, u8, &[u64]); 3] =
         [(205 + 17 + 2, 0x7f, &[2, 3]), (769, b'x', &[8]), (770, 0xff, &[])];
     for (at, byte, lost) in cases {
@@ -486,13 +487,13 @@ fn a_file_that_a_process_has_open_for_writing_is_refused() {
     drop(reader);
 }
 
-/// The jobs that Dkron starts may have its files open, too. The numbers of processes begin again at
-/// 1 when they are used up, so a job may have a lower number than its server.
+/// The jobs that Dkron starts may have its files open, too. Process ids wrap around, so a job may
+/// have a lower pid than its server.
 #[test]
 fn the_server_is_named_and_not_a_program_that_it_started() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked(named("plain.db"), dir.path());
-    // The server gets the number 501, and its job 101.
+    // The server gets pid 501, and its job 101.
     let script = r#"
         last=/proc/sys/kernel/ns_last_pid
         echo 500 > $last || exit 99
@@ -506,7 +507,7 @@ fn the_server_is_named_and_not_a_program_that_it_started() {
     let done = output.ok().map(|output| result_of(&output));
     match done.filter(|(code, _, err)| *code != 99 && !err.contains("unshare")) {
         Some((_, _, err)) => assert!(err.contains("in use by sh (pid 501)"), "{err}"),
-        None => println!("skipped: the numbers of processes cannot be chosen here"),
+        None => println!("skipped: process ids cannot be chosen here"),
     }
 }
 

@@ -62,12 +62,11 @@ fn every_bundled_directory_matches_the_dump_of_its_library() {
 fn a_sealed_segment_and_a_tail_are_one_log() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked(&TWO_SEGMENTS, dir.path());
-    // The current term in this fixture was changed by hand. It is lower than the term of the last
-    // entry.
+    // The current term in this fixture is deliberately lower than the term of the last entry.
     let said = json(1, &["verify", "--json", text(&path)]);
     assert_eq!(codes(&said), [WRONG_HARD_STATE]);
     let records = support::inspect_records(&path, &[0]);
-    // The finding has the place of the last entry.
+    // The finding points to the last entry in the file.
     let last = records.iter().rfind(|line| line["record_kind"] == "entry").expect("an entry");
     assert_eq!(said["findings"][0]["index"], 401);
     assert_eq!(said["findings"][0]["place"], last["place"]);
@@ -184,7 +183,7 @@ fn a_torn_tail_is_a_warning_and_damage_before_it_stops_a_migration() {
     cut.resize(65_536, 0);
     fs::write(torn.join(tail), &cut).expect("write");
     let said = json(3, &["verify", "--json", text(&torn)]);
-    // The cut removes entry 401, the only one whose term is higher than the current term.
+    // The truncation removes entry 401, the only one whose term is higher than the current term.
     assert_eq!(codes(&said), [TORN_TAIL]);
     let target = migrate_with_warnings(&torn, dir.path().join("kept"), "raft-wal", &[]);
     expect_exit(0, &["verify", text(&target)]);
@@ -199,8 +198,8 @@ fn a_torn_tail_is_a_warning_and_damage_before_it_stops_a_migration() {
     assert!(!target.exists());
 }
 
-/// After a migration, a server writes to the log that raftlog made. If a crash interrupts a write
-/// there, the traces are the same as in the server's own logs.
+/// After a migration, a server writes to the log that raftlog made. A write that a crash interrupts
+/// there must look the same as in the server's own logs.
 #[test]
 fn a_torn_write_in_a_converted_segment_is_not_an_incomplete_copy() {
     let dir = tempfile::tempdir().expect("directory");
@@ -249,7 +248,7 @@ fn one_wrong_byte_in_a_converted_log_is_damage_and_not_a_torn_write() {
         let said = json(1, &["verify", "--json", text(&wal)]);
         assert!(codes(&said).contains(&DAMAGE.to_owned()), "{at}: {said:#}");
         let out = dir.path().join(format!("{at}"));
-        // Byte 32 is in the head of a frame, where a wrong byte can be corrected.
+        // Byte 32 is in the header of a frame, where a wrong byte can be corrected.
         let code = if at == 32 { 3 } else { 4 };
         expect_exit(code, &["repair", text(&wal), "--out", text(&out)]);
     }
@@ -268,8 +267,8 @@ fn a_log_without_its_tail_is_an_error_and_not_an_empty_log() {
         let names = files(wal).into_iter().map(|(path, _)| path);
         names.filter(|path| path.extension().is_some_and(|end| end == "wal")).max().expect("a tail")
     };
-    // This log has only one segment. Its first entry is 151, because the server deleted the others.
-    // So the segment was not empty.
+    // The only segment of this log begins at entry 151, because the server deleted the earlier
+    // entries. That proves that the segment was not empty.
     let prefix = unpacked(named("wal-prefix"), dir.path());
     let two = unpacked(&TWO_SEGMENTS, dir.path());
     for (name, source, len_bytes) in [
@@ -290,8 +289,8 @@ fn a_log_without_its_tail_is_an_error_and_not_an_empty_log() {
         let (out, _) = expect_exit(1, &["migrate", text(&wal), text(&target), "--to", "boltdb"]);
         assert!(out.contains(MISSING_FILES) && !target.exists(), "{name}: {out}");
     }
-    // A new segment is empty until the next entry arrives. If its file was changed after it was
-    // created, it has lost entries.
+    // A new segment is empty until the next entry arrives. If its mtime is later than its creation,
+    // it has lost entries.
     let wal = shortened_copy(&two, &dir.path().join("full"));
     let tail = tail_of(&wal);
     fs::write(&tail, vec![0; 1 << 16]).expect("zeroed");
@@ -307,7 +306,7 @@ fn a_log_without_its_tail_is_an_error_and_not_an_empty_log() {
         let file = fs::File::options().write(true).open(path).expect("opened");
         file.set_modified(time).expect("changed");
     };
-    // The files of this copy were all written just now, so their times prove nothing.
+    // The files of this copy were all written just now, so their mtimes prove nothing.
     expect_exit(0, &["verify", "--strict", text(&wal)]);
     let first = wal.join("00000000000000000001-0000000000000000.wal");
     touch(&first, sealed);
@@ -384,7 +383,8 @@ fn one_wrong_byte_in_the_list_of_segments_does_not_give_an_empty_log() {
             ["db", "repaired"].map(|end| dir.path().join(format!("{name}.{end}")));
         expect_exit(1, &["migrate", text(&wal), text(&target), "--to", "boltdb"]);
         assert!(!target.exists(), "{name}");
-        // A wrong letter in the list is corrected. A wrong letter in the key of the list is not.
+        // A wrong letter in the list is corrected. A wrong letter in the BoltDB key under which the
+        // list is stored is not.
         let (code, open_end) = if name == "key" { (4, true) } else { (3, false) };
         let said = json(code, &["repair", "--json", text(&wal), "--out", text(&repaired)]);
         assert_eq!(said["result"]["open_end"], open_end, "{name}: {said:#}");
@@ -432,7 +432,7 @@ fn a_sealed_segment_without_an_entry_is_described_in_a_sentence() {
     let path = unpacked(&TWO_SEGMENTS, dir.path());
     let list = path.join("wal-meta.db");
     let mut bytes = fs::read(&list).expect("read");
-    // The list is JSON in a page without a checksum. The last index of sealed segments becomes 0.
+    // The list is JSON in a page without a checksum. Set the last index of each segment to 0.
     let name = b"\"MaxIndex\":";
     let found: Vec<usize> = bytes
         .windows(name.len())

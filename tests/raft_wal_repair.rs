@@ -177,7 +177,7 @@ fn a_missing_segment_costs_only_its_own_entries() {
     let segments = damaged.segments();
     fs::remove_file(&segments[1]).expect("removed");
     let outcome = damaged.repair();
-    // `repair` must report the loss, because raft-wal would begin a new segment without a message.
+    // `repair` must report the loss, because raft-wal would silently begin a new segment.
     assert_eq!(outcome.code, 4, "{}", outcome.said);
     assert_eq!(outcome.said["result"]["open_end"], true);
     damaged.assert_first_entries(&outcome, 200);
@@ -195,7 +195,7 @@ fn without_a_list_of_segments_the_entries_are_recovered_but_not_the_vote() {
     let damaged = CopiedLog::of(&TWO_SEGMENTS);
     let meta = damaged.path.join("wal-meta.db");
     let mut bytes = fs::read(&meta).expect("metadata");
-    // In each step, less is left of the database: only its two headers, a shorter file, an empty
+    // In each step, less is left of the database: only its two meta pages, a shorter file, an empty
     // file, and at last nothing.
     bytes[2 * 4096..].fill(0);
     let steps = [

@@ -1,5 +1,5 @@
 //! Checks the README and the pages in `docs/`: their examples and scripts run as they are printed,
-//! their tables are correct, and their links lead somewhere.
+//! their tables are correct, and their links are not broken.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -233,14 +233,14 @@ fn pages() -> Vec<(PathBuf, String)> {
     paths.map(|path| (path.clone(), fs::read_to_string(path).expect("a page"))).collect()
 }
 
-/// What a link has after its `#` to lead to a heading.
+/// The anchor of a heading, as it appears after the `#` of a link.
 fn anchor(heading: &str) -> String {
     let kept = heading.chars().filter(|c| c.is_alphanumeric() || matches!(c, ' ' | '-' | '_'));
     kept.collect::<String>().to_lowercase().replace(' ', "-")
 }
 
 #[test]
-fn links_between_pages_lead_somewhere() {
+fn links_between_pages_are_not_broken() {
     for (page, text) in pages() {
         for link in text.split("](").skip(1).filter_map(|rest| rest.split(')').next()) {
             let (file, heading) = link.split_once('#').unwrap_or((link, ""));
@@ -273,7 +273,7 @@ fn shell_words(line: &str) -> Vec<String> {
                 word.get_or_insert_default();
             }
             (None, '|' | '>' | '<' | '&' | '#' | ';') => break,
-            // Two blanks separate a command from its explanation.
+            // Two spaces separate a command from its explanation.
             (None, ' ') if rest.peek() == Some(&' ') => break,
             (None, ' ') => words.extend(word.take()),
             (_, c) => word.get_or_insert_default().push(c),
@@ -284,7 +284,7 @@ fn shell_words(line: &str) -> Vec<String> {
 }
 
 #[test]
-fn every_command_in_the_pages_and_in_help_is_one_that_raftlog_takes() {
+fn every_command_in_the_pages_and_in_help_parses() {
     let mut pages = pages();
     let examples = "src/cli/examples.txt";
     pages.push((examples.into(), page(examples)));
@@ -337,7 +337,7 @@ fn the_tables_of_exit_codes_and_snapshot_commands_are_complete() {
 }
 
 #[test]
-fn every_format_has_a_section_and_a_row_that_is_true() {
+fn every_format_has_a_section_and_a_correct_table_row() {
     let (readme, formats) = (page("README.md"), page("docs/formats.md"));
     let word = |does: bool| if does { "yes" } else { "no" };
     for format in Format::ALL {

@@ -48,7 +48,7 @@ fn the_most_complete_node_is_kept_and_gets_its_peers_json() {
     assert!(!err.contains("say which member the node is"), "{err}");
 }
 
-/// A node that cannot be read may have the newest entries. The recovery would give them up, because
+/// A node that cannot be read may have the newest entries. The recovery would lose them, because
 /// the operator then empties the directories of the other nodes.
 #[test]
 fn a_damaged_node_must_be_repaired_before_the_recovery() {
@@ -78,7 +78,7 @@ fn a_damaged_node_must_be_repaired_before_the_recovery() {
 }
 
 #[test]
-fn a_node_without_its_log_is_not_to_be_repaired() {
+fn repair_is_not_suggested_for_a_node_without_its_log() {
     let temp = tempfile::tempdir().expect("directory");
     unpack("dkron-3node", temp.path());
     let [n1, n2] = ["n1", "n2"].map(|node| temp.path().join("dkron-3node").join(node));
@@ -127,7 +127,7 @@ fn recover_names_the_flag_of_etcd_and_refuses_unknown_programs() {
 /// `recover` tells the operator to move the data directories of all other nodes away. A directory
 /// that is not a node of this cluster must not be among them.
 #[test]
-fn recover_takes_neither_a_node_of_another_cluster_nor_a_copy() {
+fn recover_refuses_a_node_of_another_cluster_and_a_copy() {
     let temp = tempfile::tempdir().expect("directory");
     let [a, b] = ["a", "b"].map(|name| temp.path().join(name));
     for dir in [&a, &b] {

@@ -112,7 +112,7 @@ fn source_and_target_have_separate_flags_for_their_schemas() {
     assert!(!err.contains("--redb-logs-table"), "{err}");
     let (out, _) = run(&["inspect", "--json", text(&into)]);
     assert!(out.contains("table logs: u64"), "{out}");
-    // If the source is no redb file, `--redb-schema` describes the target.
+    // If the source is not a redb file, `--redb-schema` describes the target.
     let fastlog = migrate(&path, dir.path().join("x.fastlog"), "fastlog", &[]);
     let other = dir.path().join("other.redb");
     let command = ["migrate", text(&fastlog), text(&other), "--to", "redb"];

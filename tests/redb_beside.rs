@@ -1,6 +1,6 @@
 //! Tests redb files in which a vote or another record is in a table beside the log, and the table
-//! has a name that raftlog does not know. raftlog must give the record to the right group, and must
-//! not lose it without a message.
+//! has a name that raftlog does not know. raftlog must assign the record to the right group, and
+//! must not drop it silently.
 
 use std::path::{Path, PathBuf};
 
@@ -72,7 +72,7 @@ fn votes(path: &Path, flags: &[&str]) -> Vec<(Value, Value, Value)> {
 }
 
 #[test]
-fn a_known_table_name_for_votes_does_not_prove_a_project() {
+fn the_vote_is_read_if_only_its_table_has_a_known_name() {
     // The project is unknown, but one of its tables has the name that a known project uses.
     for logs in ["raft_logs", "entries", "log_entries_2"] {
         let file = RedbFile::new().with_log(logs, 9);
@@ -158,7 +158,7 @@ fn a_table_with_bytes_as_keys_is_written_back_with_that_type() {
 }
 
 #[test]
-fn tables_of_a_project_before_its_first_entry_are_an_empty_log() {
+fn empty_tables_of_a_known_project_are_an_empty_log() {
     let file = RedbFile::new().with_log("raft_log", 0);
     let (path, _dir) = file.with_table::<&str>("raft_meta", []).close();
     let (code, shown) = run_json(&["inspect", text(&path)]);
@@ -181,7 +181,7 @@ fn a_wrong_schema_is_not_reported_as_damage() {
 
 #[test]
 fn the_choice_between_two_logs_is_also_reported_in_json() {
-    // An empty table is no second log.
+    // An empty table is not a second log.
     let (path, _dir) = RedbFile::new().with_log("first", 9).with_table::<u64>("x", []).close();
     assert_eq!(run_json(&["inspect", text(&path)]).0, 0);
     let (path, _dir) = RedbFile::new().with_log("first", 9).with_log("another", 7).close();

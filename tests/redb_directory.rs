@@ -25,8 +25,8 @@ fn result(codes: &[i32], arguments: &[&str]) -> Value {
     shown["result"].clone()
 }
 
-/// Makes a directory as the program nodedb has it, with three groups. The files are copies of one
-/// file that nodedb wrote.
+/// Creates a directory with the layout of the program nodedb, with three groups. The files are
+/// copies of one file that nodedb wrote.
 fn nodedb(dir: &Path) -> PathBuf {
     let raft = dir.join("raft");
     std::fs::create_dir(&raft).expect("directory");
@@ -45,7 +45,7 @@ struct Rows {
     records: Vec<(String, Vec<u8>)>,
 }
 
-/// The rows of every file in a directory by the name of the file, read with the package redb.
+/// The rows of every file in a directory by the name of the file, read with the redb crate.
 fn contents(dir: &Path) -> BTreeMap<String, Rows> {
     let mut all = BTreeMap::new();
     for file in std::fs::read_dir(dir).expect("directory") {
@@ -251,7 +251,7 @@ fn a_directory_is_repaired_file_by_file_and_losses_are_reported() {
     let whole = result(&[0], &["repair", text(&raft), "--out", text(&into)]);
     assert_eq!(whole["entries"], 720);
     assert_eq!(contents(&into), sound);
-    // Damage a page of one file, and the header of another. A page of entries begins with a 1.
+    // Damage a page of one file, and the header of another. The first byte of a leaf page is 1.
     change(&raft.join("group-7.redb"), |bytes| {
         let at = (0..bytes.len() / 4096).rev().find(|page| bytes[page * 4096] == 1);
         bytes[at.expect("a leaf") * 4096 + 100] ^= 1;
@@ -289,7 +289,7 @@ fn a_directory_is_repaired_file_by_file_and_losses_are_reported() {
 fn entries_are_listed_beside_a_group_that_cannot_be_read() {
     let dir = tempfile::tempdir().expect("directory");
     let raft = nodedb(dir.path());
-    // The header describes the last two commits. Damage both descriptions.
+    // Damage both commit slots in the header.
     change(&raft.join("group-7.redb"), |bytes| {
         bytes[64..192].fill(0xaa);
         bytes[192..320].fill(0x55);

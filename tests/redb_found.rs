@@ -45,7 +45,7 @@ fn foreign_tables() -> [(&'static str, Rows); 4] {
         ("sessions", rows(|id| [&[1], &*varint_of(id), &[1, 4], b"anna"].concat())),
         // Only numbers in postcard.
         ("tickets", rows(|id| [&[1, 7], &*varint_of(id), &[u8::from(id % 3 == 0)]].concat())),
-        // Three numbers and a text in protobuf.
+        // Three numbers and a string in protobuf.
         ("messages", rows(|id| [&[8, 2, 16, 1, 24], &*varint_of(id), &[34, 2], b"hi"].concat())),
         // JSON objects with `index`, `term` and a field that entries do not have.
         (
@@ -253,7 +253,7 @@ fn a_log_with_few_entries_is_found_by_a_matching_vote() {
 #[test]
 fn one_wrong_term_in_many_entries_is_reported() {
     let dir = tempfile::tempdir().expect("directory");
-    // The wrong term, its entry counted from 0, and the number of entries.
+    // The wrong term, the position of its entry from 0, and the number of entries.
     for (term, at, last) in [(90, 40, 80), (2, 40, 80), (90, 79, 80), (90, 0, 80), (90, 29, 30)] {
         let mut rows = openraft_postcard(last);
         rows[at].1[0] = term;
@@ -262,7 +262,7 @@ fn one_wrong_term_in_many_entries_is_reported() {
         write_redb(&path, &[("mine", rows)], &[("state", votes)]);
         let (code, out, err) = run(&["verify", text(&path)]);
         assert!(code == 1 || code == 3, "{term} at {at}: {code} {out}{err}");
-        // The codes for broken rules of Raft begin with R10.
+        // The codes for violations of Raft's invariants begin with R10.
         assert!(out.contains("R10"), "{out}");
     }
 }
@@ -328,7 +328,7 @@ fn members_are_only_shown_if_every_change_can_be_decoded() {
     // raftlog does not decode this type of change, so any member may have changed.
     let (members, text) = shown("undecoded", (2, &[8, 1, 16, 0, 24, 1]), "raftpb");
     assert!(members.is_null() && text.contains("members    not known"), "{text}");
-    // raft-rs stores the first members in another record, which this file does not have.
+    // raft-rs stores the initial members in another record, which this file does not have.
     let (members, text) = shown("raft-rs", (1, &[8, 3, 24, 3]), "eraftpb");
     assert!(members.is_null() && text.contains("members    not known"), "{text}");
 }

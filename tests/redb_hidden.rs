@@ -1,5 +1,5 @@
-//! Tests redb files in which damage hides which table is the log. raftlog must say if a vote or a
-//! group may be lost, and must correct a single wrong bit.
+//! Tests redb files in which damage hides which table is the log. raftlog must report if a vote or
+//! a group may be lost, and must correct a single wrong bit.
 
 use std::path::{Path, PathBuf};
 
@@ -199,7 +199,7 @@ fn one_wrong_bit_in_any_page_is_corrected() {
 }
 
 #[test]
-fn without_the_list_of_tables_repair_does_not_call_the_state_newest() {
+fn without_the_list_of_tables_repair_does_not_report_the_state_as_newest() {
     let dir = tempfile::tempdir().expect("directory");
     // The last fields are the number of entries that repair must save, and whether the program
     // closed the file.
@@ -213,8 +213,8 @@ fn without_the_list_of_tables_repair_does_not_call_the_state_newest() {
         let (code, shown, _) = repaired(&broken, &[]);
         assert_eq!(code, 4, "{name}: {shown}");
         let state = &shown["result"]["state"];
-        // If the file was closed, the newest vote is found, but no checksum is left to confirm its
-        // page.
+        // If the file was closed, the newest vote is found, but the checksum of its page was lost
+        // with the list of tables.
         assert!(state != "newest" && (!was_closed || state == "unproven"), "{name}: {state}");
         assert!(shown["result"]["entries"].as_u64() >= Some(entries_min), "{name}: {shown}");
     }

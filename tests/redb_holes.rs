@@ -1,5 +1,5 @@
-//! Tests the migration and the repair of redb logs that have holes, that begin at another index
-//! than their purge mark says, or that the target cannot hold unchanged. The purge mark is the last
+//! Tests the migration and the repair of redb logs that have holes, whose first index does not
+//! follow their purge mark, or that the target cannot hold unchanged. The purge mark is the last
 //! index that the server deleted from the beginning of its log.
 
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use crate::support::codes::{FALLING_TERM, UNKNOWN_MEMBERS};
 use crate::support::redb_made::{Rows, openraft_json, openraft_vote, write_redb};
 use crate::support::{run_json, text};
 
-/// Writes a log of openraft that begins at `first`, has none of the entries `without`, and has the
+/// Writes a log of openraft that begins at `first`, lacks the indexes in `without`, and has the
 /// purge mark `purged`.
 fn write_log(dir: &Path, first: u64, without: &[u64], purged: Option<u64>) -> PathBuf {
     let path = dir.join("log.redb");
@@ -76,8 +76,8 @@ fn a_hole_between_the_purge_mark_and_the_first_entry_is_refused() {
     assert!(!into.exists());
 }
 
-/// Migrates twice: as a dry run, and really. Both must exit with the same code. Returns this code
-/// and the JSON of the real run.
+/// Runs a migration as a dry run and then as a real run. Both must exit with the same code. Returns
+/// this code and the JSON of the real run.
 fn migrated(from: &Path, into: &Path, flags: &[&str]) -> (i32, Value) {
     let command = [&["migrate", text(from), text(into)], flags].concat();
     let (planned, plan) = run_json(&[&command[..], &["--dry-run"]].concat());

@@ -1,6 +1,6 @@
 //! Tests `repair` for redb files that lost pages of their list of tables. The list has the name of
-//! each table and the place of its root page, which leads to all rows. No log may be lost, and none
-//! may get a name or a vote that cannot be proven.
+//! each table and the number of its root page. No log may be lost, and none may get a name or a
+//! vote that cannot be proven.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -34,7 +34,7 @@ fn logs(path: &Path) -> Logs {
     store.groups().expect("groups").into_iter().map(read).collect()
 }
 
-/// The live pages whose kind `fits`: the offset of each, and the last index in it.
+/// The live pages whose kind is accepted by `fits`: the offset of each, and the last index in it.
 fn live_pages(path: &Path, fits: impl Fn(&str) -> bool) -> Vec<(usize, Option<u64>)> {
     let is_wanted = |record: &Value| {
         record["status"] == "live" && record["record_kind"].as_str().is_some_and(&fits)
@@ -231,7 +231,7 @@ fn a_truncated_file_is_recovered_as_one_log_with_holes() {
     }
 }
 
-/// If both commits in the header are damaged, `repair` tries every list of tables in the file.
+/// If both commit slots in the header are damaged, `repair` tries every list of tables in the file.
 /// There may be many old lists.
 #[test]
 fn many_old_lists_of_tables_are_read_quickly() {
@@ -252,7 +252,7 @@ fn many_old_lists_of_tables_are_read_quickly() {
     let mut bytes = std::fs::read(&path).expect("file");
     let list = bytes[page..page + 4096].to_vec();
     (0..1_000).for_each(|_| bytes.extend_from_slice(&list));
-    // Damage the two commits in the header.
+    // Damage both commit slots in the header.
     bytes[64..192].fill(0xaa);
     bytes[192..320].fill(0x55);
     std::fs::write(&path, bytes).expect("written");
@@ -318,7 +318,7 @@ fn write_groups(path: &Path) {
 }
 
 #[test]
-fn no_log_is_lost_with_any_page_of_a_long_list_of_tables() {
+fn no_log_is_lost_whichever_page_of_a_long_list_of_tables_is_damaged() {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("many.redb");
     write_groups(&path);
@@ -329,7 +329,8 @@ fn no_log_is_lost_with_any_page_of_a_long_list_of_tables() {
         .iter()
         .map(|page| assert_all_recovered(&sound, &repaired(dir.path(), &path, *page)))
         .collect();
-    // The first page is the root of the list. Its names are also in the pages below it.
+    // The first page is the root of the list. It is a branch page, so its leaves still have every
+    // name.
     assert_eq!(renamed[0], 0, "{renamed:?}");
 }
 
@@ -418,7 +419,7 @@ fn an_older_state_of_a_log_is_not_recovered_as_another_log() {
 /// Without a sound commit, `repair` reads every version of each table that an old list names. It
 /// must find the newest vote even if there are many versions of a log with a large entry.
 #[test]
-fn the_newest_vote_is_found_behind_many_old_versions_of_a_large_log() {
+fn the_newest_vote_is_found_after_many_old_versions_of_a_large_log() {
     const ENTRY_BYTES: usize = 1 << 20;
     let dir = tempfile::tempdir().expect("a directory");
     let [old, new] = [3, 9].map(|term| {
@@ -428,8 +429,8 @@ fn the_newest_vote_is_found_behind_many_old_versions_of_a_large_log() {
         write_bolt_entries(&path, &[entry], Some(Vote { term: Some(Term(term)), candidate }));
         support::migrate_with_warnings(&path, path.with_extension("redb"), "redb", &[])
     });
-    // Returns the list of tables, and where it names the root page of the table with this number of
-    // rows. The number of the root page is there, and then its checksum.
+    // Returns the page with the list of tables, and the offset in it of the root pointer (page
+    // number, then checksum) of the table that has `rows` rows.
     let list_of = |path: &Path, rows: u8| {
         let [at] = list_pages(path)[..] else { panic!("one page") };
         let list = std::fs::read(path).expect("file")[at..at + 4096].to_vec();
@@ -443,7 +444,7 @@ fn the_newest_vote_is_found_behind_many_old_versions_of_a_large_log() {
     let (list, log) = list_of(&old, 1);
     // Together, the versions are 20 times as large as the file.
     for version in 0..20 * bytes.len() / ENTRY_BYTES {
-        // With another checksum, the list names another version of the log.
+        // A different checksum makes the root pointer look like another version of the log.
         let mut list = list.clone();
         list[log + 8..log + 16].copy_from_slice(&version.to_le_bytes());
         bytes.extend(list);
@@ -457,7 +458,7 @@ fn the_newest_vote_is_found_behind_many_old_versions_of_a_large_log() {
     bytes.extend(&std::fs::read(&new).expect("file")[vote..vote + 4096]);
     list[records..records + 8].copy_from_slice(&number.to_le_bytes());
     bytes.extend(list);
-    // Damage the two commits in the header.
+    // Damage both commit slots in the header.
     bytes[64..192].fill(0xaa);
     bytes[192..320].fill(0x55);
     let (path, out) = (dir.path().join("damaged.redb"), dir.path().join("out.redb"));

@@ -179,8 +179,8 @@ fn keys_of_group_and_text_are_read_from_files_of_both_redb_versions() {
     write_broker!(redb2, &older);
     write_broker!(redb, &newer);
     for path in [older, newer] {
-        // raftlog does not know the encoding, so it refuses the file with a list of its tables
-        // until flags name the log.
+        // raftlog does not know the encoding, so it refuses the file and lists its tables, unless
+        // flags name the log.
         let (code, _, err) = support::result_of(&support::raftlog(["inspect", text(&path)]));
         assert_eq!(code, 10, "{err}");
         for table in ["raft_log: (u64,u64)", "raft_meta: (u64,&str)", "raft_groups: &str"] {

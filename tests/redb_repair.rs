@@ -186,9 +186,9 @@ fn purged_entries_do_not_come_back() {
 }
 
 #[test]
-fn rows_in_an_unknown_encoding_are_not_recovered_from_old_pages() {
+fn rows_in_an_unknown_encoding_are_not_recovered_from_orphaned_pages() {
     let dir = tempfile::tempdir().expect("directory");
-    // Without its root page, a log can only be recovered from old pages.
+    // Without its root page, a log can only be recovered from orphaned pages.
     let path = without_pages(dir.path(), "redb-real", "real-tatara-full", &[69_632]);
     let out = dir.path().join("raw.redb");
     let flags = ["--redb-logs-table", "raft_log", "--redb-codec", "raw"];
@@ -281,8 +281,8 @@ fn repair_does_not_call_a_log_complete_if_verify_finds_errors() {
         format!(r#"{{"leader_id":{{"term":{term},"node_id":1}},"index":{index}}}"#)
     };
     let with = |name: &str, key: &str, value: &str| with_record(dir.path(), name, key, value);
-    // What is wrong, its file, the code of the finding, and the exit code and the state of the
-    // repair.
+    // The name of the case, its file, the code of the finding, and the exit code and `state` that
+    // `repair` reports.
     for (name, path, code, exit, state) in [
         ("vote", with("vote", "vote", r#"{"leader"#), IMPOSSIBLE_VALUE, 4, "lost"),
         ("other-term", with("other-term", "committed", &id(9, 20)), OTHER_TERM, 1, "newest"),
@@ -311,7 +311,7 @@ fn repair_does_not_call_a_log_complete_if_verify_finds_errors() {
 fn if_the_newest_commit_is_zeroed_the_report_says_that_it_is_lost() {
     let dir = tempfile::tempdir().expect("directory");
     let mut bytes = std::fs::read(support::redb("redb-real", "real-sorock-unclean")).expect("file");
-    // The header has the two latest commits, and says which one is newer.
+    // The header has two commit slots. The lowest bit of byte 9 selects the newer one.
     let at = 64 + 128 * usize::from(bytes[9] & 1);
     bytes[at..at + 128].fill(0);
     let path = dir.path().join("zeros.redb");
@@ -326,7 +326,7 @@ fn damage_in_the_header_alone_is_reported_and_loses_no_entry() {
     let dir = tempfile::tempdir().expect("directory");
     let slots = dir.path().join("slots.redb");
     let mut bytes = std::fs::read(support::redb("redb-damaged", "dmg-slot")).expect("file");
-    // The newest commit in the header has a wrong byte. Damage its checksum too.
+    // The newer commit slot already has a wrong byte. Damage its checksum too.
     bytes[192 + 112..192 + 120].fill(0xa5);
     std::fs::write(&slots, bytes).expect("written");
     let bundled = |name| support::redb("redb-damaged", name);
@@ -350,8 +350,8 @@ fn damage_in_the_header_alone_is_reported_and_loses_no_entry() {
     }
 }
 
-/// The first page names the file format. Without it, `repair` has to find the format in the other
-/// pages, because a program for one format cannot open the other.
+/// The first page has the format version. Without it, `repair` must infer the version from the
+/// other pages, because a program that uses one version cannot open the other.
 #[test]
 fn a_file_without_its_first_page_is_repaired_in_its_own_format() {
     let dir = tempfile::tempdir().expect("directory");

@@ -91,7 +91,7 @@ fn assert_entries(opened: &Opened, group: &GroupId, lines: &[&Value], name: &str
         if let Some(kind) = line.get("type") {
             assert_eq!(entry.kind_code.map(u64::from), kind.as_u64(), "{name}");
         }
-        // The entries in these two files do not say their kind, although the dumps do.
+        // The entries in these two files do not store their kind, although the dumps list one.
         let has_kind = !matches!(name, "json-str" | "real-sorock-unclean");
         if let Some(kind) = kind_in_dump(line).filter(|_| has_kind) {
             assert_eq!(entry.kind.as_str(), kind, "{name} at {}", entry.index);
@@ -291,7 +291,7 @@ fn entries_in_postcard_are_only_found_with_a_vote() {
         let opened = open_with(&path, schema).expect("opens");
         assert_eq!(entries(&opened, &GroupId::Unnamed).len() as u64, rows);
     }
-    // The usual name of a log does not make its table a log.
+    // A typical name such as `logs` is not enough to make a table a log.
     let path = dir.path().join("named.redb");
     let noise = (1..40u64).map(|key| (key, key.to_string().into_bytes())).collect::<Vec<_>>();
     write_with_vote(&path, &[("raft_logs", &noise), ("logs", &noise)]);
@@ -525,7 +525,7 @@ fn a_directory_with_a_file_for_each_group_is_one_store() {
     assert_eq!(names, ["1", "12", "7"]);
     for group in &groups {
         assert_eq!(entries(&all, group), entries(&one, &GroupId::Unnamed));
-        // Ignore the note, which says only that the file is one of several.
+        // Ignore `note`, which records only that the file is one of several.
         let state_in_all = LogState { note: Default::default(), ..state(&all, group) };
         assert_eq!(state_in_all, state(&one, &GroupId::Unnamed));
     }

@@ -21,12 +21,12 @@ use crate::support::{raftlog, result_of, text};
 const PAGE: usize = 4096;
 /// Bytes of the header at the beginning of each page.
 const PAGE_HEADER_BYTES: usize = 16;
-/// Bytes of a meta. A meta describes a commit, and leads to all its pages. Each of the first two
-/// pages of a file has a meta.
+/// Bytes of a meta, the record that describes a commit and points to its root page. Each of the
+/// first two pages of a file has one.
 const META_BYTES: usize = 64;
-/// The type of pages with rows.
+/// The page type of leaves, which hold the rows.
 const LEAF: u8 = 2;
-/// The type of pages that lead to other pages.
+/// The page type of branches, which point to other pages.
 const BRANCH: u8 = 1;
 
 /// The entries of a log that opens without damage.
@@ -157,8 +157,8 @@ fn a_damaged_page_loses_only_its_entries_and_they_are_reported() {
             let count = |name: &str| outcome.result[name].as_u64().expect("a count");
             from_old_pages += count("from_commit_before") + count("from_orphans");
         }
-        // BoltDB leaves old copies of changed pages in the file. The logs 2 and 7 have none,
-        // because they are small.
+        // BoltDB leaves old copies of changed pages in the file. `DUMPED[2]` and `DUMPED[7]` have
+        // none, because they are small.
         assert!(from_old_pages > 0 || number == 2 || number == 7, "{}", bundled.file);
     }
 }

@@ -15,8 +15,9 @@ use crate::support::{
     result_of, run_json, text,
 };
 
-/// Unpacks a data directory, and cuts the file `log` in it to `len_bytes`. Returns the directory.
-fn with_cut_log(name: &str, log: &str, len_bytes: u64, dir: &Path) -> PathBuf {
+/// Unpacks a data directory, and truncates the file `log` in it to `len_bytes`. Returns the
+/// directory.
+fn with_truncated_log(name: &str, log: &str, len_bytes: u64, dir: &Path) -> PathBuf {
     bolt::unpack(name, dir);
     let node = dir.join(name);
     let file = fs::OpenOptions::new().write(true).open(node.join(log)).expect("the log");
@@ -27,7 +28,7 @@ fn with_cut_log(name: &str, log: &str, len_bytes: u64, dir: &Path) -> PathBuf {
 #[test]
 fn the_only_voter_is_not_told_to_empty_its_directory() {
     let dir = tempfile::tempdir().expect("directory");
-    let node = with_cut_log("dkron-single", "raft/raft.db", 200_000, dir.path());
+    let node = with_truncated_log("dkron-single", "raft/raft.db", 200_000, dir.path());
     let out = dir.path().join("new");
     let said = expect_exit(4, &["repair", text(&node), "--out", text(&out)]);
     assert!(said.contains("This node is the only voter"), "{said}");
@@ -36,13 +37,13 @@ fn the_only_voter_is_not_told_to_empty_its_directory() {
 }
 
 #[test]
-fn the_only_voter_can_go_on_without_the_missing_entries() {
+fn the_only_voter_can_continue_without_the_missing_entries() {
     let dir = tempfile::tempdir().expect("directory");
     bolt::unpack("dkron-single", dir.path());
     let node = dir.path().join("dkron-single");
     let log = node.join("raft/raft.db");
     let file = fs::OpenOptions::new().write(true).open(&log).expect("the log");
-    // The first two pages lead to all others.
+    // Zero both meta pages.
     file.write_all_at(&[0; 8_192], 0).expect("damaged");
     let out = dir.path().join("new");
     let said = expect_exit(4, &["repair", text(&node), "--out", text(&out)]);
@@ -78,7 +79,7 @@ fn the_only_voter_without_its_vote_needs_a_backup() {
 fn the_suggested_target_is_beside_the_source() {
     let dir = tempfile::tempdir().expect("directory");
     let dir = fs::canonicalize(dir.path()).expect("directory");
-    let node = with_cut_log("dkron-single", "raft/raft.db", 200_000, &dir);
+    let node = with_truncated_log("dkron-single", "raft/raft.db", 200_000, &dir);
     let target = format!("{}.repaired", text(&node));
     let slash = format!("{}/", text(&node));
     let said = expect_exit(1, &["verify", &slash]);
@@ -118,7 +119,7 @@ fn append_times_that_the_server_cannot_read_are_changed_by_the_printed_commands(
 #[test]
 fn a_snapshot_that_covers_the_holes_is_named_although_the_vote_is_lost() {
     let dir = tempfile::tempdir().expect("directory");
-    let node = with_cut_log("nomad-bolt", "server/raft/raft.db", 150_000, dir.path());
+    let node = with_truncated_log("nomad-bolt", "server/raft/raft.db", 150_000, dir.path());
     let out = dir.path().join("new");
     let said = expect_exit(4, &["repair", text(&node), "--out", text(&out)]);
     let covers = "covers the holes: it has everything up to 76, but no term, no vote and no later";
@@ -128,7 +129,7 @@ fn a_snapshot_that_covers_the_holes_is_named_although_the_vote_is_lost() {
 }
 
 #[test]
-fn repair_lists_the_entries_that_the_data_of_tikv_needs() {
+fn repair_lists_the_entries_that_the_database_of_tikv_needs() {
     let dir = tempfile::tempdir().expect("directory");
     let node = raft_engine::unpacked("tikv-store", dir.path());
     let out = dir.path().join("new");
@@ -232,7 +233,7 @@ fn a_damaged_meta_leads_to_repair() {
     let result = &said["result"];
     assert_eq!((code, &result["state"]), (4, &json!("commit-before")), "{said:#}");
     assert_eq!(result["open_end"], json!(true), "{said:#}");
-    // The suggested commands put the new log in the place of the old one.
+    // The suggested commands replace the old log with the new one.
     let out = dir.path().join("new");
     fs::write(dir.path().join("raft.db.damaged"), "from an earlier repair").expect("written");
     let said = expect_exit(3, &["repair", text(&node), "--out", text(&out)]);
@@ -279,8 +280,7 @@ fn verify_names_the_next_step_for_the_worst_of_several_stores() {
     }
 }
 
-/// A disk can write a page to a wrong place. Here a page with a few entries replaces the root page,
-/// which leads to all entries.
+/// Simulates a misdirected write: a leaf with a few entries replaces the root page of the log.
 #[test]
 fn a_page_that_replaces_the_root_page_is_not_taken_for_the_whole_log() {
     let dir = tempfile::tempdir().expect("directory");
@@ -296,9 +296,9 @@ fn a_page_that_replaces_the_root_page_is_not_taken_for_the_whole_log() {
 }
 
 #[test]
-fn inspect_of_a_cut_log_names_repair() {
+fn inspect_of_a_truncated_log_suggests_repair() {
     let dir = tempfile::tempdir().expect("directory");
-    let node = with_cut_log("dkron-single", "raft/raft.db", 200_000, dir.path());
+    let node = with_truncated_log("dkron-single", "raft/raft.db", 200_000, dir.path());
     let repair = format!("hint: raftlog repair {0} --out {0}.repaired\n", text(&node));
     for more in [&[][..], &["--entries"]] {
         let said = expect_exit(1, &[&["inspect", text(&node)], more].concat());

@@ -146,7 +146,7 @@ fn with_damage_before_end_of_snapshot() -> Case {
 }
 
 #[test]
-fn repair_keeps_the_entries_with_which_the_server_can_go_on_after_its_snapshot() {
+fn repair_keeps_the_entries_that_follow_the_snapshot() {
     let case = with_damage_before_end_of_snapshot();
     let (code, said) = case.repaired();
     let result = &said["result"];
@@ -182,7 +182,7 @@ fn a_log_that_ends_before_its_snapshot_is_not_sound() {
     assert_eq!(extent(&said["result"]), (1, 19, 19), "{said}");
     let (code, said) = run_json(&["verify", text(&case.path())]);
     assert_eq!((code, &said["findings"][0]["code"]), (1, &json!(GAP_AFTER_SNAPSHOT)), "{said}");
-    // The log ends before the snapshot, so the server could not go on with it. Another repair
+    // The log ends before the snapshot, so the server could not continue with it. Another repair
     // leaves out all its entries.
     let (code, said) = case.repaired();
     assert_eq!((code, extent(&said["result"])), (4, (0, 0, 0)), "{said}");
@@ -388,7 +388,7 @@ fn a_sound_log_is_not_replaced() {
 }
 
 #[test]
-fn a_log_behind_a_link_is_replaced_where_the_link_leads() {
+fn a_symlinked_log_is_replaced_at_the_target_of_the_link() {
     let case = Case::of("zeros-behind-older-segment", "w35z");
     let [disk, kept] = ["disk", "real.damaged"].map(|name| case.dir.path().join(name));
     fs::create_dir(&disk).expect("created");

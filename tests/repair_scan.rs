@@ -1,6 +1,6 @@
-//! Changes single bytes of every bundled store, the same bytes in each run. After each change,
-//! `repair` must save every entry or report it as missing. `verify` may call the changed store
-//! sound only if it still has all entries.
+//! Changes single bytes of bundled stores, the same bytes in each run. After each change, `repair`
+//! must save every entry or report it as missing. `verify` may call the changed store sound only if
+//! it still has all entries.
 //!
 //! `.ci/deep damage` changes thousands of bytes in each store, `cargo test` only a few.
 
@@ -142,7 +142,7 @@ impl Store {
                 ));
             }
         };
-        // The flags with which `repair` says that the new log can be found.
+        // Open the new log with the `--redb-` flags that `repair` reports for it.
         let options = OpenOptions { redb: repair.told.clone(), ..OpenOptions::default() };
         let repaired = match open(fs, &OsClock, &out, &options) {
             Ok(opened) => indexes(&opened),

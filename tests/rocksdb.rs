@@ -167,7 +167,7 @@ fn every_store_matches_its_dump_directly_and_after_a_conversion_to_fastlog() {
     }
 }
 
-/// Runs `verify`, which must exit with `code`. Returns its output, including errors.
+/// Runs `verify`, which must exit with `code`. Returns stdout followed by stderr.
 fn verified(path: &Path, code: i32) -> String {
     let (out, err) = expect_exit(code, &["verify", text(path)]);
     out + &err
@@ -359,7 +359,7 @@ fn zeros_in_the_address_of_a_vote_are_damage() {
     assert!(verified(&log, 1).contains(IMPOSSIBLE_VALUE));
 }
 
-/// The program logrotate compresses old text logs. The files of RocksDB have the same ending.
+/// logrotate may compress RocksDB's write-ahead logs, because their names end in `.log` too.
 #[test]
 fn a_compressed_write_ahead_log_leads_to_the_command_that_unpacks_it() {
     let dir = tempfile::tempdir().expect("a directory");
@@ -425,7 +425,8 @@ fn the_lock_of_a_running_server_is_respected() {
     assert_eq!(code, 11, "{err}");
 }
 
-/// Earlier releases of raftlog showed this key, and copies that they made have it.
+/// Earlier releases of raftlog showed the stable key `hard_state`, and copies that they made have
+/// it.
 #[test]
 fn regions_of_tikv_keep_their_hard_state_as_a_stable_key() {
     let dir = tempfile::tempdir().expect("a directory");
@@ -474,8 +475,8 @@ fn if_a_format_cannot_hold_entry_0_the_error_names_one_that_can() {
     }
 }
 
-/// The OPTIONS file lists column families without their numbers. The messages of RocksDB show which
-/// number a dropped family had.
+/// The OPTIONS file lists column families without their numbers. RocksDB's info log (`LOG`) shows
+/// which number a dropped family had.
 #[test]
 fn rows_stay_in_their_column_family_if_another_one_was_dropped_and_the_manifest_is_lost() {
     let dir = tempfile::tempdir().expect("a directory");
@@ -526,18 +527,18 @@ fn every_region_with_entries_in_a_damaged_block_is_named() {
         for region in [2, 10, 14, 1_000_000_007] {
             assert!(out.contains(&format!("group {region}, ")), "{arguments:?}: {out}");
         }
-        // Another message is about the block itself.
+        // One message for each region, and one for the block itself.
         assert_eq!(out.matches("checksum mismatch").count(), 5, "{arguments:?}: {out}");
     }
 }
 
-/// The bundled log has rows in the column families 1 (`meta`) and 4 (`logs`). The messages of
-/// RocksDB say nothing about number 4, but may give an older number of `logs`.
+/// The bundled log has rows in the column families 1 (`meta`) and 4 (`logs`). RocksDB's info log
+/// does not mention number 4, but may have an older number of `logs`.
 #[test]
 fn a_guessed_number_of_a_column_family_is_not_used_by_another_family() {
     let old_logs = "[default] (ID 0) [meta] (ID 1) [logs] (ID 2) [sm_data] (ID 3)";
     let other_family = "[default] (ID 0) [meta] (ID 1) [sm_meta] (ID 2)";
-    // The families that OPTIONS does not list, the messages of RocksDB, and the families whose
+    // The families that OPTIONS does not list, the contents of the info log, and the families whose
     // numbers raftlog guesses.
     for (dropped, messages, guessed) in [
         (&["sm_meta"][..], old_logs, "logs"),

@@ -86,7 +86,7 @@ fn expected_entries(dump: &[Value]) -> Vec<Value> {
             json!({
                 "group": line.get("group").cloned().unwrap_or_default(),
                 // The key of an entry in its table must be its index. If the two differ, the key
-                // counts, because the server asks for the key.
+                // wins, because the server looks entries up by key.
                 "index": line["key"],
                 "term": line["term"],
                 "kind_code": line["type"],

@@ -59,14 +59,15 @@ impl Cluster {
 
     /// As [`Cluster::new`], with another directory for the logs.
     fn with_dir(raft: &'static str, logs: Vec<Vec<u8>>) -> Cluster {
-        // Every path that the scripts use has a blank in it.
+        // Put a space into every path that the scripts use, to test their quoting.
         let temp = tempfile::Builder::new().prefix("a cluster").tempdir().expect("directory");
         for (node, log) in NODES.iter().zip(&logs) {
             let dir = temp.path().join(node).join(raft);
             fs::create_dir_all(dir.join("snapshots")).expect("data directory");
             fs::write(dir.join("raft.db"), log).expect("log");
         }
-        // These scripts replace commands. They count the commands, and one of them can fail.
+        // Shims wrap the commands that a script runs. They count the calls, and make call number
+        // `FAIL_AT` fail.
         let shims = temp.path().join("shims");
         fs::create_dir(&shims).expect("directory");
         let real = std::env::var("PATH").expect("PATH");
@@ -415,7 +416,7 @@ fn device(path: &Path) -> u64 {
 }
 
 #[test]
-fn a_conversion_and_the_way_back_lose_only_append_times() {
+fn converting_there_and_back_loses_only_append_times() {
     if support::is_left_to_ci() {
         return;
     }
@@ -430,7 +431,7 @@ fn a_conversion_and_the_way_back_lose_only_append_times() {
     let new = cluster.log("n1");
     let filters = ["--index", "..474", "--ignore", "appended-at,state"];
     succeed(&[&["diff", text(&old), text(&new)], &filters[..]].concat());
-    // A rollback of the way back keeps the entry that was written in between.
+    // A rollback of the second conversion keeps the entry that was written in between.
     cluster.succeed("dkron-boltdb", &["rollback"]);
     cluster.assert_logs("raft-fastlog", 475);
 }
@@ -464,7 +465,7 @@ fn a_rollback_keeps_what_was_written_to_the_new_logs() {
 }
 
 #[test]
-fn ghosts_that_would_stop_a_server_are_left_out_on_the_way_back() {
+fn ghosts_that_would_stop_a_server_are_left_out_when_converting_back() {
     if support::is_left_to_ci() {
         return;
     }
@@ -546,7 +547,7 @@ fn a_log_with_a_hole_that_a_snapshot_covers_is_converted() {
     cluster.assert_logs("boltdb", 30);
 }
 
-/// Runs the script again and again, each time with another command that fails. After each failure,
+/// Runs the script again and again, each time with a different failing command. After each failure,
 /// a second run must succeed, and a rollback must restore everything. At the level `deep`, each
 /// command fails once before and once after its work. Otherwise, the command `first` fails before
 /// its work, and the command `stride` later fails after it. Most commands only read, so choose two
@@ -694,7 +695,7 @@ fn an_interrupted_script_says_which_servers_run_and_how_to_go_on() {
         assert!(err.contains(&opens), "{err}");
     }
     assert!(err.contains(&format!("  n3 runs on {}\n", cluster.log("n3").display())), "{err}");
-    // The path of the script has a blank in it.
+    // The path of the script contains a space, so it is quoted.
     let script = cluster.temp.path().join("dkron-fastlog.sh");
     assert!(err.contains(&format!("to go on: sh '{}' freeze\n", script.display())), "{err}");
     // Nothing happens after the signal, not even a rollback.
@@ -854,7 +855,7 @@ fn a_start_command_that_does_not_return_is_ended_and_reported() {
 }
 
 /// Servers that can keep their log in raft-wal, in the directory `wal` beside `raft.db`. The logs
-/// of Dkron stand for those of Consul.
+/// of Dkron stand in for those of Consul.
 const ON_RAFT_WAL: [(Create, &str); 3] =
     [(Cluster::dkron, "consul"), (Cluster::nomad, "nomad"), (Cluster::vault, "vault")];
 
@@ -912,7 +913,7 @@ fn a_conversion_to_raft_wal_recovers_from_failures() {
 }
 
 #[test]
-fn the_step_switch_goes_on_if_it_was_interrupted_between_its_two_renames() {
+fn the_step_switch_resumes_if_it_was_interrupted_between_its_two_renames() {
     if support::is_left_to_ci() {
         return;
     }
@@ -951,7 +952,7 @@ fn the_step_switch_asks_which_log_to_keep_if_a_server_was_started_between_its_tw
         cluster.succeed("consul-wal", &["convert"]);
         let dir = cluster.data("n2").join(cluster.raft);
         fs::rename(dir.join("raft.db"), dir.join("raft.db.boltdb")).expect("renamed");
-        // The server does not find its log and begins an empty one in the new place.
+        // The server does not find its log and creates an empty one in `wal`.
         let empty = cluster.temp.path().join("empty.db");
         support::made::write_bolt_log(&empty, &[]);
         migrate(&empty, dir.join("wal"), "raft-wal", &[]);
@@ -978,7 +979,7 @@ fn the_step_switch_asks_which_log_to_keep_if_a_server_was_started_between_its_tw
         assert_eq!(code, 0, "{steps:?}: {err}");
         match steps {
             ["rollback"] => cluster.assert_as_before("rollback"),
-            // The operator chose the empty log, so the other new log no longer waits beside it.
+            // The operator chose the empty log, so the converted log is no longer beside it.
             ["switch"] => {
                 assert_eq!(cluster.names_beside_log("n2"), ["raft.db.boltdb", "snapshots", "wal"]);
             }
@@ -1015,7 +1016,8 @@ fn an_empty_file_or_directory_between_the_two_renames_is_moved_away() {
             _ => cluster.assert_logs(format, 474),
         }
     }
-    // After the step `switch`, an empty log has lost its entries. The old one may lack newer ones.
+    // A log that is empty after the step `switch` has lost its entries. The script must not put the
+    // old log back, because it may lack newer entries.
     let cluster = Cluster::dkron();
     cluster.succeed("dkron-fastlog", &["convert", "switch"]);
     fs::write(cluster.log("n2"), []).expect("emptied");
@@ -1025,7 +1027,7 @@ fn an_empty_file_or_directory_between_the_two_renames_is_moved_away() {
 
 /// The old log of a group may have entries, but no commands.
 #[test]
-fn the_step_switch_does_not_take_an_empty_log_because_the_old_one_has_no_commands() {
+fn the_step_switch_refuses_an_empty_log_even_if_the_old_one_has_no_commands() {
     if support::is_left_to_ci() {
         return;
     }
@@ -1128,7 +1130,7 @@ fn a_rollback_does_not_replace_a_log_with_one_that_lost_its_entries() {
     let len = fs::metadata(&segment).expect("there").len();
     fs::write(&segment, []).expect("emptied");
     fs::File::options().write(true).open(&segment).expect("open").set_len(len).expect("zeros");
-    // The file `up` says whether the server runs. It does not count.
+    // Ignore the file `up`, which only marks a running server.
     let files_of_n2 = || {
         let mut files = contents(&cluster.data("n2"));
         files.retain(|(path, _)| !path.ends_with("up"));
@@ -1174,7 +1176,7 @@ fn a_rollback_does_not_replace_a_log_with_a_shorter_one() {
     }
 }
 
-/// Stands for the start of a server whose configuration lacks the setting for raft-wal. The server
+/// Simulates the start of a server whose configuration lacks the setting for raft-wal. The server
 /// opens `raft.db`, and creates an empty one if there is none.
 const START_WITHOUT_SETTING: &str = "db=$(find \"$DATA\" -type d -name snapshots)/../raft.db\n\
     [ -e \"$db\" ] || cp \"$EMPTY\" \"$db\"\n\
@@ -1304,10 +1306,10 @@ fn a_rollback_keeps_the_log_with_all_commands_or_asks_which_log_to_keep() {
     }
 }
 
-/// Nodes that did not find their logs after a conversion, and began again with empty ones. They
-/// elected a leader, took writes and made snapshots, with terms and indexes that the old logs have
-/// too.
-fn cluster_that_began_again() -> Cluster {
+/// A cluster whose nodes did not find their logs after a conversion, and restarted with empty ones.
+/// They then elected a leader, accepted writes and took snapshots, reusing terms and indexes of the
+/// old logs.
+fn cluster_that_restarted_empty() -> Cluster {
     let cluster = Cluster::nomad();
     unpack("begun-snapshot", cluster.temp.path());
     for (node, server) in NODES.iter().zip(["s1", "s2", "s3"]) {
@@ -1319,11 +1321,11 @@ fn cluster_that_began_again() -> Cluster {
 }
 
 #[test]
-fn writes_to_new_empty_logs_are_only_given_up_with_keep() {
+fn writes_to_new_empty_logs_are_only_discarded_if_keep_is_set() {
     if support::is_left_to_ci() {
         return;
     }
-    let cluster = cluster_that_began_again();
+    let cluster = cluster_that_restarted_empty();
     let before = cluster.files();
     let run = |cluster: &Cluster, steps: &[&str], keep: &str| {
         cluster.run("nomad-wal", steps, &[("KEEP", keep)])
@@ -1346,13 +1348,13 @@ fn writes_to_new_empty_logs_are_only_given_up_with_keep() {
     assert_eq!(code, 0, "{err}");
     cluster.assert_logs("boltdb", 51);
     assert_eq!(snapshots(&cluster), 0);
-    let cluster = cluster_that_began_again();
+    let cluster = cluster_that_restarted_empty();
     let (code, _, err) = run(&cluster, &["freeze", "convert", "switch"], "raft.db");
     assert_eq!(code, 0, "{err}");
     cluster.assert_logs("raft-wal", 7);
     assert_eq!(snapshots(&cluster), 1);
-    // Also without these logs, the snapshots show that the cluster began again.
-    let cluster = cluster_that_began_again();
+    // Even without the new logs, the snapshots show that the cluster restarted empty.
+    let cluster = cluster_that_restarted_empty();
     for node in NODES {
         fs::remove_file(cluster.log(node)).expect("removed by hand");
     }
@@ -1402,7 +1404,7 @@ fn plan_says_that_openbao_cannot_open_its_raft_wal() {
 }
 
 #[test]
-fn an_empty_log_is_not_taken_for_the_log_before_the_conversion() {
+fn an_empty_log_is_not_mistaken_for_the_log_before_the_conversion() {
     if support::is_left_to_ci() {
         return;
     }

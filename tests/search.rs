@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::support::{bolt, etcd, raftlog, result_of, text};
 
-/// Unpacks the data directory of a real server. The directory exists as long as the first value.
+/// Unpacks the data directory of a real server. It exists until the `TempDir` is dropped.
 fn server(name: &str) -> (tempfile::TempDir, PathBuf) {
     let temp = tempfile::tempdir().expect("directory");
     bolt::unpack(name, temp.path());
@@ -182,7 +182,7 @@ fn nomad_with_request(field: &[u8], after: &[u8]) -> (tempfile::TempDir, PathBuf
 
 #[test]
 fn a_small_entry_with_nested_maps_gives_a_small_output() {
-    // The field has maps as its value. Each map is the key of the next one.
+    // The value of the field is a nest of maps, each of which is the key of the map around it.
     const LEVELS: usize = 16;
     let field = [&b"\xa1a"[..], &[0x81; LEVELS], b"\x81\xa1a\xc0", &[0xc0; LEVELS]].concat();
     let (_temp, dir) = nomad_with_request(&field, b"");

@@ -15,8 +15,8 @@ use crate::support::codes::{
 use crate::support::made::{write_bolt_log, write_snapshot};
 use crate::support::{etcd, findings, pairs, raftlog, result_of, run_json, text};
 
-/// Writes a data directory as programs on hashicorp/raft have it. Each entry is given as its index
-/// and its term, and the snapshot as the term and the index of its last entry.
+/// Writes a data directory with the layout of hashicorp/raft. Each entry is given as its index and
+/// its term, and the snapshot as the term and the index of its last entry.
 fn data_dir(dir: &Path, entries: &[(u64, u64)], snapshot: Option<(u64, u64)>) -> PathBuf {
     let raft = dir.join("raft");
     fs::create_dir_all(raft.join("snapshots")).expect("directories");

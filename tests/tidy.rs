@@ -1,7 +1,7 @@
 //! Checks rules of the source tree that Cargo cannot check. A module of the root package may use
-//! only the modules below it in `docs/architecture.md`. The code that judges a simulation may not
-//! use the engine. Every source file must be compiled, every function that the developer pages name
-//! must exist, and every fixture must be listed.
+//! only the modules below it in `docs/architecture.md`. The oracle, which checks the result of a
+//! simulation, may not use the engine. Every source file must be compiled, every function that the
+//! developer pages name must exist, and every fixture must be listed.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -61,8 +61,8 @@ fn used_modules(text: &str) -> BTreeSet<&str> {
         .collect()
 }
 
-/// The modules that the file `path` uses although it may not: those in the row of its own module or
-/// in a later row.
+/// The forbidden modules that the file `path` uses: other modules in its own row of [`LEVELS`], and
+/// modules in later rows.
 fn modules_above<'t>(path: &str, text: &'t str) -> Vec<&'t str> {
     let module = path.split(['/', '.']).next().expect("a name");
     let level_of = |name: &str| LEVELS.iter().position(|level| level.contains(&name));
@@ -83,8 +83,8 @@ fn modules_use_only_those_below_them() {
     assert_eq!(modules_above("inspect.rs", "let x = crate::migrate::plan(y);"), ["migrate"]);
 }
 
-/// The oracle judges what the engine did in a simulation. If it used the code of the engine, it
-/// would repeat the errors.
+/// The oracle checks what the engine did in a simulation. If it used the code of the engine, it
+/// would share the engine's bugs.
 #[test]
 fn the_oracle_does_not_use_the_engine() {
     let judges = sources("crates/simulate/src/oracle");

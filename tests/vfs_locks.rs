@@ -1,7 +1,7 @@
 //! Tests that raftlog finds the lock of another process on a file, and names the process.
 //!
-//! Each test starts the test program again as a child. The child takes a lock, says so, and waits
-//! until its input is closed.
+//! Each test starts the test program again as a child. The child takes a lock, prints "holding",
+//! and waits until its input is closed.
 
 use std::fs::{self, OpenOptions};
 use std::io::{BufRead, BufReader, Read, Write};
@@ -16,7 +16,8 @@ use rustix::fs::{FlockOperation, fcntl_lock};
 const KIND: &str = "RAFTLOG_TEST_LOCK_KIND";
 const FILE: &str = "RAFTLOG_TEST_LOCK_FILE";
 
-/// What the child does. Without the variables, this is not a child, and nothing has to be tested.
+/// The entry point of the child. In an ordinary test run the variables are not set, and it does
+/// nothing.
 #[test]
 fn child_process() {
     let (Ok(kind), Ok(path)) = (std::env::var(KIND), std::env::var(FILE)) else { return };

@@ -1,5 +1,5 @@
-//! Functions of the library that a release had and that have another name now, or none. A program
-//! may call any of them, so this file must always compile.
+//! Public functions of earlier releases that are now renamed or deprecated. A program may call any
+//! of them, so this file must always compile.
 
 use raftlog::archive::ContentDigester;
 use raftlog::bench::choice::Choice;

@@ -1,5 +1,5 @@
-//! The example in the guide of FastLog 0.1.0, unchanged. The numbers in its comments are the steps
-//! of the guide.
+//! The example in the guide of FastLog 0.1.0, which persists one `Ready` of a Raft library. Its
+//! code must stay unchanged.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use raftlog::model::{
 };
 use raftlog::vfs::sim::{Profile, SimClock, SimFs};
 
-/// What the Raft library hands out for one group.
+/// What the Raft library asks the application to persist and send for one group.
 struct Ready {
     snapshot: Option<SnapshotNote>,
     entries: Vec<Entry>,
@@ -49,37 +49,37 @@ fn the_guide_of_fastlog() -> Result<(), Error> {
         messages: vec!["I have entries 1 and 2".to_owned()],
     };
 
-    // 1. The state machine holds the snapshot durably already, which the guard says.
+    // 1. Record the snapshot. `AppliedAndSynced` confirms that the state machine has synced it.
     if let Some(snapshot) = &ready.snapshot {
         let mut batch = Batch::new();
-        // It is sent to nodes whose log does not go on from the leader's: what they have goes.
+        // A node gets a snapshot if its log does not match the leader's, so delete its entries.
         if let Some(bounds) = log.state(group).and_then(|state| state.bounds) {
             batch.truncate(group, bounds.first());
         }
         batch.snapshot_marker(group, snapshot, AppliedAndSynced::through(snapshot.index))?;
         log.write(batch)?;
     }
-    // 2. Entries and HardState together. Conflicting entries are replaced from the first on.
+    // 2. Write entries and HardState in one batch. The entries replace any conflicting ones.
     let mut batch = Batch::new();
     batch.append(group, &ready.entries)?;
     if let Some(hard) = &ready.hard {
         batch.hard_state(group, hard)?;
     }
     let ticket = log.submit(batch)?;
-    // 3. In every mode.
+    // 3. Wait until the batch is durable. This is needed in every mode.
     ticket.wait_for(Ack::Durable)?;
-    // 4. Only now.
+    // 4. Only now send the messages.
     let sent = ready.messages;
     assert_eq!(sent.len(), 1);
     assert!(log.group_watermarks(group).durable >= ticket.op());
 
-    // Reading: what is visible now, in index order, payloads shared and not copied.
+    // A read returns the visible entries in index order. Payloads are shared, not copied.
     let range = IndexRange::new(LogIndex(1), LogIndex(2)).expect("not empty");
     let read: Result<Vec<Entry>, Error> =
         log.entries(group, range).map(|placed| placed.map(|placed| placed.entry)).collect();
     assert_eq!(read?, [entry(1, b"a"), entry(2, b"b")]);
 
-    // 5. The state machine has applied and synced entry 1.
+    // 5. The state machine has applied and synced entry 1, so the log can drop it.
     let mut batch = Batch::new();
     let through = LogId { index: LogIndex(1), term: Term(1) };
     batch.compact(group, through, AppliedAndSynced::through(LogIndex(1)));
@@ -87,7 +87,7 @@ fn the_guide_of_fastlog() -> Result<(), Error> {
     log.purge()?;
     log.close()?;
 
-    // After a restart: the state, then the entries, and what recovery found.
+    // After a restart, read the state and the recovery report.
     let log = FastLog::open(fs, clock, Path::new("/log"), &Options::default())?;
     let group = log.group(&name).expect("created before");
     let state = log.state(group).expect("a group");

@@ -63,7 +63,7 @@ fn a_store_is_opened_and_migrated() {
 }
 
 #[test]
-fn two_logs_change_places() {
+fn a_dual_log_switches_over_to_the_new_log() {
     let temp = tempfile::tempdir().expect("a directory");
     let log = |name: &str| {
         let path = temp.path().join(name);
@@ -83,7 +83,7 @@ fn two_logs_change_places() {
 }
 
 #[test]
-fn every_option_for_opening_a_store_can_be_written_out() {
+fn open_options_can_be_built_with_a_struct_literal() {
     let options = OpenOptions {
         format: None,
         lock_timeout: Duration::ZERO,

@@ -1,5 +1,5 @@
-//! Every public path of the library that a release had. A program may use any of them, so this file
-//! must always compile: lines are added for later releases and never removed.
+//! Imports every public path of every release of the library. A program may use any of them, so
+//! this file must always compile: lines are added for later releases and never removed.
 
 use raftlog::archive::{
     BLOCK_BYTES as _, Content as _, Digest as _, Digester as _, End as _, Error as _,

@@ -1,4 +1,4 @@
-//! Files that the first release wrote. Every later release must read them whole.
+//! Tests files that the first release wrote. Every later release must read them completely.
 
 use std::path::Path;
 
@@ -31,7 +31,7 @@ fn check_and_append(path: &Path, last: u64) {
 }
 
 #[test]
-fn logs_of_a_killed_process_open_and_go_on_in_all_twelve_modes() {
+fn logs_of_a_killed_process_open_and_accept_appends_in_all_twelve_modes() {
     let temp = tempfile::tempdir().expect("a directory");
     let packed = std::fs::File::open(fixtures().join("released/killed.tar.gz")).expect("a fixture");
     tar::Archive::new(flate2::read::GzDecoder::new(packed)).unpack(&temp).expect("unpacked");

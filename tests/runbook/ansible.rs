@@ -1,5 +1,5 @@
 //! Runs the playbook that `runbook --render ansible` prints. Three directories of this machine
-//! stand for the hosts.
+//! stand in for the hosts.
 #![allow(clippy::print_stderr)]
 
 use std::fs;

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-/// A bundled file of raft-boltdb.
+/// A raft-boltdb file in a fixture.
 pub struct Bundled {
     /// The fixture that contains the file.
     pub fixture: &'static str,
@@ -102,7 +102,7 @@ pub fn dump(bundled: &Bundled) -> Dump {
     let mut is_about_file = bundled.dumped_as.is_none();
     for line in text.lines() {
         let line: Value = serde_json::from_str(line).expect("JSON");
-        // Some dumps name the type of a line in `t`. In their entries, `kind` is the kind of entry.
+        // The type of a line is in `t` or, in dumps without that field, in `kind`.
         let line_type = line["t"].as_str().or(line["kind"].as_str()).expect("a type").to_owned();
         match line_type.as_str() {
             "file" => is_about_file = line["path"].as_str() == bundled.dumped_as,
@@ -119,7 +119,8 @@ pub fn dump(bundled: &Bundled) -> Dump {
     dump
 }
 
-/// The stable keys in a line of a dump. Some dumps have them in an object, others in single fields.
+/// The stable keys in a line of a dump. Some dumps have them in an object, others in separate
+/// fields.
 fn stable_of(line: &Value) -> std::collections::BTreeMap<String, String> {
     let mut stable = std::collections::BTreeMap::new();
     let number = |value: u64| format!("{value:016x}");

@@ -29,7 +29,7 @@ pub const TORN_TAIL: &str = "R114";
 pub const DAMAGE: &str = "R115";
 /// Files of the log are missing, or do not belong together.
 pub const MISSING_FILES: &str = "R116";
-/// No server opens the file.
+/// The file is a leftover that no server opens.
 pub const LEFTOVER: &str = "R117";
 /// The state machine has applied more entries than the log has, or fewer than the snapshot.
 pub const STATE_MACHINE_DIFFERS: &str = "R118";
@@ -41,9 +41,9 @@ pub const SERVER_REFUSES: &str = "R121";
 pub const UNDECODABLE: &str = "R122";
 /// The newest commit of a database is damaged, so raftlog used the one before it.
 pub const OLDER_DATABASE_COMMIT: &str = "R123";
-/// The term, the vote or another value beside the log is impossible.
+/// The term, the vote or another stored value is invalid.
 pub const IMPOSSIBLE_VALUE: &str = "R125";
-/// The log begins above 1, and raftlog has read no snapshot of the earlier entries.
+/// The log begins after index 1, and raftlog has read no snapshot of the earlier entries.
 pub const NO_SNAPSHOT: &str = "R126";
 /// The format has no checksums or no lock, so the data cannot be checked.
 pub const UNCHECKABLE: &str = "R128";

@@ -38,7 +38,7 @@ pub fn unpacked(archive: &str) -> PathBuf {
     dir
 }
 
-/// Unpacks an archive into `into`. Zeros at the end of a file take no space on the disk.
+/// Unpacks an archive into `into`. Trailing zeros of a file become a sparse hole.
 pub fn unpack(archive: &str, into: &Path) {
     let packed = fixtures().join("etcd").join(format!("{archive}.tar.gz"));
     let packed = fs::File::open(packed).expect("fixture archive");
@@ -57,7 +57,7 @@ pub fn unpack(archive: &str, into: &Path) {
     }
 }
 
-/// Writes a file. Zeros at its end take no space on the disk.
+/// Writes a file whose trailing zeros are a sparse hole.
 pub fn write_sparse(path: &Path, bytes: &[u8]) {
     let used = used_len(bytes);
     fs::write(path, &bytes[..used]).expect("written");
@@ -132,7 +132,7 @@ pub fn frames(bytes: &[u8]) -> Vec<Frame> {
     let (mut at, mut found) = (0, Vec::new());
     while at + 8 <= bytes.len() {
         let word = u64::from_le_bytes(bytes[at..at + 8].try_into().expect("8 bytes"));
-        // The highest byte is not part of the length: it says how much padding follows.
+        // The highest byte holds the size of the padding and is not part of the length.
         let len = (word & ((1 << 56) - 1)) as usize;
         if len == 0 {
             break;
@@ -140,8 +140,8 @@ pub fn frames(bytes: &[u8]) -> Vec<Frame> {
         // A torn log ends inside a frame.
         let Some(record) = bytes.get(at + 8..at + 8 + len) else { break };
         let padding = (8 - len % 8) % 8;
-        // A record is a protobuf message with the fields type, checksum and data. The byte before
-        // each field is 0x08, 0x10 or 0x1a.
+        // A record is a protobuf message with the fields type, checksum and data. Their tags are
+        // 0x08, 0x10 and 0x1a.
         let crc_bytes = record[3..].iter().position(|byte| byte & 0x80 == 0).expect("ends") + 1;
         let data = match record.get(3 + crc_bytes) {
             Some(0x1a) => {
@@ -159,7 +159,7 @@ pub fn frames(bytes: &[u8]) -> Vec<Frame> {
     found
 }
 
-/// A number in the encoding of protobuf.
+/// Encodes a number as a protobuf varint.
 pub fn varint_of(number: impl Into<u64>) -> Vec<u8> {
     let mut number: u64 = number.into();
     let mut bytes = Vec::new();
@@ -171,8 +171,7 @@ pub fn varint_of(number: impl Into<u64>) -> Vec<u8> {
     bytes
 }
 
-/// Puts a record into a frame. The highest byte of the length says how many zeros follow the
-/// record.
+/// Puts a record into a frame. The highest byte of the length holds the size of the padding.
 pub fn frame(record: &[u8]) -> Vec<u8> {
     let padding = (8 - record.len() % 8) % 8;
     let top = if padding > 0 { (0x80 | padding as u64) << 56 } else { 0 };
@@ -180,8 +179,8 @@ pub fn frame(record: &[u8]) -> Vec<u8> {
     [&len[..], record, &[0; 8][..padding]].concat()
 }
 
-/// A segment with these records, each with its type and its data, which need not be valid. `crc` is
-/// the checksum of all data before the segment. Afterwards it includes the data of the segment.
+/// Encodes a segment. Each record is given as its type and its data, which need not be valid. `crc`
+/// is the running checksum of all earlier data, and is updated.
 pub fn segment(crc: &mut u32, records: &[(u8, &[u8])]) -> Vec<u8> {
     let mut out = Vec::new();
     for (kind, data) in records {

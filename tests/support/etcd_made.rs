@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::etcd::{frame, varint_of};
 
-/// Segments as etcd writes them. A segment is a file of the log.
+/// Builds segments, the files of a log, as etcd writes them.
 pub struct WalBuilder {
     /// The checksum of the data of all records so far.
     crc: u32,
@@ -18,7 +18,7 @@ pub struct WalBuilder {
     pub segments: Vec<(String, Vec<u8>)>,
 }
 
-/// A protobuf message whose fields are numbers.
+/// Encodes a protobuf message of varint fields, each given as its field number and its value.
 pub fn numbers(fields: &[(u64, u64)]) -> Vec<u8> {
     fields
         .iter()
@@ -26,7 +26,7 @@ pub fn numbers(fields: &[(u64, u64)]) -> Vec<u8> {
         .collect()
 }
 
-/// A protobuf field of bytes.
+/// Encodes a length-delimited protobuf field.
 pub fn bytes(number: u64, bytes: &[u8]) -> Vec<u8> {
     [&varint_of(number << 3 | 2)[..], &varint_of(bytes.len() as u64), bytes].concat()
 }
@@ -50,7 +50,7 @@ impl WalBuilder {
         wal
     }
 
-    /// Begins a segment. Its name says that its first entry is `index`.
+    /// Begins a segment whose file name has `index` as the first index.
     pub fn begin_segment(&mut self, index: u64) {
         let sequence = self.segments.len();
         self.segments.push((format!("{sequence:016x}-{index:016x}.wal"), Vec::new()));
@@ -68,8 +68,8 @@ impl WalBuilder {
         self.segments.last_mut().expect("a segment").1.extend(frame(&record));
     }
 
-    /// Adds a record whose data become part of the checksum. [`Frame::kind`](super::etcd::Frame)
-    /// lists the types.
+    /// Adds a record and updates the running checksum. [`Frame::kind`](super::etcd::Frame) lists
+    /// the types.
     pub fn record(&mut self, kind: u64, data: &[u8]) {
         self.crc = crc32c::crc32c_append(self.crc, data);
         self.push(kind, Some(data));
@@ -104,7 +104,7 @@ impl WalBuilder {
         fs::create_dir_all(&wal).expect("directory");
         for (name, bytes) in &self.segments {
             let mut options = fs::OpenOptions::new();
-            // Keep the file and write into it, as etcd does.
+            // Overwrite an existing file in place, as etcd does.
             let options = options.create(true).truncate(false).write(true);
             let file = options.open(wal.join(name)).expect("opened");
             file.write_all_at(bytes, 0).expect("written");

@@ -116,7 +116,7 @@ pub struct Shown {
     pub entries: Vec<(u64, u64)>,
     /// The number of findings.
     pub findings: u32,
-    /// Places that were reported as unreadable.
+    /// The byte ranges that were reported as unreadable.
     pub unread: Vec<Place>,
     /// How often the store was reported as gone.
     pub gone: u32,

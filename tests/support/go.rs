@@ -2,8 +2,8 @@
 //! libraries that own their format.
 //!
 //! They need Go and the modules in their `go.sum`. If one of these is missing, or at the level
-//! `quick`, a test says that it is skipped, and passes. The program for etcd is a separate module,
-//! so that the versions that etcd's packages need do not affect the other libraries.
+//! `quick`, a test prints "skipped" and passes. The program for etcd is a separate module, so that
+//! etcd's dependency versions do not affect the other libraries.
 #![allow(clippy::print_stderr)]
 
 use std::path::{Path, PathBuf};
@@ -32,7 +32,7 @@ fn build_once(built: &'static OnceLock<Option<PathBuf>>, name: &str) -> Option<&
     }
     let built = built.get_or_init(|| build(name));
     if built.is_none() {
-        eprintln!("skipped: no Go, or its modules are not there");
+        eprintln!("skipped: Go or its modules are missing, or the program does not build");
     }
     built.as_deref()
 }
@@ -82,8 +82,8 @@ pub fn copied(path: &Path, extension: &str) -> PathBuf {
     copy
 }
 
-/// A line of a dump with the number under a stable key in the other byte order. raft-boltdb writes
-/// its highest byte first, and raft-fastlog and raft-wal write its lowest byte first.
+/// Reverses the byte order if a line of a dump is a stable key with an integer value. raft-boltdb
+/// stores integers big-endian, raft-fastlog and raft-wal little-endian.
 pub fn with_other_byte_order(line: &Value) -> Value {
     let mut line = line.clone();
     // The value of `LastVoteCand` is an address.

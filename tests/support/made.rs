@@ -71,7 +71,7 @@ pub fn write_server_that_voted(
 ) {
     fs::create_dir_all(dir.join("raft/snapshots")).expect("directories");
     // The list of members is encoded in MessagePack. A map begins with 0x80 plus its length, an
-    // array with 0x90 plus its length, and a text with 0xa0 plus its length.
+    // array with 0x90 plus its length, and a string with 0xa0 plus its length.
     let text = |text: &str| [&[0xa0 | text.len() as u8], text.as_bytes()].concat();
     let member = |(id, suffrage): &(&str, u8)| {
         let address = text(&format!("{id}:1"));

@@ -36,8 +36,8 @@ pub mod redb_made;
 pub mod schema;
 
 /// Copies the binary into `directory`, where another user may run it. `cp` makes the copy in a
-/// process of its own. If this process made it, a program that another test starts meanwhile would
-/// inherit the open file, and a file that is open for writing cannot be run.
+/// process of its own. If this process made it, a child that another test forks meanwhile would
+/// inherit the descriptor, and a file that is open for writing cannot be executed.
 pub fn copied_binary(directory: &Path) -> PathBuf {
     let binary = directory.join("raftlog");
     let copied = Command::new("cp").arg(env!("CARGO_BIN_EXE_raftlog")).arg(&binary).status();
@@ -45,7 +45,7 @@ pub fn copied_binary(directory: &Path) -> PathBuf {
     binary
 }
 
-/// How much the tests try.
+/// How thorough the tests are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
     /// A small sample, so that `cargo test` is fast.
@@ -66,11 +66,11 @@ pub fn level() -> Level {
     }
 }
 
-/// Whether to skip a slow test, because the level is `quick`. Says so on stderr.
+/// Whether to skip a slow test, because the level is `quick`. If so, prints a note on stderr.
 pub fn is_left_to_ci() -> bool {
     let is_left = level() == Level::Quick;
     if is_left {
-        writeln!(std::io::stderr(), "skipped: it runs from the level ci on").expect("stderr");
+        writeln!(std::io::stderr(), "skipped: needs RAFTLOG_TESTS=ci or deep").expect("stderr");
     }
     is_left
 }
@@ -95,8 +95,8 @@ pub fn is_tested(fixture: &str) -> bool {
 /// Held while an archive is unpacked, so that two tests do not unpack the same one.
 static UNPACKING: Mutex<()> = Mutex::new(());
 
-/// The length of a file without the zeros at its end. Looks at whole blocks, because tests are not
-/// optimised and some files have 64 MB of reserved space.
+/// The length of a file without its trailing zeros. Compares whole blocks for speed, because tests
+/// are not optimised and some files have 64 MB of preallocated space.
 pub fn used_len(bytes: &[u8]) -> usize {
     let is_zero = |block: &&[u8]| **block == [0; 4096][..block.len()];
     let zeros: usize = bytes.rchunks(4096).take_while(is_zero).map(<[u8]>::len).sum();
@@ -104,7 +104,7 @@ pub fn used_len(bytes: &[u8]) -> usize {
     rest.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1)
 }
 
-/// A path as an argument.
+/// A path as a string, for a command line.
 pub fn text(path: &Path) -> &str {
     path.to_str().expect("a path in UTF-8")
 }
@@ -167,9 +167,9 @@ pub fn expected_dump(archive: &str, name: &str) -> Option<Vec<serde_json::Value>
     Some(text.lines().map(|line| serde_json::from_str(line).expect("JSON line")).collect())
 }
 
-/// Held while [`run`] starts raftlog. Until it runs, a new program has all files of this process
-/// open, also those that another test has closed meanwhile. A raftlog that started at the same time
-/// would report that such a file is in use.
+/// Held while [`run`] starts raftlog. Between fork and exec, a child holds every descriptor of this
+/// process, even one that another test has just closed. A raftlog that started at the same time
+/// would report that file as in use.
 static STARTING: Mutex<()> = Mutex::new(());
 
 /// Runs the real binary with `arguments`, without a terminal.
@@ -262,7 +262,7 @@ pub fn run_json(arguments: &[&str]) -> (i32, serde_json::Value) {
     (code, serde_json::from_str(&out).unwrap_or_else(|_| panic!("{arguments:?}: {out}{err}")))
 }
 
-/// Runs a command that must exit with `code`. Returns its output and its errors.
+/// Runs a command that must exit with `code`. Returns stdout and stderr.
 #[track_caller]
 pub fn expect_exit(code: i32, arguments: &[&str]) -> (String, String) {
     let (found, out, err) = result_of(&raftlog(arguments));
@@ -270,7 +270,7 @@ pub fn expect_exit(code: i32, arguments: &[&str]) -> (String, String) {
     (out, err)
 }
 
-/// Runs a command that must succeed. Returns its output.
+/// Runs a command that must succeed. Returns stdout.
 #[track_caller]
 pub fn succeed(arguments: &[&str]) -> String {
     expect_exit(0, arguments).0
@@ -357,7 +357,7 @@ pub fn copy_tree(from: &Path, to: &Path) {
     }
 }
 
-/// Waits for a child to end, and returns its highest resident memory in KiB.
+/// Waits for a child to end, and returns its peak resident memory in KiB.
 pub fn peak_kib(child: &mut std::process::Child) -> u64 {
     let status = format!("/proc/{}/status", child.id());
     let mut peak = 0;

@@ -98,7 +98,8 @@ pub fn inspected(path: &Path) -> Content {
     content
 }
 
-/// The byte ranges of the batches in a file. A batch is what raft-engine writes at once.
+/// The byte ranges of the batches in a file. A batch is the unit that raft-engine writes
+/// atomically.
 pub fn batches(file: &[u8]) -> Vec<Range<usize>> {
     let number =
         |at: usize| file.get(at..at + 8).map(|n| u64::from_be_bytes(n.try_into().unwrap()));
@@ -106,8 +107,8 @@ pub fn batches(file: &[u8]) -> Vec<Range<usize>> {
     // follows.
     let mut at = if number(53) == Some(1) { 61 } else { 69 };
     let mut batches = Vec::new();
-    // A batch begins with 16 bytes. Of the first 8, the lowest is its compression, and the others
-    // are its length.
+    // A batch has a header of 16 bytes. In its first word, the lowest byte is the type of
+    // compression, and the other seven are the length of the batch.
     while let Some(len) = number(at).map(|word| (word >> 8) as usize) {
         if len < 16 || len > file.len() - at {
             break;

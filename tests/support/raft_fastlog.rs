@@ -154,8 +154,8 @@ fn digest(bytes: &[u8]) -> String {
     HEXLOWER.encode(&Sha256::digest(bytes))
 }
 
-/// The stable keys in a line of a dump. Some dumps have them in an object, others in single fields.
-/// Numbers become the bytes that raft-fastlog stores.
+/// The stable keys in a line of a dump. Some dumps have them in an object, others in separate
+/// fields. Numbers become the bytes that raft-fastlog stores.
 fn stable(line: &Value) -> BTreeMap<String, String> {
     let number = |value: u64| HEXLOWER.encode(&value.to_le_bytes());
     let mut stable = BTreeMap::new();

@@ -30,7 +30,7 @@ pub const DUMPED: [Bundled; 4] = [
     bundled("nomad-wal", "nomad-wal/server/raft/wal"),
 ];
 
-/// A log with a sealed segment and an open one, without the zeros that raft-wal reserves at the
+/// A log with a sealed segment and an open one, without the zeros that raft-wal preallocates at the
 /// end.
 pub const TWO_SEGMENTS: Bundled = bundled("two-segments", "hwal");
 
@@ -61,7 +61,7 @@ pub fn shortened_copy(from: &Path, to: &Path) -> PathBuf {
         let path = file.expect("file").path();
         let mut bytes = fs::read(&path).expect("read");
         if path.extension().is_some_and(|suffix| suffix == "wal") {
-            // raft-wal never leaves a segment without any byte.
+            // Keep at least 8 bytes, because raft-wal never leaves an empty file.
             bytes.truncate(super::used_len(&bytes).next_multiple_of(8).max(8));
         }
         fs::write(to.join(path.file_name().expect("name")), bytes).expect("write");

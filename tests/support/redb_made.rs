@@ -1,4 +1,4 @@
-//! Writes redb files with the package redb, in the two file formats that redb has.
+//! Writes redb files with the redb crate, in the two file formats that redb has.
 
 use std::path::Path;
 
@@ -70,8 +70,8 @@ pub fn openraft_vote(term: u64, node: u64) -> Vec<u8> {
     json!({ "leader_id": leader, "committed": true }).to_string().into_bytes()
 }
 
-/// The number of a file's format. Each of the two commit slots, at bytes 64 and 192, has this
-/// number. The lowest bit of byte 9 says which slot is newer.
+/// The format version of a file, which is the first byte of each commit slot. The slots are at
+/// offsets 64 and 192, and the lowest bit of byte 9 selects the newer one.
 pub fn file_format(path: &Path) -> u8 {
     let bytes = std::fs::read(path).expect("file");
     bytes[if bytes[9] & 1 == 0 { 64 } else { 192 }]

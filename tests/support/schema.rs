@@ -1,12 +1,12 @@
 //! Checks JSON against the schemas that raftlog prints.
 //!
-//! Existing packages that check schemas take longer to build than raftlog's command line. This
-//! check knows only the keywords that raftlog's schemas use. Any other keyword fails the test.
+//! Existing JSON Schema validators take longer to build than raftlog's command line. This one
+//! supports only the keywords that raftlog's schemas use. Any other keyword fails the test.
 
 use data_encoding::HEXLOWER;
 use serde_json::Value;
 
-/// Panics if `value` does not fit `schema`, with a list of all places that do not fit.
+/// Panics with a list of all violations if `value` does not match `schema`.
 pub fn assert_fits(schema: &Value, value: &Value) {
     let mut faults = Vec::new();
     check(schema, schema, value, "", &mut faults);

@@ -1,5 +1,5 @@
-//! raftlog must read the same in a store as raft-engine, and raft-engine must read what raftlog
-//! writes and repairs.
+//! raftlog must read the same contents from a store as raft-engine, and raft-engine must read what
+//! raftlog writes and repairs.
 
 use std::path::Path;
 

@@ -76,8 +76,9 @@ fn text(path: &Path) -> &str {
     path.to_str().expect("a path in UTF-8")
 }
 
-/// Runs raftlog, which must find nothing wrong, and returns what it prints. `RAFTLOG` may name the
-/// program. Otherwise it is the one that `cargo build` makes in the root of the repository.
+/// Runs raftlog, which must find nothing wrong, and returns what it prints. The environment
+/// variable `RAFTLOG` is the path of the binary. The default is the debug build in the root of the
+/// repository.
 pub fn raftlog(arguments: &[&str]) -> String {
     raftlog_ending(0, arguments)
 }
@@ -126,8 +127,7 @@ where
     }
 }
 
-/// Asserts that `inspect` shows the same log as `read`, which the project's storage read in the
-/// file.
+/// Asserts that `inspect` shows the same log as the project's storage, whose result is `read`.
 pub fn assert_inspect_agrees(file: &Path, read: &Contents) {
     let lines = raftlog(&["inspect", text(file), "--entries", "--format", "jsonl", "--quiet"]);
     let lines = lines.lines().map(|line| serde_json::from_str::<Value>(line).expect("JSON"));

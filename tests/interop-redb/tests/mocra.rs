@@ -1,5 +1,5 @@
-//! Logs of the package mocra-cluster 0.5, which keeps the log of openraft in redb 2, encoded in
-//! msgpack. Tests its storage and a whole node.
+//! Tests logs of the crate mocra-cluster 0.5, which keeps the log of openraft in redb 2, encoded in
+//! msgpack. The tests use its storage and a whole node.
 
 use std::path::Path;
 use std::time::Duration;

@@ -1,13 +1,13 @@
-//! Tables whose keys or values have composite types. redb 4.2 changed how a file records such
-//! types. Both redb 3 and redb 4 must open the tables that raftlog writes. The modules `three` and
-//! `four` use these two versions.
+//! Tests redb tables whose keys or values have composite types. redb 4.2 changed how a file records
+//! such types. Both redb 3 and redb 4 must open the tables that raftlog writes. The modules `three`
+//! and `four` use these two versions.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use raftlog_interop_redb::{TestDir, assert_verified};
 
-/// A module that reads and inserts rows with one version of the redb package.
+/// A module that reads and inserts rows with one version of the redb crate.
 macro_rules! redb_version {
     ($name:ident $redb:ident) => {
         mod $name {

@@ -1,5 +1,5 @@
-//! Logs of the package zlayer-consensus 0.14, which keeps the log of openraft in redb 2, encoded in
-//! postcard.
+//! Tests logs of the crate zlayer-consensus 0.14, which keeps the log of openraft in redb 2,
+//! encoded in postcard.
 
 use std::io::Cursor;
 use std::path::Path;
