@@ -1,4 +1,4 @@
-//! Builds an archive, as `raftlog backup` writes it, from a changed manifest and changed files.
+//! Builds an archive, as `raftlog backup` writes it, from a mutated manifest and mutated files.
 //! `src/backup/MANIFEST.md` describes the archives.
 //!
 //! The manifest gets a correct digest of itself. With [`Input::fix_checksums`], the digests of the
@@ -26,7 +26,7 @@ const DIGEST_DIGITS: usize = 64;
 struct Line {
     path: String,
     is_dir: bool,
-    /// All that the manifest says of it, as JSON.
+    /// Its JSON object in the manifest.
     fields: Map<String, Value>,
 }
 
@@ -64,7 +64,7 @@ pub fn build(input: &Input) -> Option<Vec<u8>> {
     } else if manifest.starts_with(OPENING) && manifest.len() > OPENING.len() + DIGEST_DIGITS {
         fix_manifest_digest(&mut manifest);
     }
-    // The members of a backup are sorted by the parts of their paths.
+    // The members of a backup are sorted by the components of their paths.
     lines.sort_by(|a, b| a.path.split('/').cmp(b.path.split('/')));
     let mut packer = Packer::new(Vec::new(), Path::new("a"), 1).ok()?;
     let mut add = |name: &str, kind, fields: &Map<String, Value>, bytes: &[u8]| {

@@ -1,4 +1,4 @@
-//! Corrects the checksums in changed files, so that the code that runs after checking them is
+//! Corrects the checksums in mutated files, so that the code that runs after checking them is
 //! fuzzed too. A file that is damaged too much keeps its wrong checksums.
 
 use raftlog::bytes::{crc32c_resumed, put_varint, split_varint};
@@ -71,15 +71,14 @@ fn fix_boltdb(bytes: &mut [u8]) {
     }
 }
 
-/// A redb file. It consists of trees. The checksum of each page is stored in the page above it, and
-/// that of a root beside its page number. Regions of equal size hold the pages.
+/// A redb file, which consists of B-trees. The checksum of a page is stored in its parent, and the
+/// checksum of a root beside its page number. The pages are grouped into regions of equal size.
 struct Redb<'b> {
     bytes: &'b mut [u8],
     /// Pages at the beginning of a region that hold no data.
     region_header_pages: u64,
     region_data_pages: u64,
-    /// How many pages may still be read. In a damaged file, pages can lead to each other in a
-    /// circle.
+    /// How many pages may still be read. In a damaged file, page pointers can form a cycle.
     reads_left: u32,
 }
 
@@ -95,7 +94,7 @@ struct Content {
 }
 
 fn fix_redb(bytes: &mut [u8]) {
-    /// Offsets of the two commit slots. The valid one says where the trees begin.
+    /// Offsets of the two commit slots. A slot points to the roots of the trees.
     const SLOTS: [usize; 2] = [64, 192];
     /// Offsets in a slot of the lists of tables: those of the user, and those of redb itself.
     const ROOTS: [usize; 2] = [8, 40];
@@ -125,8 +124,8 @@ fn fix_redb(bytes: &mut [u8]) {
 }
 
 impl Redb<'_> {
-    /// Corrects the checksums of the tree whose root is recorded at `at`: the number of its page,
-    /// and then its checksum. `depth` counts the pages above it.
+    /// Corrects the checksums of the tree whose root pointer, a page number followed by a checksum,
+    /// is at offset `at`. `depth` is the number of pages above the root.
     fn fix_tree(&mut self, at: usize, content: Content, depth: u32) {
         let Some(page) = u64_at(self.bytes, at) else { return };
         if let Some(checksum) = self.fix_page(page, content, depth) {
@@ -156,7 +155,8 @@ impl Redb<'_> {
         }
         let key_count = u16_at(self.bytes, at + 2)?;
         let len = match *self.bytes.get(at)? {
-            // Checksums of the children, their page numbers, the end of each key, and the keys.
+            // Checksums of the children, their page numbers, the end offset of each key, and the
+            // keys.
             BRANCH => {
                 let children = key_count + 1;
                 for n in 0..children {
@@ -171,8 +171,8 @@ impl Redb<'_> {
                     None => u32_at(self.bytes, at + key_ends + 4 * key_count.checked_sub(1)?)?,
                 }
             }
-            // The end of each key, the end of each value, the keys, and the values. If all keys or
-            // all values have the same length, their ends are not stored.
+            // The end offset of each key and of each value, the keys, and the values. If all keys
+            // or all values have the same length, their ends are not stored.
             LEAF => {
                 let last = key_count.checked_sub(1)?;
                 let mut keys_start = 4;
@@ -210,7 +210,7 @@ impl Redb<'_> {
     /// Corrects the checksums of the table that is described at `at`.
     fn fix_table(&mut self, at: usize, depth: u32) {
         const MULTIMAP: u8 = 4;
-        // If all keys or all values have the same length, this length follows a byte 1.
+        // If all keys or all values have the same length, a flag byte of 1 precedes this length.
         let fixed_bytes = |bytes: &[u8], at: usize| match bytes.get(at) {
             Some(1) => u32_at(bytes, at + 1),
             _ => None,
@@ -250,9 +250,8 @@ fn fix_raft_wal(bytes: &mut [u8]) {
     }
 }
 
-/// A record of etcd's log is a protobuf message with the fields type, checksum and data. The bytes
-/// 0x08, 0x10 and 0x1a begin these fields. The checksum covers the data of this record and of all
-/// earlier ones.
+/// A record of etcd's log is a protobuf message with the fields type, checksum and data. Their tags
+/// are 0x08, 0x10 and 0x1a. The checksum covers the data of this record and of all earlier ones.
 struct EtcdRecord<'b> {
     kind: u8,
     checksum: u64,
@@ -276,7 +275,7 @@ impl EtcdRecord<'_> {
     }
 }
 
-/// The positions of all files, sorted by name.
+/// The indexes of `input.files`, sorted by file name.
 fn sorted_by_name(input: &Input) -> Vec<usize> {
     let mut order: Vec<usize> = (0..input.files.len()).collect();
     order.sort_by(|a, b| input.files[*a].0.cmp(&input.files[*b].0));
@@ -305,8 +304,8 @@ fn with_etcd_checksums(bytes: &[u8], previous: &mut Option<u32>) -> Vec<u8> {
     const CHECKSUM_RECORD: u8 = 4;
     let (mut out, mut at) = (Vec::with_capacity(bytes.len()), 0);
     // Before each record is a word of 64 bits. The lower 56 bits are the length of the record. If
-    // the highest bit is set, the lowest three bits of the top byte count the padding after the
-    // record.
+    // the highest bit is set, the lowest three bits of the top byte are the size of the padding
+    // after the record.
     while let Some(word) = u64_at(bytes, at).filter(|word| *word != 0) {
         let len = (word & ((1 << 56) - 1)) as usize;
         let padding_bytes = if word >> 63 == 1 { (word >> 56 & 7) as usize } else { 0 };
@@ -346,15 +345,15 @@ fn with_etcd_checksums(bytes: &[u8], previous: &mut Option<u32>) -> Vec<u8> {
         at = next;
     }
     out.extend_from_slice(bytes.get(at..).unwrap_or_default());
-    // The segment keeps its size if only zeros are after it.
+    // If the segment grew, restore its old size, provided that this removes only zeros.
     if out.len() > bytes.len() && out[bytes.len()..].iter().all(|byte| *byte == 0) {
         out.truncate(bytes.len());
     }
     out
 }
 
-/// A snapshot file of etcd is a protobuf message with a checksum (after the byte 0x08) and the data
-/// that it covers (after 0x12).
+/// A snapshot file of etcd is a protobuf message with a checksum (tag 0x08) and the data that it
+/// covers (tag 0x12).
 fn fix_etcd_snapshot(bytes: &mut Vec<u8>) {
     let [0x08, rest @ ..] = bytes.as_slice() else { return };
     let Some((_, after_checksum)) = split_varint(rest) else { return };

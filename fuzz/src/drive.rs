@@ -1,4 +1,5 @@
-//! Gives an input to the parsers, and checks the rules that hold for every input, however damaged.
+//! Runs the parsers on an input, and checks the properties that must hold for every input, however
+//! damaged.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -30,7 +31,7 @@ pub const ROOT: &str = "/d";
 const GROUPS_MAX: usize = 64;
 const ENTRIES_MAX: usize = 20_000;
 
-/// Creates the files of an input in [`ROOT`]. Returns `None` if a name is not possible.
+/// Creates the files of an input in [`ROOT`]. Returns `None` if a file name is invalid.
 pub fn create_files(input: &Input) -> Option<Arc<dyn Fs>> {
     let fs = SimFs::new(Profile::Kill);
     let root = Path::new(ROOT);
@@ -93,7 +94,8 @@ fn read_entries(store: &dyn Store, group: &GroupId) -> (Vec<Entry>, Option<Strin
     (entries, first_error)
 }
 
-/// Checks that reading entries without their payloads gives the same heads.
+/// Checks that reading entries without their payloads gives the same index, term and other metadata
+/// as reading them in full.
 fn check_heads(store: &dyn Store, group: &GroupId, entries: &[Entry]) {
     let Ok(heads) = store.heads(group, IndexRange::ALL) else { return };
     let heads: Vec<_> = heads.take(ENTRIES_MAX).flatten().map(|located| located.head).collect();
@@ -183,8 +185,8 @@ pub fn migrate_to(
 }
 
 /// Migrates a store to the format `to` and opens the target. The migration compares both stores and
-/// must find no difference. A FastLog must have the entries in `groups`. If the store `is_sound`,
-/// the migration must succeed.
+/// must find no difference. A FastLog target must have the entries in `groups`. If the store
+/// `is_sound`, the migration must not report damage.
 fn check_migration(
     fs: &Arc<dyn Fs>,
     opened: &Opened,
@@ -272,7 +274,7 @@ fn check_repair(fs: &Arc<dyn Fs>, path: &Path, sound_entries: Option<u64>, unrea
     if unreadable && is_whole && repair.entries == 0 {
         fail("property repair-whole-of-nothing", String::new());
     }
-    // A redb file opens only if raftlog is told again where the log is.
+    // A redb file opens only with the `--redb-` flags that `repair` reports for it.
     let options = OpenOptions { redb: repair.told.clone(), ..OpenOptions::default() };
     let repaired = match open(fs, &clock, Path::new("/fixed"), &options) {
         Ok(repaired) => repaired,
@@ -433,8 +435,9 @@ pub fn payload(data: &[u8]) {
 }
 
 /// Decodes the values that stores have in their tables: encoded entries, and state. Reading only
-/// the head of an entry must agree with decoding all of it. Encoding a decoded entry must give the
-/// same bytes again. The first two bytes of `data` are the key, which is the index of the entry.
+/// the head of an entry (its metadata without the payload) must agree with decoding all of it.
+/// Encoding a decoded entry must give the same bytes again. The first two bytes of `data` are the
+/// key, which is the index of the entry.
 pub fn values(data: &[u8]) {
     let Some((key, value)) = data.split_first_chunk::<2>() else { return };
     let key = LogIndex(u16::from_le_bytes(*key).into());
@@ -458,7 +461,7 @@ pub fn values(data: &[u8]) {
             let can_encode = codec.encode(&decoded.entry, &mut encoded).is_ok();
             let is_usual = decoded.index_inside == key && decoded.trailing_bytes == 0;
             if codec == ValueCodec::RaftLog {
-                // Unusual fields may move to another place, but must keep their values.
+                // Unusual fields may change their position, but must keep their values.
                 let buffer = SharedBytes::from(encoded.clone());
                 let again = codec.decode_in(&buffer, 0..encoded.len(), key);
                 if can_encode && again.as_ref().map(|again| &again.entry) != Ok(&decoded.entry) {
@@ -471,7 +474,7 @@ pub fn values(data: &[u8]) {
                 fail(&format!("property codec-back {}", codec.as_str()), details);
             }
         }
-        // Nothing of this may panic.
+        // None of these may panic.
         let _ = codec.proven_term_and_kind(value, key);
         let _ = codec.log_id(value);
         let _ = codec.hard_state(value);

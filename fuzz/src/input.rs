@@ -15,7 +15,7 @@ pub struct Input {
     pub files: Vec<(String, Vec<u8>)>,
 }
 
-/// Reads an encoded input. It has the bytes that were not read yet.
+/// A cursor over the unread bytes of an encoded input.
 struct Reader<'b>(&'b [u8]);
 
 impl<'b> Reader<'b> {

@@ -25,8 +25,7 @@ fn takes_plain_bytes() -> bool {
     matches!(target(), "payload" | "values")
 }
 
-/// Reports that the current input breaks a rule, and ends the process. libFuzzer then keeps the
-/// input.
+/// Reports that the current input violates a property. Panics, so that libFuzzer saves the input.
 pub fn fail(rule: &str, details: String) {
     panic!("{rule}: {details}");
 }

@@ -1,5 +1,5 @@
-//! Changes numbers, pieces, pages and lengths in the files of an [`Input`]. The encoding around the
-//! files stays valid.
+//! The custom mutator. It changes integers, byte ranges, pages and lengths in the files of an
+//! [`Input`], and keeps the encoding of the `Input` itself valid.
 
 use crate::input::{Input, parts_with_data};
 
@@ -22,7 +22,7 @@ impl Dice {
     }
 }
 
-/// Chooses an offset to change, mostly one with data that is not zeros.
+/// Chooses an offset to change, usually one in nonzero data.
 fn choose_offset(dice: &mut Dice, bytes: &[u8]) -> usize {
     if dice.below(8) == 0 {
         return dice.below(bytes.len());

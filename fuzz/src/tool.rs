@@ -1,6 +1,6 @@
-//! Tools around the fuzzer. The environment variable `FUZZ_TOOL` chooses one:
+//! Helper commands of the fuzzer. The environment variable `FUZZ_TOOL` chooses one:
 //!
-//! - `seeds FIXTURES CORPUS` makes the first inputs for all targets from the stores in a directory.
+//! - `seeds FIXTURES CORPUS` builds the seed corpus of each target from the stores in a directory.
 //! - `export INPUT DIR` writes the files of an input, to open them with raftlog.
 
 use std::collections::BTreeSet;

@@ -124,7 +124,7 @@ impl VisitMut for Mutants {
             Expr::MethodCall(call) if SYNCS.iter().any(|name| call.method == name) => {
                 let at = call.method.span();
                 let above = &self.lines[at.start().line.saturating_sub(5)..at.start().line];
-                // No test has to notice that such a sync is missing.
+                // A comment can mark a sync as optional. Then no test has to notice its absence.
                 let is_optional = above.iter().any(|line| line.contains("not needed for safety"));
                 let kind = if is_optional { "no promise: no sync" } else { "no sync" };
                 let is_on = self.add(at, kind, &original);
