@@ -1,4 +1,5 @@
-//! Measures how fast a mode is on the simulated disk with several callers at once, as on a server.
+//! Measures the throughput and latency of a FastLog mode (durability level, write order and flush
+//! policy) on the simulated disk, with several concurrent callers, as on a server.
 
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use raftlog_model::{Entry, GroupId, LogIndex, Term};
 use raftlog_vfs::Clock;
 use raftlog_vfs::sim::{Profile, SimClock, SimFs};
 
-/// Number of callers at once. Each waits for its acknowledgement before it submits the next entry.
+/// Number of concurrent callers. Each waits for its acknowledgement before it submits again.
 pub const CALLERS: u64 = 8;
 /// Number of entries that each caller appends.
 const ROUNDS: u64 = 200;
@@ -21,13 +22,13 @@ const OPERATION: Duration = Duration::from_micros(1);
 /// More than all callers write, so that no segment is filled.
 const SEGMENT_BYTES: u64 = 1 << 20;
 
-/// How fast callers appended entries.
+/// Throughput and latency of the appends.
 #[derive(Clone, Debug, Default)]
 pub struct Pace {
     pub entries: u64,
     /// Time that the log needed for all of them, without pauses between calls.
     pub busy: Duration,
-    /// Time until each acknowledgement, ascending.
+    /// Latency of each acknowledgement, in ascending order.
     pub waits: Vec<Duration>,
 }
 
@@ -37,7 +38,7 @@ impl Pace {
         u64::try_from(rate).unwrap_or(u64::MAX)
     }
 
-    /// A percentile of the time until an acknowledgement, in microseconds.
+    /// A percentile of the acknowledgement latency, in microseconds.
     pub fn wait_us(&self, percent: usize) -> u64 {
         let wait = self.waits.get(self.waits.len() * percent / 100);
         wait.map_or(0, |wait| u64::try_from(wait.as_micros()).unwrap_or(u64::MAX))

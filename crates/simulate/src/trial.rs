@@ -1,6 +1,6 @@
-//! Tries images with FastLog. An image is one state of the disk that a crash may leave. Each image
-//! is recovered and judged. For some images the power is cut again during the recovery, or after
-//! more entries were written.
+//! Tests FastLog's recovery on crash images. An image is one state of the disk that a crash may
+//! leave. Each image is recovered, and the log is compared with what was promised to its callers.
+//! For some images the power is cut again during the recovery, or after more entries were written.
 
 use std::collections::HashMap;
 use std::rc::Rc;
@@ -18,34 +18,34 @@ use raftlog_fastlog::{FastLog, Options};
 use raftlog_model::{Entry, GroupId, SharedBytes};
 use raftlog_vfs::sim::{Disk, Image, Operation, Seed, SimFs, Tries};
 
-/// Interval, counted in new images, at which the power is cut again during the recovery.
+/// For one in this many distinct images, the power is cut again during the recovery.
 const CRASH_AGAIN_EVERY: u64 = 8;
-/// Interval, counted in new images, at which entries are written after the recovery, and then the
-/// power is cut again.
+/// For one in this many distinct images, entries are written after the recovery, and then the power
+/// is cut again.
 const CONTINUE_EVERY: u64 = 4;
 /// How many images are tried for each moment of a second crash.
 const SECOND_IMAGES: u64 = 4;
 
-/// The number that cases use for the moment after one more entry was appended to each group of the
-/// recovered log.
+/// Reserved moment number in a [`Case`]: the second crash comes after one more entry was appended
+/// to each group of the recovered log.
 pub const AFTER_APPENDING: usize = 9999;
-/// The number that cases use for the moment after other entries were written in place of those that
-/// were lost.
+/// Reserved moment number in a [`Case`]: the second crash comes after the lost entries were
+/// replaced by different ones.
 pub const AFTER_REPLACING: usize = 9998;
 
-/// Tries images with FastLog. Equal images give equal logs, so usually only the first of them is
-/// recovered. If they occur at several moments, the log is judged by the promises of each moment.
+/// Tests FastLog on crash images. Equal images recover to equal logs, so the result is cached. An
+/// image that occurs at several moments is still checked against the promises of each moment.
 pub struct FastlogTrial<'a> {
     history: &'a History,
     seed: Seed,
     options: &'a Options,
-    /// The keys are digests of recovered images. The values are the digest of the log, and whether
-    /// the torn tail that was cut could also be damage; `None` if nothing was cut.
+    /// Maps the digest of an image to the digest of its recovered log, and to whether the truncated
+    /// torn tail could also be damage (`None` if nothing was truncated).
     known_logs: HashMap<u128, (u128, Option<bool>)>,
     /// How many images were recovered.
     recovered: u64,
-    /// What is written to a recovered log. The keys are the number of operations in the log, and
-    /// [`AFTER_APPENDING`] or [`AFTER_REPLACING`].
+    /// Cache of the writes that follow a recovery. The key is the number of operations in the log,
+    /// and [`AFTER_APPENDING`] or [`AFTER_REPLACING`].
     continuations: HashMap<(OpNumber, usize), Option<Rc<Continuation>>>,
 }
 
@@ -62,8 +62,8 @@ impl<'a> FastlogTrial<'a> {
         }
     }
 
-    /// The result for an image that was recovered before, if it is allowed at this moment: how
-    /// many operations there are, and whether the torn tail could be damage.
+    /// The cached result for an image, if it satisfies the promises in `standing`: the number of
+    /// operations that survived, and whether the torn tail could be damage.
     fn known_result(
         &self,
         image_digest: u128,
@@ -163,7 +163,7 @@ impl Trial for FastlogTrial<'_> {
                 if self.recovered.is_multiple_of(CONTINUE_EVERY) && is_known {
                     self.write_and_crash(tally, (case, point), recovered, kept);
                 } else if self.recovered % CRASH_AGAIN_EVERY == 2 {
-                    // The image before this one is used for a crash of the recovery.
+                    // Remainder 2, because the images with remainder 1 get a crash during recovery.
                     tally.add_failures(recovered.check_second_recovery(self.options), case, point);
                 }
                 kept
@@ -227,7 +227,7 @@ pub struct Continuation {
 }
 
 impl Continuation {
-    /// The continuation that a case names by its moment; `None` if it is impossible.
+    /// The continuation for the reserved moment number of a case; `None` if it is impossible.
     pub fn of(history: &History, kept: OpNumber, moment: usize) -> Option<Continuation> {
         match moment {
             AFTER_REPLACING => Continuation::replacing(history, kept),
@@ -250,7 +250,7 @@ impl Continuation {
         Continuation { operations, digest: model.digest() }
     }
 
-    /// Other entries of the same length in place of those that the first lost operation appended;
+    /// Replaces the entries of the first lost operation with different ones of the same length;
     /// `None` if it appended none. Later lost entries may still be in the file, right after the new
     /// ones. They must not come back.
     fn replacing(history: &History, kept: OpNumber) -> Option<Continuation> {
@@ -272,7 +272,7 @@ impl Continuation {
     }
 
     /// Writes the operations, makes them durable, and returns the disk. If the log refuses them,
-    /// check S14 fails, which demands that a recovered log can be written.
+    /// fails check S14 (a recovered log must be writable).
     pub fn run(&self, recovered: RecoveredLog) -> Result<Disk, Wrong> {
         let RecoveredLog { log, fs, .. } = recovered;
         let write = |actions: &Actions| match actions.as_slice() {
@@ -285,7 +285,8 @@ impl Continuation {
         })
     }
 
-    /// Recovers what another crash left. Fails check S14 if anything that was written is missing.
+    /// Recovers the disk after a second crash. Fails check S14 if anything that was written is
+    /// missing.
     pub fn judge(&self, disk: Disk, options: &Options) -> Result<FastLog, Wrong> {
         match recover(disk, options) {
             Ok(again) if again.digest == self.digest => Ok(again.log),

@@ -1,4 +1,4 @@
-//! What callers do in a run: a list of steps that is made from a seed.
+//! Generates the workload of a simulated run from a seed: the steps that callers perform on a log.
 //!
 //! Half of the groups get all operations that a log allows. The others behave as a Raft node does.
 //! No step does what `raftlog verify` would object to. So whatever `verify` finds after a crash
@@ -45,8 +45,8 @@ impl Step {
 const ONE_SERVER: &[u8] =
     b"\x81\xa7Servers\x91\x83\xa8Suffrage\x00\xa2ID\xa11\xa7Address\xa8node-1:1";
 
-/// Steps without end; always the same for the same seed and shape. The first steps create up to two
-/// groups.
+/// An endless sequence of steps, determined by the seed and the shape. The first steps create up to
+/// two groups.
 pub fn endless(seed: Seed, shape: &Shape) -> impl Iterator<Item = Step> + use<> {
     let (term, shape) = (shape.first_term, shape.clone());
     let first_groups: Vec<GroupId> = shape.groups.iter().take(2).cloned().collect();
@@ -94,7 +94,7 @@ fn cut_payloads(step: &mut Step, payload_max: usize) {
     }
 }
 
-/// The steps that are possible one after the other, starting with what `log` holds.
+/// Filters out the operations that are invalid when `steps` are applied to `log` in order.
 pub fn possible(mut log: Model, steps: impl IntoIterator<Item = Step>) -> Vec<Step> {
     let mut fits = |actions: &Actions| {
         let fits = !actions.is_empty() && log.admits(actions);
@@ -204,8 +204,8 @@ impl Planner {
         self.model.group(id).cloned().unwrap_or_default()
     }
 
-    /// What a leader does between two steps of [`Step::Ready`]: it appends entries, or compacts
-    /// committed ones.
+    /// Acts like a leader between two [`Step::Ready`]s: appends entries, or compacts committed
+    /// ones.
     fn proposal(&mut self, id: &GroupId) -> Vec<Action> {
         let held = self.held(id);
         let Some(term) = held.state.hard.term else {
@@ -219,8 +219,8 @@ impl Planner {
         }
     }
 
-    /// Removes the entries through `through`. A snapshot must cover them. So if the log has a note
-    /// of an older snapshot, a newer one is noted first.
+    /// Removes the entries up to and including `through`. A snapshot must cover them, so if the log
+    /// records an older snapshot, a newer one is recorded first.
     fn compaction(&mut self, held: &Held, through: LogId) -> Vec<Action> {
         let known = held.state.snapshot.as_ref();
         let is_behind = known.is_some_and(|snapshot| snapshot.index < through.index);

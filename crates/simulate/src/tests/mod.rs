@@ -1,5 +1,5 @@
-//! Tests of the engine in situations that `simulate` does not try. They use the workload of the
-//! simulator, and its oracle, which says what the log must hold.
+//! Tests of the engine in situations that `simulate` does not cover. They use the simulator's
+//! workload, and its oracle, which computes what the log must contain.
 
 mod crashes;
 mod model;

@@ -1,4 +1,4 @@
-//! Compares the engine with the model of the oracle, which says what a log must hold after each
+//! Compares the engine with the oracle's model, which computes what a log must contain after each
 //! operation. The log is on the simulated disk or on a real one.
 
 use std::path::Path;
