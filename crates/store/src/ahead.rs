@@ -42,7 +42,7 @@ enum Source<'scope> {
 
 struct Reader<'scope> {
     batches: Receiver<Batch>,
-    /// Takes used batches back to the reader, which reuses their memory.
+    /// Returns used batches to the reader, which reuses their memory.
     used_batches: Sender<Batch>,
     thread: ScopedJoinHandle<'scope, ()>,
 }
@@ -64,8 +64,8 @@ fn start_reader<'scope>(
 ) -> Source<'scope> {
     let (to_caller, batches) = sync_channel(WAITING_MAX);
     let (used_batches, used_receiver) = channel();
-    // If a thread cannot start, its closure is lost with everything in it. So the closure does not
-    // contain the entries. The thread gets them after it has started.
+    // If a thread cannot start, its closure is dropped with everything it captured. So the entries
+    // are not captured, but sent to the thread after it has started.
     let (entries_sender, entries_receiver) = channel::<Entries<'scope>>();
     let started = Builder::new().name("reader".to_owned()).spawn_scoped(scope, move || {
         if let Ok(entries) = entries_receiver.recv() {
@@ -111,8 +111,8 @@ fn fill(entries: &mut Entries<'_>, batch: &mut Batch) -> bool {
     false
 }
 
-/// Gives the places of a batch their own copy of the path. If all batches shared one `Arc`, two
-/// threads would change its reference count at every entry and slow each other down.
+/// Gives a batch its own copy of the file path in each `Place`. If all batches shared one `Arc`,
+/// two threads would change its reference count at every entry and slow each other down.
 fn copy_path(batch: &mut Batch) {
     let mut replaced: Option<(Arc<Path>, Arc<Path>)> = None;
     for place in batch.iter_mut().flatten().filter_map(|located| located.place.as_mut()) {
@@ -183,7 +183,7 @@ mod tests {
     }
 
     /// The index or the error of each item.
-    fn words(items: impl Iterator<Item = Item>) -> Vec<String> {
+    fn labels(items: impl Iterator<Item = Item>) -> Vec<String> {
         items
             .map(|item| match item {
                 Ok(located) => located.entry.index.to_string(),
@@ -205,23 +205,23 @@ mod tests {
         let batch = BATCH_ENTRIES as u64;
         for last in [0, 1, batch - 1, batch, batch + 1, 2 * batch, 7 * batch + 5] {
             let found =
-                std::thread::scope(|scope| words(read_ahead(scope, Box::new(with_damage(last)))));
-            assert_eq!(found, words(with_damage(last)), "{last} entries");
+                std::thread::scope(|scope| labels(read_ahead(scope, Box::new(with_damage(last)))));
+            assert_eq!(found, labels(with_damage(last)), "{last} entries");
         }
     }
 
     #[test]
     fn without_a_thread_the_caller_reads_the_same_entries() {
         let source = Source::Caller(Box::new(with_damage(MANY)));
-        let found = words(Ahead { batch: Batch::new(), source });
-        assert_eq!(found, words(with_damage(MANY)));
+        let found = labels(Ahead { batch: Batch::new(), source });
+        assert_eq!(found, labels(with_damage(MANY)));
     }
 
     #[test]
     fn a_disk_error_comes_after_all_entries_read_before_it() {
         let broken = || with_damage(MANY).chain(std::iter::once_with(|| Err(disk_error())));
-        let found = std::thread::scope(|scope| words(read_ahead(scope, Box::new(broken()))));
-        assert_eq!(found, words(broken()));
+        let found = std::thread::scope(|scope| labels(read_ahead(scope, Box::new(broken()))));
+        assert_eq!(found, labels(broken()));
     }
 
     #[test]
@@ -233,7 +233,7 @@ mod tests {
         });
         std::thread::scope(|scope| {
             let mut ahead = read_ahead(scope, Box::new(endless));
-            assert_eq!(words(ahead.by_ref().take(5_000)).len(), 5_000);
+            assert_eq!(labels(ahead.by_ref().take(5_000)).len(), 5_000);
         });
         // One batch is in use, and the reader has one more than may wait.
         let read_max = 5_000 + (WAITING_MAX + 2) * BATCH_ENTRIES;

@@ -1,5 +1,5 @@
 //! Reads the buckets of a BoltDB file. A bucket is a named tree of keys and values. Its name and
-//! the place of its tree are an element in the leaf of another tree, the root bucket.
+//! its root page are stored in a leaf element of another tree, the root bucket.
 
 use crate::StoreError;
 use crate::bolt::format::{BUCKET_BYTES, PageId};

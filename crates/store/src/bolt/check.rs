@@ -1,6 +1,6 @@
 //! Checks all pages of a commit in a BoltDB file. Each page must have exactly one use: as a meta
-//! page, in a bucket, in the freelist, or as a free page, which the freelist names. The work is
-//! limited by the number of pages.
+//! page, in a bucket, in the freelist, or as a free page, which the freelist lists. The work is
+//! bounded by the number of pages.
 
 use std::ops::ControlFlow;
 
@@ -19,7 +19,7 @@ const FAULTS_MAX: usize = 1 << 16;
 /// Result of checking a commit.
 #[derive(Default)]
 pub struct Survey {
-    /// What is wrong, in the order in which it was found.
+    /// The faults, in the order in which they were found.
     pub faults: Vec<Fault>,
     /// Number of faults that are not in `faults`, because there are too many.
     pub unreported_faults: u64,
@@ -43,12 +43,12 @@ pub struct Survey {
     pub used_bytes: u64,
 }
 
-/// Gets each sound leaf with the name of its bucket. The leaves of a bucket come in key order. The
-/// name is empty for the root bucket, and for buckets inside other buckets.
+/// Callback for each sound leaf, with the name of its bucket. The leaves of a bucket come in key
+/// order. The name is empty for the root bucket, and for buckets inside other buckets.
 pub type LeafVisitor<'l> = dyn FnMut(&[u8], &Leaf) + 'l;
 
-/// Checks everything that a commit uses. `progress` gets the number of bytes checked so far. If it
-/// returns `Break`, the check stops, and the result is `None`.
+/// Checks everything that a commit uses. `progress` receives the number of bytes checked so far. If
+/// it returns `Break`, the check stops, and the result is `None`.
 pub fn survey(
     pages: &Pages,
     meta: &Meta,
@@ -72,7 +72,7 @@ pub fn survey(
     Ok(Some(surveyor.found))
 }
 
-/// A check that is running.
+/// State of a running check.
 struct Surveyor<'a> {
     pages: &'a Pages,
     /// The pages in use that were found so far.
@@ -113,7 +113,7 @@ impl Surveyor<'_> {
                     }
                     Visit::Damaged(damaged) => {
                         self.add(*damaged.fault);
-                        // A branch names this page, so it is in use although it is damaged.
+                        // A branch refers to this page, so it is in use although it is damaged.
                         if let Root::Page(page) = damaged.child
                             && page < self.pages.end()
                         {
@@ -202,8 +202,8 @@ impl Surveyor<'_> {
         Ok(())
     }
 
-    /// Reports pages that are neither in use nor free. Either nothing ever uses their space again,
-    /// or a damaged page referred to them.
+    /// Reports pages that are neither in use nor free. Either they have leaked, or a damaged page
+    /// referred to them.
     fn report_lost_pages(&mut self, free: &PageSet) {
         let end = self.pages.end().0;
         let all = end.saturating_sub(FIRST_PAGE.0);

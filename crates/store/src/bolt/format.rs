@@ -1,4 +1,4 @@
-//! The bytes of a BoltDB file. All integers are little-endian.
+//! The on-disk layout of a BoltDB file. All integers are little-endian.
 //!
 //! ```text
 //! page header     number of the page u64, type u16, number of elements u16, number of overflow
@@ -13,8 +13,8 @@
 //! ```
 //!
 //! In pages 0 and 1, a meta follows the header. It describes a commit. In branches and leaves, the
-//! elements follow the header, and then all keys and values, each value after its key. Distances
-//! count from the beginning of the element.
+//! elements follow the header, and then all keys and values, each value after its key. A distance
+//! is an offset relative to the start of its element.
 
 use std::fmt;
 
@@ -47,9 +47,9 @@ pub const META: u16 = 0x04;
 pub const FREELIST: u16 = 0x10;
 /// Flag of a leaf element that is a bucket.
 pub const BUCKET_FLAG: u32 = 1;
-/// Count in the header of a freelist page if the real count follows the header.
+/// Count in the header of a freelist page that means: the real count follows the header.
 pub const COUNT_FOLLOWS: u16 = 0xffff;
-/// Freelist page in the meta of a file without a freelist.
+/// Value of the meta's freelist field in a file without a freelist.
 pub const NO_FREELIST: u64 = u64::MAX;
 /// Smallest page size.
 pub const PAGE_BYTES_MIN: u64 = 1 << 10;
@@ -73,7 +73,7 @@ impl fmt::Display for PageId {
 /// A page's header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PageHeader {
-    /// Its own number.
+    /// The number of this page.
     pub id: PageId,
     /// The type of the page, such as [`LEAF`].
     pub flags: u16,
@@ -121,7 +121,7 @@ pub struct Meta {
 }
 
 impl Meta {
-    /// Reads a meta, or says what is wrong with it.
+    /// Parses and validates a meta.
     pub fn read(bytes: &[u8]) -> Result<Meta, FaultKind> {
         let (meta, version, stored) = Meta::parse(bytes).ok_or(FaultKind::Short {
             what: "meta",
@@ -191,7 +191,7 @@ fn hex(bytes: &[u8]) -> String {
     data_encoding::HEXLOWER.encode(bytes)
 }
 
-/// The hash FNV-1a with 64 bits. Both constants are a part of the algorithm.
+/// The 64-bit FNV-1a hash, with its standard offset basis and prime.
 pub fn fnv1a(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
         (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)

@@ -1,4 +1,4 @@
-//! Reads the freelist of a BoltDB file. It names the pages that no bucket uses, so later commits
+//! Reads the freelist of a BoltDB file. It lists the pages that no bucket uses, so later commits
 //! may overwrite them.
 
 use crate::StoreError;
@@ -24,7 +24,7 @@ pub struct Freelist {
 }
 
 /// Reads the header of the freelist at `page`. Returns the fault R119 (damaged database file) if
-/// the page is no freelist or too short for its count.
+/// the page is not a freelist or is too short for its count.
 pub fn read_freelist(pages: &Pages, page: PageId) -> Result<Freelist, StoreError> {
     let header = pages.header(page)?;
     let fault = |kind| StoreError::from(pages.page_fault(page, kind));
@@ -53,8 +53,9 @@ pub fn read_freelist(pages: &Pages, page: PageId) -> Result<Freelist, StoreError
 }
 
 impl Freelist {
-    /// Adds every listed page to `free`. `reached` has the pages in use. Calls `report` with a
-    /// fault for each number that is no page, and for each page that is listed twice or is in use.
+    /// Adds every listed page to `free`. `reached` contains the pages in use. Calls `report` with a
+    /// fault for each number that is out of range, and for each page that is listed twice or is in
+    /// use.
     pub fn collect(
         &self,
         pages: &Pages,

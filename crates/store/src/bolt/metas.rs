@@ -1,6 +1,6 @@
 //! Reads the two metas of a BoltDB file and chooses the commit that is read.
 //!
-//! A meta describes a commit: it names the page where its data begins. Transaction T writes its
+//! A meta describes a commit: it points to the root page of the commit. Transaction T writes its
 //! meta to page T mod 2 after all its data. So the two metas describe the two newest commits. If
 //! the newer meta is damaged, the commit of the older one is still complete.
 
@@ -22,11 +22,11 @@ use raftlog_vfs::{OpenMode, VfsFile};
 pub enum SlotState {
     /// A sound meta.
     Sound(Meta),
-    /// A damaged meta: what is wrong, and the transaction that it names.
+    /// A damaged meta: its fault, and its transaction number if that is readable.
     Broken(FaultKind, Option<u64>),
 }
 
-/// One of the two places for a meta.
+/// The meta of page 0 or page 1, sound or not.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Slot {
     /// Offset of the meta in the file.
@@ -51,7 +51,7 @@ impl Slot {
         Fault::new(code, kind).at(self.place.clone())
     }
 
-    /// What is wrong with the header of a meta page, which no checksum covers.
+    /// Checks the header of a meta page, which no checksum covers.
     fn header_fault(&self, id: PageId) -> Option<FaultKind> {
         let found = self.header?;
         let expected = PageHeader { id, flags: META, count: 0, overflow: 0 };
@@ -76,13 +76,13 @@ pub struct Metas {
     pub used_slot: usize,
     /// Both slots.
     pub slots: [Slot; 2],
-    /// What is wrong with them.
+    /// The faults of both slots.
     pub faults: Vec<Fault>,
 }
 
 impl Metas {
-    /// Whether the newest commit is lost, because its meta is damaged. `None` if a damaged meta
-    /// does not say whether it was the newer one.
+    /// Whether the newest commit is lost, because its meta is damaged. `None` if it is unknown
+    /// whether the damaged meta was the newer one.
     pub fn is_newest_lost(&self) -> Option<bool> {
         let damaged = self.slots.iter().find_map(|slot| match slot.state {
             SlotState::Broken(_, transaction) => Some(transaction),
@@ -93,7 +93,7 @@ impl Metas {
 }
 
 /// Whether a machine with the usual byte order (little-endian) wrote a BoltDB file. `None` if the
-/// file does not begin like one of BoltDB. `head` has its first bytes.
+/// file does not begin like one of BoltDB. `head` is the start of the file.
 pub fn has_usual_byte_order(head: &[u8]) -> Option<bool> {
     let mut swapped = MAGIC;
     swapped.reverse();
@@ -129,7 +129,7 @@ pub fn read_metas(
     }
 }
 
-/// Corrects each meta that has one wrong byte. The checksum of 64 bits proves the correction.
+/// Corrects each meta that has one wrong byte. The 64-bit checksum proves the correction.
 pub fn mend_metas(mended: &mut Mended, path: &Path) -> Result<(), StoreError> {
     let file = mended.fs().open(path, OpenMode::Read).map_err(io_error("open", path))?;
     let meta_at = |page_at: u64| {
@@ -290,17 +290,17 @@ fn no_meta(first: Slot) -> StoreError {
     first.fault(Code::R119, FaultKind::Note { found }).into()
 }
 
-/// Chooses the newest sound commit, and says what is wrong with the other meta. The caller ensures
-/// that at least one meta is sound.
+/// Chooses the newest sound commit, and collects the faults of both metas. The caller ensures that
+/// at least one meta is sound.
 fn choose(mut slots: [Slot; 2]) -> Metas {
-    // From 1.3.7 on, bbolt, the present BoltDB library, refuses a meta without a checksum and uses
-    // the other one.
+    // From 1.3.7 on, bbolt (the maintained fork of BoltDB) refuses a meta without a checksum and
+    // uses the other one.
     let rank = |slot: &Slot| slot.meta().map(|meta| (meta.has_checksum, meta.transaction));
     let used_transaction =
         slots.iter().filter_map(rank).max().map_or(0, |(_, transaction)| transaction);
     for slot in &mut slots {
         if let SlotState::Broken(_, transaction) = &mut slot.state {
-            // The two metas are of successive transactions, so any other number is damaged too.
+            // The two metas are of successive transactions, so any other number is itself corrupt.
             *transaction = transaction.filter(|number| number.abs_diff(used_transaction) == 1);
         }
     }
@@ -319,8 +319,8 @@ fn choose(mut slots: [Slot; 2]) -> Metas {
     Metas { used: meta, used_slot, slots, faults }
 }
 
-/// What is wrong with the meta that is not used. The code R123 means that the newest commit may be
-/// lost with it, and R119 any other damage.
+/// The fault of the meta that is not used, if any. The code R123 means that the newest commit may
+/// be lost with it, and R119 any other damage.
 fn unused_meta_fault(used: &Meta, slot: &Slot) -> Option<Fault> {
     let transaction = used.transaction;
     let rule = |expected: &str, found| {
@@ -365,7 +365,7 @@ fn unused_meta_fault(used: &Meta, slot: &Slot) -> Option<Fault> {
     Some(slot.fault(Code::R119, FaultKind::Field { what, expected, found }))
 }
 
-/// What is wrong with the meta that is used, although it can be read.
+/// Warnings about the meta that is used.
 fn used_meta_faults(meta: &Meta, slot_number: usize, slot: &Slot) -> Vec<Fault> {
     let mut faults = Vec::new();
     let mut add = |code, kind| {

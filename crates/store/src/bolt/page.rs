@@ -25,7 +25,7 @@ pub struct Leaf {
     /// Its length in the file, with the overflow pages in which it continues.
     pub extent_bytes: u64,
     element_count: usize,
-    /// Number of the first element with a gap before it.
+    /// Index of the first element whose key does not directly follow the previous data.
     pub first_gap: Option<usize>,
 }
 
@@ -132,8 +132,8 @@ pub fn check_header(header: &PageHeader, id: PageId) -> Result<(), FaultKind> {
 }
 
 /// Checks the elements of a page whose header is sound. The page begins at `offset_bytes` in the
-/// file and is `extent_bytes` long. `bytes` is its beginning, up to the last byte in use or
-/// further.
+/// file and is `extent_bytes` long. `bytes` is a prefix of the page that covers at least all bytes
+/// in use.
 pub fn check_page(
     bytes: SharedBytes,
     header: &PageHeader,

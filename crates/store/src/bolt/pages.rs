@@ -64,7 +64,7 @@ impl Pages {
         FIRST_PAGE
     }
 
-    /// The end of the pages that may be in use and that are completely inside the file.
+    /// The first page that was never used or is not completely inside the file.
     pub fn end(&self) -> PageId {
         PageId(self.geometry.end.0.min(self.size_bytes() / self.page_bytes()))
     }
@@ -85,8 +85,8 @@ impl Pages {
         Fault::new(Code::R119, kind).at(self.page_place(page))
     }
 
-    /// Offset and length of a page that continues in `overflow` more pages. The error says that one
-    /// of them is not inside the file or was never used.
+    /// Offset and length of a page that continues in `overflow` more pages. Fails if one of them is
+    /// outside the file or was never allocated.
     pub fn locate(&self, page: PageId, overflow: u32) -> Result<(u64, u64), FaultKind> {
         let last = page.0.saturating_add(overflow.into());
         if page < FIRST_PAGE || last >= self.geometry.end.0 {
@@ -103,7 +103,7 @@ impl Pages {
     }
 
     /// Reads and checks a branch or leaf. Returns the fault R119 if it is damaged. `needed_bytes`
-    /// returns how many bytes from the start of the page on will be needed soon.
+    /// returns the read-ahead length, measured from the start of the page.
     fn node(
         &self,
         page: PageId,
@@ -132,9 +132,9 @@ impl Pages {
         PageHeader::read(&bytes).ok_or_else(|| fault(no_header()))
     }
 
-    /// Reads a page to which perhaps no branch refers. Returns the leaf, if it is one, and the
-    /// number of its pages, including overflow pages. Returns the fault R119 if the page is damaged
-    /// or has an unknown type.
+    /// Reads a page that may be orphaned (no branch refers to it). Returns the leaf, if it is one,
+    /// and the number of its pages, including overflow pages. Returns the fault R119 if the page is
+    /// damaged or has an unknown type.
     pub fn read_orphan(&self, page: PageId) -> Result<(Option<Leaf>, u64), StoreError> {
         let header = self.header(page)?;
         let own_pages = u64::from(header.overflow) + 1;

@@ -43,13 +43,13 @@ fn open(path: &Path) -> (Pages, Metas) {
     (Pages::new(file, name, size, &metas.used), metas)
 }
 
-/// Everything that is wrong with a file.
+/// All faults of a file.
 fn faults(path: &Path) -> Vec<Fault> {
     let (pages, metas) = open(path);
     let found = survey(&pages, &metas.used, &mut |_, _| {}, &mut |_| ControlFlow::Continue(()))
         .expect("survey");
     let mut faults = metas.faults;
-    faults.extend(found.expect("not broken off").faults);
+    faults.extend(found.expect("not cancelled").faults);
     faults
 }
 
@@ -179,7 +179,7 @@ fn a_written_file_has_the_bytes_that_both_libraries_accepted() {
 }
 
 /// Writes a file with a tree of three levels. Then changes the bytes from the beginning of `page`
-/// on, and returns what is wrong with the file.
+/// on, and returns the faults of the file.
 fn faults_after_change(page: u64, change: impl FnOnce(&mut [u8])) -> Vec<Fault> {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("broken");
@@ -248,7 +248,7 @@ fn pages_that_are_both_used_and_free_or_neither_are_reported() {
 }
 
 /// A branch whose children are all the page `child`, or a leaf with buckets whose trees all begin
-/// in the page `child`. `flags` says which.
+/// in the page `child`. `flags` selects the page type.
 fn page_of_parents(id: u64, flags: u16, count: u16, child: u64) -> Vec<u8> {
     let mut bytes = Vec::new();
     PageHeader { id: PageId(id), flags, count, overflow: 0 }.write(&mut bytes);
@@ -299,7 +299,7 @@ fn a_long_page_with_many_parents_is_not_read_again_and_again() {
         let meta = Meta { page_bytes: PAGE_BYTES, root: PageId(2), end, ..Meta::default() };
         let pages = Pages::new(file, Arc::from(Path::new("raft.db")), size_bytes, &meta);
         let found = survey(&pages, &meta, &mut |_, _| {}, &mut |_| ControlFlow::Continue(()));
-        let found = found.expect("survey").expect("not broken off");
+        let found = found.expect("survey").expect("not cancelled");
         // Only the first of the thousand references to the long page is sound.
         assert_eq!((found.elements, found.faults.len()), (1, 999));
         let times = read.load(Ordering::Relaxed) / size_bytes;

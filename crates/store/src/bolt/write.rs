@@ -16,23 +16,23 @@ use raftlog_vfs::VfsFile;
 
 /// Page size if the caller chooses none.
 pub const PAGE_BYTES_USUAL: u64 = 4096;
-/// Number of bytes that are collected in memory before they are written.
+/// Size of the write buffer.
 const WRITE_BYTES: usize = 1 << 20;
-/// Maximum number of elements of a page. The next higher count has a special meaning.
+/// Maximum number of elements of a page. The next higher count is [`COUNT_FOLLOWS`].
 const ELEMENTS_MAX: usize = COUNT_FOLLOWS as usize - 1;
 /// Minimum length of the file. bbolt always reads its first 4096 bytes to find the page size.
 const FILE_BYTES_MIN: u64 = 4096;
 /// Number of the transaction in a new file. Later transactions have higher numbers.
 pub const NEW_TRANSACTION: u64 = 2;
 
-/// Why no bucket can have this `key`; `None` if a bucket can.
+/// The reason why `key` is not a valid BoltDB key; `None` if it is valid.
 pub fn unfit_key(key: &[u8]) -> Option<String> {
     let bytes = key.len() as u64;
     let fits = (1..=KEY_BYTES_MAX).contains(&bytes);
     (!fits).then(|| format!("a state key of {bytes} bytes; BoltDB takes 1 to {KEY_BYTES_MAX}"))
 }
 
-/// Collects pages and writes them one after the other.
+/// Buffers pages and writes them sequentially.
 struct PageWriter {
     file: Box<dyn VfsFile>,
     page_bytes: u64,

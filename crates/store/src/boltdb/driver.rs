@@ -87,7 +87,7 @@ impl Driver for BoltDbDriver {
     }
 }
 
-/// Recognises a BoltDB file. If it is damaged, it counts as a Raft log, because opening it then
+/// Recognises a BoltDB file. A damaged one is treated as a Raft log, because opening it then
 /// reports the damage. The exception is Vault's state, which is recognised by the name of its file
 /// and the directory `raft` beside it.
 fn recognise(start: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
@@ -99,7 +99,7 @@ fn recognise(start: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
     })
 }
 
-/// Recognises a BoltDB file by the names of its buckets. A damaged file counts as a Raft log.
+/// Recognises a BoltDB file by the names of its buckets. A damaged file is treated as a Raft log.
 fn recognise_by_buckets(start: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
     let FileStart { fs, path, size_bytes, head, .. } = *start;
     let is_usual_order = has_usual_byte_order(head);

@@ -124,10 +124,10 @@ pub fn add_runs(pages: &Pages, leaf: &Leaf, runs: &mut Vec<HeadRun>) -> bool {
     })
 }
 
-/// Finds entries that may have lost sectors of the disk: some of their sectors contain only zeros,
-/// and the bytes right before and after these sectors are not zero. An undamaged entry hardly ever
-/// has zeros that begin and end exactly where a sector does. BoltDB has no checksums, so nothing
-/// proves the damage.
+/// Finds entries that may have lost disk sectors: some of their sectors contain only zeros, and the
+/// bytes right before and after these sectors are not zero. An undamaged entry hardly ever has
+/// zeros that begin and end exactly where a sector does. BoltDB has no checksums, so nothing proves
+/// the damage.
 pub fn zeroed_sectors(pages: &Pages, leaf: &Leaf) -> Vec<Fault> {
     let entry = |element: Element| {
         let offset = pages.value_place(leaf, &element).offset_bytes;
@@ -152,7 +152,7 @@ fn zeroed_sectors_in(value: &[u8], offset: u64) -> Option<Range<usize>> {
     let first_boundary = offset.next_multiple_of(SECTOR as u64) - offset;
     let mut end = usize::try_from(first_boundary).ok()?;
     let (sectors, _) = value.get(end..)?.as_chunks::<SECTOR>();
-    // A chunk is a series of sectors. Either each of them contains only zeros, or none does.
+    // A chunk is a run of sectors that are all zeroed, or all not zeroed.
     for chunk in sectors.chunk_by(|one, next| is_zero(one) == is_zero(next)) {
         let start = end;
         end += chunk.as_flattened().len();
@@ -164,7 +164,7 @@ fn zeroed_sectors_in(value: &[u8], offset: u64) -> Option<Range<usize>> {
     None
 }
 
-/// First and last index of a log. Entries in damaged pages do not count.
+/// First and last index of a log. Entries in damaged pages are ignored.
 pub fn bounds(pages: &Pages, logs: &Root) -> Result<Option<IndexRange>, StoreError> {
     let walk = || Walk::new(pages, logs.clone());
     let first = walk().find_leaf(|leaf| indexes(leaf).next())?;

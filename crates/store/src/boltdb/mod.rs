@@ -2,8 +2,8 @@
 //!
 //! The bucket `logs` contains the entries: each key is an index as eight bytes, big-endian, and
 //! each value is a raft.Log in msgpack. The bucket `conf` contains the stable keys: term, vote, and
-//! what else a program stores beside its log. Other buckets do not belong to the log; raftlog only
-//! counts their contents.
+//! whatever else a program stores beside its log. Other buckets do not belong to the log; raftlog
+//! only counts their contents.
 
 mod driver;
 mod entries;

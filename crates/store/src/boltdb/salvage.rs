@@ -6,7 +6,7 @@
 //! entries in these places, in this order:
 //!
 //! 1. Leaves of the newest commit to which only a damaged branch refers. The freelist of a commit
-//!    names every page that the commit does not use. So all other pages are in use.
+//!    lists every page that the commit does not use, so all other pages are in use.
 //! 2. The previous commit, because the newest one never overwrites its pages.
 //! 3. Leaves that no commit uses any more. To change a page, BoltDB writes a new copy, and the old
 //!    one stays in the file for some time.
@@ -36,9 +36,9 @@ use raftlog_model::{
 };
 use raftlog_vfs::{Fs, Held, OpenMode};
 
-/// A long page continues in overflow pages. A search reads at most this many times the size of the
-/// file in overflow pages of pages in use, and as much in those of unused pages. In a sound file,
-/// each overflow page belongs to one page, but old copies of pages may claim it too.
+/// Budget for reading overflow pages, in multiples of the file size. A search has one such budget
+/// for pages in use and one for unused pages. In a sound file, each overflow page belongs to one
+/// page, but old copies of pages may claim it too.
 const OVERFLOW_READS_MAX: u64 = 8;
 
 /// Offset and length of a leaf: a whole page, or a small log inside a leaf of the root bucket.
@@ -61,7 +61,7 @@ pub struct BoltDbSalvage {
     files: [StoreFile; 1],
     /// Bytes that were corrected.
     mended: Vec<Place>,
-    /// The lock. While it is held, no server can write.
+    /// Keeps servers from writing to the file.
     _lock: Option<Box<dyn Held>>,
 }
 
@@ -76,8 +76,7 @@ struct Commit {
 }
 
 impl BoltDbSalvage {
-    /// Opens the file at `path`, which the caller has locked, and searches it for everything that
-    /// is left.
+    /// Opens the file at `path`, which the caller has locked, and searches it for recoverable data.
     pub fn open(
         fs: &dyn Fs,
         path: &Path,
@@ -144,9 +143,9 @@ impl BoltDbSalvage {
             let page_bytes = salvage.all_pages.page_bytes();
             mend_leaves(&mut leaves, path, page_bytes)?;
             let corrected = BoltDbSalvage::open(leaves.fs().as_ref(), path, None)?;
-            // If a leaf has the number of another page, the number may be wrong, or the disk has
-            // written the leaf to the wrong place, over a branch. In the second case, correcting
-            // the number would hide all entries below this branch.
+            // If a leaf has the number of another page, either the number is corrupt, or a
+            // misdirected write put the leaf over a branch. In the second case, correcting the
+            // number would hide all entries below this branch.
             let number_bytes = 8;
             let is_page_number =
                 |place: &Place| place.offset_bytes % page_bytes.max(1) < number_bytes;
@@ -289,8 +288,9 @@ fn walk_log(pages: &Pages, logs: &Root, salvaged: &mut Salvaged) -> Result<Recov
                 continue;
             }
         };
-        // An entry with a sector full of zeros may have lost data. The target has this entry at
-        // another offset, so nobody could recognise the sector there.
+        // An entry with a sector full of zeros may have lost data. Warn now: in the target the
+        // entry has another offset, so the zeros are no longer aligned to a sector and cannot be
+        // detected.
         if salvaged.odd.len() < DROPPED_MAX {
             let doubts = zeroed_sectors(pages, &leaf).into_iter();
             salvaged.odd.extend(doubts.map(|doubt| doubt.as_severity(Severity::Warning)));
@@ -321,7 +321,7 @@ fn walk_log(pages: &Pages, logs: &Root, salvaged: &mut Salvaged) -> Result<Recov
     Ok(recovered)
 }
 
-/// All sound entries of a log, and its first index, or 0 if its first page is damaged.
+/// All sound entries of a log, and its first index (0 if its first page is damaged).
 fn runs_of_log(pages: &Pages, logs: &Root) -> Result<(Vec<LeafRun>, LogIndex), StoreError> {
     let (mut runs, mut begin) = (Vec::new(), None);
     let mut walk = Walk::new(pages, logs.clone());
@@ -354,7 +354,7 @@ fn runs_in(pages: &Pages, leaf: &Leaf) -> Vec<LeafRun> {
     LeafRun::of_entries(entries, (leaf.offset_bytes, leaf.extent_bytes))
 }
 
-/// Reads a leaf again. `None` if it is not there any more: then another program has written to the
+/// Reads a leaf again. `None` if it is gone, which means that another program has written to the
 /// file in spite of the lock.
 fn read_leaf(pages: &Pages, (offset, len): LeafPlace) -> Result<Option<Leaf>, StoreError> {
     if !offset.is_multiple_of(pages.page_bytes()) {
@@ -404,7 +404,7 @@ struct SearchResult {
 }
 
 impl SearchResult {
-    /// Searches every page of the file for leaves with entries that `recovered` misses.
+    /// Searches every page of the file for leaves with entries that `recovered` lacks.
     fn of_pages(
         pages: &Pages,
         recovered: &Recovered,
@@ -473,7 +473,7 @@ fn inline_log(pages: &Pages, leaf: &Leaf) -> Option<Leaf> {
 }
 
 /// Adds entries from pages that the newest commit uses, and to which only damaged branches refer.
-/// `unreadable` is the number of damaged pages in use. If they are exactly these branches, no other
+/// `unreadable` is the number of damaged pages in use. If all of those are such branches, no other
 /// entry is missing.
 fn add_in_use(
     recovered: &mut Recovered,

@@ -1,5 +1,5 @@
-//! Lists everything in a file of raft-boltdb as records: the two metas, which describe the newest
-//! commits, the freelist, which names the free pages, and the pages of each bucket in key order.
+//! Lists everything in a file of raft-boltdb as records: the two metas (which describe the newest
+//! commits), the freelist, and the pages of each bucket in key order.
 
 use std::ops::ControlFlow;
 
@@ -22,7 +22,7 @@ pub fn scan(pages: &Pages, metas: &Metas, visit: &mut Visitor<'_>) -> Result<(),
     }
 }
 
-/// A scan that is running. Its steps fail with `Stopped` if `visit` stops it.
+/// State of a running scan. Its steps fail with `Stopped` if `visit` stops it.
 struct Scan<'a, 'v> {
     pages: &'a Pages,
     /// Pages that were already listed. A damaged bucket may contain itself, and must not be listed
@@ -79,7 +79,7 @@ impl Scan<'_, '_> {
                     Visit::Branch(_) if !is_new => walk.skip_below(),
                     _ => {}
                 }
-                // Two places refer to this page.
+                // This page is referenced twice.
                 if !is_new {
                     record.status = RecordStatus::Damaged;
                 }

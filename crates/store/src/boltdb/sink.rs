@@ -38,8 +38,8 @@ impl From<io::Error> for PutError {
 }
 
 impl BoltDbSink {
-    /// Creates an empty file under the target's temporary name. `page_bytes` is the size of
-    /// a page. If it is missing or no power of two, pages have the usual size.
+    /// Creates an empty file under the target's temporary name. `page_bytes` is the size of a page.
+    /// If it is missing or not a power of two, pages have the usual size.
     pub fn create(target: Target, page_bytes: Option<u64>) -> Result<BoltDbSink, StoreError> {
         let (partial, file) = Partial::file(target)?;
         let (fs, path) = (partial.target().fs(), partial.path());

@@ -27,7 +27,7 @@ use raftlog_model::{
 };
 use raftlog_vfs::{Fs, Held, OpenMode};
 
-/// Number of entries with zeroed sectors after which `check` does not search for more of them.
+/// `check` stops looking for entries with zeroed sectors after it has found this many.
 const ZEROED_MAX: usize = 1_000;
 
 /// A BoltDB file that is open for reading.
@@ -41,11 +41,11 @@ pub struct BoltDbStore {
     /// The faults found while opening.
     faults: Vec<Fault>,
     files: [StoreFile; 1],
-    /// Result of the check of all pages, and the heads of all entries: everything except their
-    /// contents. The heads are `None` if something is damaged, or if they would need too much
-    /// memory. The check is made once, because a locked file cannot change.
+    /// Cached result of checking all pages (a locked file cannot change), and the heads of all
+    /// entries (their metadata without payloads). The heads are `None` if something is damaged, or
+    /// if they would need too much memory.
     surveyed: OnceLock<(Survey, Option<Vec<HeadRun>>)>,
-    /// The lock. While it is held, no server can write.
+    /// Keeps servers from writing to the file.
     _lock: Option<Box<dyn Held>>,
 }
 
@@ -101,7 +101,7 @@ impl BoltDbStore {
                     "; what the newest commit wrote is missing: entries from {next} on, or a vote"
                 ),
             };
-            // R123 says that an older commit is used. The loss is added to its text.
+            // R123 reports that an older commit is used. Append the loss to its message.
             for fault in faults.iter_mut().filter(|fault| fault.code == Code::R123) {
                 if let FaultKind::Rule { found, .. } = &mut fault.kind {
                     found.push_str(&loss);
@@ -187,7 +187,7 @@ fn not_found(path: &Path, reason: &str, buckets: &[Bucket]) -> StoreError {
 }
 
 /// Reads the stable keys of the bucket `conf`, whose integers have the byte order `order`. Also
-/// returns what is wrong with them.
+/// returns their faults.
 pub(crate) fn read_stable(
     pages: &Pages,
     conf: &Root,
@@ -342,8 +342,8 @@ impl Store for BoltDbStore {
     }
 }
 
-/// Number of readable elements in a bucket. All buckets are read with the same buffer, because it
-/// limits how much is read of a damaged file.
+/// Number of readable elements in a bucket. All buckets are read with the same buffer, because its
+/// read budget bounds the work on a damaged file.
 fn count_elements(pages: &Pages, root: &Root, buffer: &mut PageBuffer) -> u64 {
     let mut count = 0u64;
     let mut walk = Walk::new(pages, root.clone()).with_buffer(std::mem::take(buffer));

@@ -10,11 +10,11 @@ use crate::window::set_len;
 use raftlog_model::{Code, Fault, FaultKind, IoError, Place, SharedBytes};
 use raftlog_vfs::{VfsFile, read_exact_at};
 
-/// Maximum number of bytes that the first read of a page gets. If the page is larger, later reads
-/// get only the rest of the part that is in use.
+/// Maximum length of the first read of a page. If the page is larger, later reads get only the rest
+/// of the part that is in use.
 const FIRST_READ_BYTES: u64 = 64 * 1024;
-/// The usual value of [`PageBuffer::reads_max`]. Sound trees stay below 2: their pages do not
-/// overlap, and at most the first part of a page is read twice.
+/// The default of [`PageBuffer::reads_max`]. Sound trees stay below 2: their pages do not overlap,
+/// and at most the first part of a page is read twice.
 const READS_MAX: u64 = 4;
 
 /// A file that consists of pages. `Geometry` describes how the file is divided into pages.
@@ -27,11 +27,10 @@ pub struct Pages<Geometry> {
     wrong_bits: BTreeMap<u64, u8>,
 }
 
-/// Several pages that were read at once because they lie close together in the file.
+/// A read-ahead buffer for pages that are close together in the file.
 ///
-/// A buffer also limits how many bytes are read with it and its clones together. In a damaged file,
-/// many pages may refer to the same long page, and reading it again for each of them would take too
-/// long.
+/// A buffer also has a read budget, which it shares with its clones. In a damaged file, many pages
+/// may refer to the same long page, and reading it again for each of them would take too long.
 #[derive(Clone)]
 pub struct PageBuffer {
     bytes: Arc<Vec<u8>>,
@@ -49,7 +48,7 @@ impl Default for PageBuffer {
 }
 
 impl PageBuffer {
-    /// A buffer with which `reads_max` times the size of the file may be read.
+    /// A buffer with a read budget of `reads_max` times the size of the file.
     pub fn for_reads(reads_max: u64) -> PageBuffer {
         let (bytes, read_bytes) = Default::default();
         PageBuffer { bytes, offset_bytes: 0, read_bytes, reads_max }
@@ -126,12 +125,11 @@ impl<Geometry> Pages<Geometry> {
     }
 
     /// Reads a page of `len` bytes at `offset`, from `buffer` if it contains the page.
-    /// `needed_bytes` returns how many bytes from `offset` on will be needed soon. If that is more
-    /// than the page, all of them are read into `buffer`. Otherwise only the part of the page
-    /// that is in use is read: `used` returns its length, or `None` if it needs more bytes to know
-    /// it.
+    /// `needed_bytes` returns the read-ahead length, measured from `offset`. If that is more than
+    /// the page, all of it is read into `buffer`. Otherwise only the part of the page that is in
+    /// use is read: `used` returns its length, or `None` if it needs more bytes to compute it.
     ///
-    /// Returns a `Fault` (R119) if more was read with `buffer` than sound trees can contain.
+    /// Returns a `Fault` (R119) if the read budget of `buffer` is exhausted.
     pub fn read_page(
         &self,
         (offset, len): (u64, u64),
@@ -151,7 +149,7 @@ impl<Geometry> Pages<Geometry> {
         Ok(bytes)
     }
 
-    /// Like [`Pages::read_page`], without its limit.
+    /// Like [`Pages::read_page`], without the budget.
     fn read_page_unlimited(
         &self,
         (offset, len): (u64, u64),

@@ -115,7 +115,7 @@ pub struct Recovered {
     pub known: KnownEntries,
     /// The first index of the log, if the store records it.
     pub begin: Option<LogIndex>,
-    /// Whether recovered entries may be from before the newest commit, which may have purged or
+    /// Whether some recovered entries may predate the newest commit, which may have purged or
     /// replaced them.
     pub may_be_older: bool,
 }
@@ -141,9 +141,9 @@ impl Recovered {
     /// previous commit, and `begin` its first index. The newest log cannot begin earlier, because
     /// the entries before `begin` were already purged.
     ///
-    /// Terms never fall in a Raft log. So an entry whose term does not fit the terms around it was
-    /// replaced, and is left out. `terms_may_fall` is set for programs whose logs break this rule.
-    /// Then terms are not compared.
+    /// Terms never decrease in a Raft log, so an entry whose term does not fit the terms around it
+    /// was replaced, and is left out. `terms_may_fall` disables this check, for programs whose logs
+    /// break the rule.
     pub fn add_from_commit<Leaf: Copy>(
         &mut self,
         runs: Vec<LeafRun<Leaf>>,

@@ -14,8 +14,7 @@ pub struct PageSet {
     len: u64,
 }
 
-/// Where the bit of a page is: the number of its chunk, the number of the word in this chunk, and a
-/// word in which only this bit is set.
+/// Locates the bit of a page: the chunk, the word in this chunk, and the bit mask.
 fn bit_of(page: u64) -> (u64, usize, u64) {
     let inside = page % CHUNK_PAGES;
     (page / CHUNK_PAGES, usize::try_from(inside / 64).unwrap_or_default(), 1 << (inside % 64))
@@ -36,8 +35,8 @@ impl PageSet {
         }
     }
 
-    /// Adds `count` pages from `first` on. If one is already in the set, stops and returns it. So a
-    /// damaged file that names the same pages many times does not keep the caller busy for long.
+    /// Adds `count` pages from `first` on. If one is already in the set, stops and returns it. This
+    /// bounds the work on a damaged file that refers to the same pages many times.
     pub fn add_run(&mut self, first: u64, count: u64) -> Option<u64> {
         (first..first.saturating_add(count)).find(|page| !self.add(*page))
     }

@@ -31,7 +31,7 @@ pub enum BranchKeys {
 
 /// A tree format.
 pub trait Tree {
-    /// A page as its parent refers to it.
+    /// A reference to a page, as stored in its parent.
     type Child: Clone;
     /// A checked leaf.
     type Leaf: Keys;
@@ -47,8 +47,8 @@ pub trait Tree {
     /// The n-th child of a branch.
     fn child(branch: &Self::Branch, n: usize) -> Option<Self::Child>;
 
-    /// Reads and checks a page. `needed_bytes` returns how many bytes from the start of the page on
-    /// will be needed soon.
+    /// Reads and checks a page. `needed_bytes` returns the read-ahead length, measured from the
+    /// start of the page.
     fn read(
         &self,
         child: &Self::Child,
@@ -59,7 +59,7 @@ pub trait Tree {
     /// Offset and length of a page, without the overflow pages that its parent does not record.
     fn extent(&self, child: &Self::Child) -> (u64, u64);
 
-    /// Creates the finding that something is wrong with a page.
+    /// Creates a fault at the location of a page.
     fn fault(&self, child: &Self::Child, kind: FaultKind) -> Fault;
 
     /// Compares two keys; `None` if their order is unknown.
@@ -67,8 +67,8 @@ pub trait Tree {
         Some(one.cmp(other))
     }
 
-    /// A key as messages show it. Eight bytes that begin with a zero are probably a log index, and
-    /// become a number. Other keys become text.
+    /// Formats a key for a message. Eight bytes that begin with a zero are probably a log index,
+    /// and become a number. Other keys become text.
     fn describe_key(&self, key: &[u8]) -> String {
         const SHOWN: usize = 64;
         match <[u8; 8]>::try_from(key) {
@@ -147,7 +147,7 @@ fn child_count<T: Tree>(branch: &T::Branch) -> usize {
 /// It keeps one branch for each level in memory. A damaged tree cannot cause an endless loop,
 /// because the keys of a page must lie inside the bounds of its parents, the bounds of different
 /// children never overlap, and the depth is limited. If many branches refer to the same pages, the
-/// limit of [`PageBuffer`] ends the reading.
+/// read budget of [`PageBuffer`] ends the walk.
 pub struct Walk<T: Tree> {
     tree: T,
     root: Option<T::Child>,
@@ -176,8 +176,8 @@ impl<T: Tree> Walk<T> {
         self
     }
 
-    /// Reads with the buffer of an earlier walk over another tree of the file, so that the limit of
-    /// the buffer holds for both walks together.
+    /// Reads with the buffer of an earlier walk over another tree of the file, so that both walks
+    /// share one read budget.
     pub fn with_buffer(mut self, buffer: PageBuffer) -> Walk<T> {
         self.buffer = buffer;
         self
@@ -296,8 +296,8 @@ impl<T: Tree> Walk<T> {
         low
     }
 
-    /// Says what is wrong with the keys of a page: they do not ascend, lie outside the bounds of
-    /// its parents, or are missing. Only a leaf that is the root may be empty.
+    /// Checks that a page has keys, that they ascend, and that they are inside the bounds set by
+    /// its parents. Only a leaf that is the root may be empty.
     fn key_fault(&self, node: &Node<T::Leaf, T::Branch>, bounds: &Bounds) -> Option<FaultKind> {
         let keys: &dyn Keys = match node {
             Node::Leaf(leaf) if leaf.key_count() == 0 => {

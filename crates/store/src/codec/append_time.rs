@@ -23,7 +23,7 @@ const NANOS_PER_SECOND: i64 = 1_000_000_000;
 /// The zone offset that means UTC.
 const MARKED_UTC: i16 = -1;
 
-/// The bytes of an append time. There is room for both forms.
+/// The bytes of an append time. The buffer is large enough for both forms.
 #[derive(Default)]
 pub(super) struct TimeBytes {
     bytes: [u8; 16],
@@ -73,7 +73,7 @@ pub(super) fn decode(bytes: &[u8]) -> Result<AppendInstant, FaultKind> {
     Ok(instant)
 }
 
-/// A quick path of [`decode`] for the old form with a zone in minutes. `None` means that `decode`
+/// A fast path of [`decode`] for the old form with a zone in minutes. `None` means that `decode`
 /// has to read the time.
 pub(super) fn decode_usual(bytes: &[u8; 15]) -> Option<AppendInstant> {
     let [1, rest @ ..] = bytes else { return None };

@@ -1,5 +1,5 @@
-//! The result of decoding a value, and what is wrong with values that can be decoded. A value is
-//! the bytes of one encoded entry. The key under which it is stored is the index of the entry.
+//! The result of decoding a value, and the checks of a decoded value. A value is the bytes of one
+//! encoded entry. The key under which it is stored is the index of the entry.
 
 use raftlog_model::{Code, Entry, EntryHead, Fault, FaultKind, GroupId, LogIndex, Place};
 
@@ -34,8 +34,8 @@ pub struct DecodedHead {
     pub trailing_bytes: u64,
 }
 
-/// What is wrong with an entry that could be decoded. `usual_min` is the lowest index that programs
-/// write in this format; a lower one is a fault.
+/// The faults of a decoded entry. `usual_min` is the lowest index that programs write in this
+/// format; a lower one is a fault.
 pub fn entry_faults(
     decoded: &DecodedHead,
     usual_min: LogIndex,

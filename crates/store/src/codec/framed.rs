@@ -58,7 +58,7 @@ impl ParsedEntry {
         DecodedHead { head, index_inside: LogIndex(self.index), trailing_bytes }
     }
 
-    /// The entry in the bytes `value` of `buffer`, stored under `key`.
+    /// The entry in the range `value` of `buffer`, stored under `key`.
     pub(super) fn decoded(
         self,
         buffer: &SharedBytes,

@@ -15,7 +15,7 @@ pub(super) fn first_value<'v, T: Deserialize<'v>>(text: &'v [u8]) -> Result<(T, 
     let mut values = serde_json::Deserializer::from_slice(text).into_iter::<T>();
     let value = values.next().ok_or_else(|| FaultKind::field("JSON text", "a value", "nothing"))?;
     let value = value.map_err(|error| {
-        // The messages of serde may repeat long or secret text.
+        // The messages of serde may quote long or secret input, so they are not used.
         let what = match error.classify() {
             Category::Eof => "incomplete",
             Category::Data => "JSON, but not an entry",
@@ -72,7 +72,7 @@ pub(super) fn plain_entry(value: &[u8]) -> Result<ParsedEntry, FaultKind> {
     Ok(ParsedEntry { index: found.index, term: found.term, kind, kind_code, payload, end })
 }
 
-/// The number that a JSON object has under the first of `names` that exists.
+/// The value of the first of `names` that is an unsigned number in a JSON object.
 pub(super) fn number_named(value: &[u8], names: &[&str]) -> Option<u64> {
     let object: Value = serde_json::from_slice(value).ok()?;
     names.iter().find_map(|name| object.get(name)?.as_u64())

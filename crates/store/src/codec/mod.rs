@@ -26,7 +26,7 @@ pub use raft_log::{HASHICORP_KINDS, INDEX_USUAL_MIN, decode, decode_in, kind_of,
 pub use raft_log_write::{encode, kind_code};
 pub use raft_protobuf::{Flavor, hard_state_of as raft_hard_state, kind_of as raft_kind_of};
 pub use sofa::raft_meta;
-/// The name that [`integer_fault`] had before.
+/// The former name of [`integer_fault`].
 #[doc(hidden)]
 pub use stable::integer_fault as odd_integer;
 pub use stable::{hard_state, integer_fault, stable_to_store, stable_value};

@@ -1,8 +1,8 @@
 //! Reads msgpack token by token, with offsets, so that payloads need no copy and unknown values can
 //! be skipped. Writes it as Go's libraries do.
 //!
-//! A msgpack value begins with a code, one byte that says its type. The code of a small number or
-//! short text also contains the number or the length.
+//! A msgpack value begins with a code, a marker byte that identifies its type. The code of a small
+//! number or short text also contains the number or the length.
 
 use std::ops::Range;
 
@@ -30,7 +30,7 @@ pub(super) enum Token {
 }
 
 impl Token {
-    /// The token in words, for a finding.
+    /// Describes the token for a finding.
     pub(super) fn describe(&self) -> String {
         match self {
             Token::Nil => "nil".to_owned(),
@@ -234,7 +234,7 @@ impl<'a> Reader<'a> {
                 self.at += len;
                 continue;
             }
-            // Every value has at least one byte, so the bytes end before this overflows.
+            // Every value has at least one byte, so the input ends before `pending` overflows.
             match self.token()? {
                 Token::Array(len) => pending += len,
                 Token::Map(len) => pending += len * 2,
@@ -288,7 +288,7 @@ fn write_header(
     }
 }
 
-/// Appends an unsigned integer in its smallest code.
+/// Appends an unsigned integer in its shortest encoding.
 pub(super) fn write_unsigned(out: &mut Vec<u8>, number: u64) {
     let (marker, bytes) = match number {
         0..0x80 => (None, 1),

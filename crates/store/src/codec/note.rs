@@ -17,7 +17,7 @@
 use crate::codec::framed::truncated_note;
 use raftlog_model::{AppendTime, FaultKind, SharedBytes};
 
-const BEGINNING: &[u8] = b"rLg1";
+const MAGIC: &[u8] = b"rLg1";
 
 // The tags of the items.
 const FIELDS: u8 = 1;
@@ -80,11 +80,11 @@ pub(super) struct Note<'a> {
 }
 
 impl<'a> Note<'a> {
-    /// Reads a note. An empty note and the notes of other formats are ignored. Fails if the note is
-    /// truncated or has an item that no version of raftlog writes.
+    /// Reads a note. An empty note and the notes of other formats yield the default. Fails if the
+    /// note is truncated or has an item that no version of raftlog writes.
     pub(super) fn read(bytes: &'a [u8]) -> Result<Note<'a>, FaultKind> {
         let mut note = Note::default();
-        let Some(mut rest) = bytes.strip_prefix(BEGINNING) else { return Ok(note) };
+        let Some(mut rest) = bytes.strip_prefix(MAGIC) else { return Ok(note) };
         while let Some((&tag, after)) = rest.split_first() {
             let (len, after) =
                 after.split_first_chunk::<4>().ok_or_else(|| truncated_note(bytes))?;
@@ -124,7 +124,7 @@ impl<'a> Note<'a> {
         let mut out = Vec::new();
         for (tag, item) in items.chain(trailing) {
             if out.is_empty() {
-                out.extend_from_slice(BEGINNING);
+                out.extend_from_slice(MAGIC);
             }
             out.push(tag);
             out.extend_from_slice(&u32::try_from(item.len()).unwrap_or(u32::MAX).to_le_bytes());

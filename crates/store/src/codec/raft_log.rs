@@ -18,7 +18,8 @@ use raftlog_model::{
 /// Lowest index that hashicorp/raft ever writes.
 pub const INDEX_USUAL_MIN: u64 = 1;
 
-/// Kinds of entries in a log of hashicorp/raft. Numbers that it does not know are kept too.
+/// Kinds of entries in a log of hashicorp/raft. `Unknown` preserves type numbers that it does not
+/// define.
 pub const HASHICORP_KINDS: [EntryKind; 7] = [
     EntryKind::Command,
     EntryKind::Noop,
@@ -44,7 +45,7 @@ pub fn kind_of(code: u8) -> EntryKind {
     KINDS.get(usize::from(code)).copied().unwrap_or(EntryKind::Unknown)
 }
 
-/// The type that msgpack defines for timestamps.
+/// The extension type that msgpack defines for timestamps.
 const TIMESTAMP_EXTENSION: i8 = -1;
 
 /// Fields in the order of their declaration, for values that are arrays.
@@ -75,8 +76,8 @@ struct Parts<'a> {
 /// Decodes the value stored under `key`.
 ///
 /// # Errors
-/// What is wrong with a value that is no raft.Log: it ends too early, is neither a map nor an
-/// array, has a field of a wrong type, a negative number, or a type above 255.
+/// If the value is not a raft.Log: it is truncated, is neither a map nor an array, has a field of a
+/// wrong type, a negative number, or a type above 255.
 pub fn decode(value: &SharedBytes, key: LogIndex) -> Result<DecodedLog, FaultKind> {
     decode_in(value, 0..value.len(), key)
 }
@@ -85,7 +86,7 @@ pub fn decode(value: &SharedBytes, key: LogIndex) -> Result<DecodedLog, FaultKin
 /// extensions are not copied: they refer to the buffer.
 ///
 /// # Errors
-/// Like [`decode`]. A range outside the buffer counts as a value without bytes.
+/// Like [`decode`]. A range outside the buffer is treated as an empty value.
 pub fn decode_in(
     buffer: &SharedBytes,
     value: Range<usize>,
@@ -97,7 +98,7 @@ pub fn decode_in(
     }
 }
 
-/// A quick path for values as raft-boltdb writes them: with all fields in the order of their names,
+/// A fast path for values as raft-boltdb writes them: with all fields in the order of their names,
 /// or without AppendedAt, which older versions do not write. `None` means that [`decode_any`] has
 /// to read the value. This also happens if the index in the value differs from `key`.
 fn decode_usual(value: &[u8], key: LogIndex) -> Option<Parts<'_>> {

@@ -7,9 +7,9 @@ use crate::codec::note::{Fields, Note};
 use crate::codec::raft_log::KINDS;
 use raftlog_model::{AppendTime, Entry, EntryKind, FaultKind};
 
-/// Appends the encoded `entry`. If the entry was read in this encoding, its note restores the exact
-/// bytes. Without a note, all fields are written, except AppendedAt if the entry has no append
-/// time.
+/// Appends the encoded `entry`. An entry that raft-boltdb wrote gets its exact bytes back; its note
+/// supplies whatever `Entry` has no field for. Without a note, all fields are written, except
+/// AppendedAt if the entry has no append time.
 ///
 /// # Errors
 /// If the entry cannot be written: its note is damaged, or hashicorp/raft has no number for its

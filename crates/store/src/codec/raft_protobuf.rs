@@ -88,7 +88,7 @@ pub(super) fn hard_state(value: &[u8]) -> Option<HardState> {
 
 /// Reads a Snapshot (1 data, 2 metadata) or its metadata alone (1 ConfState, 2 index, 3 term).
 /// Returns index and term of the last entry in the snapshot, and the bytes of its ConfState, which
-/// names the members. Missing fields are zero.
+/// lists the members. Missing fields are zero.
 pub(super) fn snapshot(value: &[u8]) -> Option<(LogId, Vec<u8>)> {
     snapshot_metadata(value).or_else(|| {
         let mut metadata = None;

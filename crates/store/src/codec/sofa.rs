@@ -14,9 +14,10 @@ use raftlog_model::{Candidate, EntryKind, FaultKind, HardState, SharedBytes, Ter
 
 const MAGIC: [u8; 2] = [0xbb, 0xd2];
 const HEADER_BYTES: usize = 6;
-/// First bytes of a value that does not contain the entry, but only says in which file it is.
-const ELSEWHERE: [u8; 2] = [0x57, 0x8a];
-const ELSEWHERE_BYTES: usize = 16;
+/// First bytes of a value that does not contain the entry, but points to the segment file that
+/// does.
+const POINTER_MAGIC: [u8; 2] = [0x57, 0x8a];
+const POINTER_BYTES: usize = 16;
 /// Name of the message in `raft_meta`.
 const META: &[u8] = b"jraft.StablePBMeta";
 
@@ -36,7 +37,7 @@ fn crc64(bytes: &[u8]) -> u64 {
 /// Reads an entry and checks its checksum.
 pub(super) fn entry(value: &[u8]) -> Result<ParsedEntry, FaultKind> {
     let expected = "an entry of SOFAJRaft";
-    if value.len() == ELSEWHERE_BYTES && value.starts_with(&ELSEWHERE) {
+    if value.len() == POINTER_BYTES && value.starts_with(&POINTER_MAGIC) {
         return Err(FaultKind::field(
             "an entry",
             "in the database, together with its index",
@@ -53,7 +54,7 @@ pub(super) fn entry(value: &[u8]) -> Result<ParsedEntry, FaultKind> {
     // Type, term and index.
     let mut numbers = [None::<u64>; 3];
     let mut payload = None::<Range<usize>>;
-    // The checksums.
+    // The stored and the computed checksum.
     let (mut stored, mut computed) = (None, 0);
     for field in fields(message) {
         let field = field
@@ -128,7 +129,7 @@ pub fn raft_meta(bytes: &[u8]) -> Result<HardState, FaultKind> {
             }
         }
     }
-    // A power cut may leave zero bytes in the address. A zero byte is a control character.
+    // Reject control characters, because a power cut may leave zero bytes in the address.
     if let Some(found) = candidate.filter(|found| found.iter().any(u8::is_ascii_control)) {
         let found = found.escape_ascii().to_string();
         return Err(FaultKind::field("vote in raft_meta", "an address", found));
@@ -157,8 +158,8 @@ mod tests {
         assert!(entry(&value[..value.len() - 1]).is_err() && entry(&value[1..]).is_err());
         let with_wrong_checksum = [&value[..], &[0x38, 7]].concat();
         assert!(matches!(entry(&with_wrong_checksum), Err(FaultKind::Checksum { .. })));
-        let elsewhere = [&ELSEWHERE[..], &[0; 14]].concat();
-        assert!(format!("{:?}", entry(&elsewhere)).contains("log/segments"));
+        let pointer = [&POINTER_MAGIC[..], &[0; 14]].concat();
+        assert!(format!("{:?}", entry(&pointer)).contains("log/segments"));
     }
 
     #[test]

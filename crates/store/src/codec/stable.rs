@@ -27,7 +27,7 @@ pub fn stable_value(key: &[u8], bytes: SharedBytes, order: ByteOrder) -> StableV
     StableValue { bytes, integer: is_integer(key).then_some(order) }
 }
 
-/// What is wrong (R125) with a value that should be an integer. Values of other keys are not
+/// Returns R125 if a stored term has the wrong length or byte order. Values of other keys are not
 /// checked.
 pub fn integer_fault(key: &[u8], value: &[u8], order: ByteOrder, place: Place) -> Option<Fault> {
     if !is_integer(key) {

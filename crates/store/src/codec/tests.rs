@@ -273,7 +273,7 @@ fn any_time() -> impl Strategy<Value = AppendTime> {
 }
 
 #[test]
-fn values_of_raft_boltdb_take_the_quick_path_with_the_same_result() {
+fn values_of_raft_boltdb_take_the_fast_path_with_the_same_result() {
     let east = Zone::East { seconds: 3_600 };
     let times = [
         AppendTime::Absent,

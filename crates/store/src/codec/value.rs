@@ -59,7 +59,7 @@ impl ValueCodec {
         ValueCodec::Raw,
     ];
 
-    /// The word for `--redb-codec`.
+    /// The name of this codec, as `--redb-codec` accepts it.
     pub const fn as_str(self) -> &'static str {
         use Encoding::{Bincode, Json, Msgpack, Postcard};
         match self {
@@ -186,7 +186,7 @@ impl ValueCodec {
         }
     }
 
-    /// Decodes the bytes `value` of a page or read buffer, stored under `key`. Payload and note
+    /// Decodes the range `value` of a page or read buffer, stored under `key`. Payload and note
     /// share the buffer.
     pub fn decode_in(
         self,
@@ -220,8 +220,9 @@ impl ValueCodec {
         self.proven_term_and_kind(value, key).map(|(term, _)| term)
     }
 
-    /// Like [`ValueCodec::proven_term`], but with the kind of the entry. If the encoding has no kind
-    /// for the first entry of a leader, a command without contents counts as such an entry.
+    /// Like [`ValueCodec::proven_term`], but with the kind of the entry. Except in `RaftLog`, a
+    /// command with an empty payload is reported as a no-op, because some encodings have no kind
+    /// for a leader's first entry.
     pub fn proven_term_and_kind(self, value: &[u8], key: LogIndex) -> Option<(Term, EntryKind)> {
         if self == ValueCodec::RaftLog {
             let value = SharedBytes::from(value);
@@ -241,7 +242,7 @@ impl ValueCodec {
     /// Appends the encoded `entry`: the exact bytes from which it was decoded.
     ///
     /// # Errors
-    /// When the entry cannot be written in this encoding; `out` is then as long as before.
+    /// When the entry cannot be written in this encoding; `out` is then unchanged.
     pub fn encode(self, entry: &Entry, out: &mut Vec<u8>) -> Result<(), FaultKind> {
         let start = out.len();
         let written = match self {
@@ -259,9 +260,9 @@ impl ValueCodec {
         written
     }
 
-    /// Note and payload for an entry with a command that is `text`, proposed by node 1. Tests and
-    /// measurements create logs with it. `None` for encodings other than those of openraft with
-    /// term and node.
+    /// Note and payload for an entry with the command `text`, proposed by node 1, for the logs that
+    /// tests and benchmarks generate. `None` for encodings other than those of openraft with term
+    /// and node.
     pub fn encoded_command(self, id: LogId, text: &str) -> Option<(SharedBytes, SharedBytes)> {
         let ValueCodec::Openraft(encoding, Leader::TermAndNode) = self else { return None };
         let (before, value) = openraft::command(encoding, id, text)?;

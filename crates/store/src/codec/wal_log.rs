@@ -53,8 +53,8 @@ pub fn wal_begin(bytes: &[u8]) -> Result<WalBegin, FaultKind> {
     })
 }
 
-/// Reads the length of the extensions, which follows the data. Also returns how many bytes store
-/// this length.
+/// Reads the length of the extensions, which follows the data. Also returns the size of that
+/// varint.
 pub fn wal_extensions(bytes: &[u8]) -> Result<(u64, usize), FaultKind> {
     let mut cursor = Cursor::new(bytes, 0);
     let len = cursor.varint("length of Extensions", Overlong::Accept)?;
@@ -80,7 +80,7 @@ pub struct WalHead {
     pub extensions_bytes: u64,
 }
 
-/// A quick path for entries as raft-wal usually writes them: without extensions, and with a zone in
+/// A fast path for entries as raft-wal usually writes them: without extensions, and with a zone in
 /// minutes. `None` means that [`wal_head`] has to read the entry.
 #[inline]
 pub fn usual_wal_head(bytes: &[u8]) -> Option<WalHead> {
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_that_the_quick_path_reads_are_read_equally_without_it() {
+    fn the_fast_path_reads_entries_as_the_general_one_does() {
         let whole = bytes(WRITTEN);
         assert_eq!(usual_wal_head(&whole), wal_head(&whole).ok());
         let (mut usual, mut others) = (0, 0);

@@ -4,8 +4,8 @@
 //! BoltDB has no checksums for its pages, but nearly everything in such a leaf is stored twice. A
 //! leaf begins with a header and an element for each entry. An element says where the key and the
 //! value of the entry are. Keys and values follow one another directly. Every key is an index with
-//! eight bytes, and the value contains this index again. If all of this fits after one byte was
-//! changed, the correction is right.
+//! eight bytes, and the value contains this index again. If changing one byte makes all of this
+//! consistent, the correction is right.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -112,9 +112,9 @@ fn wrong_byte(page: u64, bytes: &[u8]) -> Option<(usize, u8)> {
     found.find_map(|wrong| <[_; 1]>::try_from(wrong).ok()).map(|[wrong]| wrong)
 }
 
-/// Where a page differs from a sound leaf with `count` entries: the offset and the right value of
-/// the wrong byte, or nothing. `None` if the page is no leaf of a log or more than one byte is
-/// wrong.
+/// Compares a page with a sound leaf of `count` entries. Returns the offset and right value of the
+/// wrong byte, or an empty list if no byte is wrong. `None` if the page is not a leaf of a log or
+/// more than one byte is wrong.
 fn differences(page: u64, bytes: &[u8], count: usize) -> Option<Vec<(usize, u8)>> {
     let mut wrong = Vec::new();
     // Compares the bytes at an offset with their right values.

@@ -40,8 +40,8 @@ fn rows(runs: &[LeafRun]) -> Rows {
     rows.collect()
 }
 
-/// Adds those entries of `found` that are proven to belong to the log. Returns them, and the number
-/// of the others.
+/// Adds the entries of `found` that are proven to belong to the log. Returns them, and the number
+/// of unproven entries.
 fn add_proven(recovered: &mut Recovered, found: &[(u64, u64)]) -> (Rows, u64) {
     let mut salvaged = Salvaged::default();
     let added = recovered.add_proven(found_entries(found), &mut salvaged);

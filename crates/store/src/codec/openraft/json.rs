@@ -52,7 +52,7 @@ enum Node {
 #[derive(Deserialize)]
 struct Vote {
     leader_id: LeaderId,
-    // The value is not used, but JSON without this field is no vote.
+    // The value is not used, but a vote must have this field.
     #[serde(rename = "committed")]
     _committed: IgnoredAny,
 }
@@ -88,7 +88,7 @@ fn entry_of<'v, L: Deserialize<'v> + Into<u64>>(value: &'v [u8]) -> Result<Parse
     Ok(ParsedEntry { index: index.0, term: term.0, kind, kind_code: None, payload, end })
 }
 
-/// Reads a LogId. `Some(None)` means that the value is null, `None` that it is no LogId.
+/// Reads a LogId. `Some(None)` means that the value is null, `None` that it is not a LogId.
 pub(super) fn log_id(leader: Leader, value: &[u8]) -> Option<Option<LogId>> {
     if leader == Leader::Term {
         let id: Option<Id<u64>> = serde_json::from_slice(value).ok()?;
@@ -98,7 +98,7 @@ pub(super) fn log_id(leader: Leader, value: &[u8]) -> Option<Option<LogId>> {
     Some(id.map(LogId::from))
 }
 
-/// Reads a vote. `Some(None)` means that the value is null, `None` that it is no vote.
+/// Reads a vote. `Some(None)` means that the value is null, `None` that it is not a vote.
 pub(super) fn vote(value: &[u8]) -> Option<Option<VoteRead>> {
     let vote: Option<Vote> = serde_json::from_slice(value).ok()?;
     Some(vote.map(|vote| VoteRead {

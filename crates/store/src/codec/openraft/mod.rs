@@ -302,7 +302,7 @@ pub(super) fn entry(
     }
 }
 
-/// A quick path for msgpack as `rmp_serde` usually writes it: structs as arrays, and node ids as
+/// A fast path for msgpack as `rmp_serde` usually writes it: structs as arrays, and node ids as
 /// numbers. `None` means that [`read_any`] has to read the entry.
 ///
 /// In msgpack, `92` begins an array of two values, `81` a map with one pair, `a5` a text of five
@@ -346,7 +346,7 @@ fn read_any(encoding: Encoding, leader: Leader, value: &[u8]) -> Result<ParsedEn
 }
 
 /// Reads a record in msgpack, postcard or bincode, alone or as an Option. `Some(None)` means that
-/// the Option is empty, `None` that the value is no such record.
+/// the Option is empty, `None` that the value is not such a record.
 fn record<T>(
     encoding: Encoding,
     value: &[u8],
@@ -385,8 +385,8 @@ pub(super) fn vote(encoding: Encoding, leader: Leader, value: &[u8]) -> Option<O
     }
 }
 
-/// Encodes an entry with a command that is `text`, proposed by node 1. Measurements create logs
-/// with it. Returns the bytes before the command, and the command.
+/// Encodes an entry with the command `text`, proposed by node 1, for the logs that benchmarks
+/// generate. Returns the bytes before the command, and the command.
 pub(super) fn command(encoding: Encoding, id: LogId, text: &str) -> Option<(Vec<u8>, Vec<u8>)> {
     const NODE: u64 = 1;
     const NORMAL: u32 = 1;

@@ -7,7 +7,7 @@ use raftlog_model::{
 };
 
 /// Numbers as bincode writes them: eight bytes each, little-endian.
-fn wide(numbers: &[u64]) -> Vec<u8> {
+fn bincode(numbers: &[u64]) -> Vec<u8> {
     numbers.iter().flat_map(|number| number.to_le_bytes()).collect()
 }
 
@@ -22,11 +22,11 @@ fn blank(encoding: Encoding, leader: Leader) -> Vec<u8> {
         (Encoding::Msgpack, Leader::Term) => b"\x92\x92\x03\x07\xa5Blank".to_vec(),
         (Encoding::Postcard, Leader::TermAndNode) => vec![3, 1, 7, 0],
         (Encoding::Postcard, Leader::Term) => vec![3, 7, 0],
-        (Encoding::Bincode, Leader::TermAndNode) => [wide(&[3, 1, 7]), vec![0; 4]].concat(),
-        (Encoding::Bincode, Leader::Term) => [wide(&[3, 7]), vec![0; 4]].concat(),
+        (Encoding::Bincode, Leader::TermAndNode) => [bincode(&[3, 1, 7]), vec![0; 4]].concat(),
+        (Encoding::Bincode, Leader::Term) => [bincode(&[3, 7]), vec![0; 4]].concat(),
         (Encoding::Postcard, Leader::TermAndName) => b"\x03\x02n1\x07\0".to_vec(),
         (Encoding::Bincode, Leader::TermAndName) => {
-            [wide(&[3, 2]), b"n1".to_vec(), wide(&[7]), vec![0; 4]].concat()
+            [bincode(&[3, 2]), b"n1".to_vec(), bincode(&[7]), vec![0; 4]].concat()
         }
         (Encoding::Msgpack | Encoding::Json, Leader::TermAndName) => {
             unreachable!(
@@ -45,7 +45,7 @@ fn blank(encoding: Encoding, leader: Leader) -> Vec<u8> {
 /// The same entry with a command instead of Blank, and the bytes of that command.
 fn normal(encoding: Encoding, leader: Leader) -> (Vec<u8>, Vec<u8>) {
     let blank = blank(encoding, leader);
-    // The last `cut` bytes of the entry say that it is Blank.
+    // The last `cut` bytes of the entry encode the variant Blank.
     let without_last = |cut: usize| blank[..blank.len() - cut].to_vec();
     match encoding {
         Encoding::Msgpack => {
@@ -135,16 +135,16 @@ fn an_entry_that_does_not_match_its_note_is_refused() {
 #[test]
 fn records_are_read_with_and_without_an_option_around_them() {
     let id = LogId { term: Term(3), index: LogIndex(300) };
-    // `Some(None)` is an empty Option, and `None` means that the bytes are no LogId.
+    // `Some(None)` is an empty Option, and `None` means that the bytes are not a LogId.
     for (encoding, bytes, found) in [
         (Encoding::Postcard, vec![3, 1, 0xac, 2], Some(Some(id))),
         (Encoding::Postcard, vec![1, 3, 1, 0xac, 2], Some(Some(id))),
         (Encoding::Postcard, vec![0], Some(None)),
         (Encoding::Postcard, vec![3, 1], None),
-        (Encoding::Bincode, wide(&[3, 1, 300]), Some(Some(id))),
-        (Encoding::Bincode, [vec![1], wide(&[3, 1, 300])].concat(), Some(Some(id))),
+        (Encoding::Bincode, bincode(&[3, 1, 300]), Some(Some(id))),
+        (Encoding::Bincode, [vec![1], bincode(&[3, 1, 300])].concat(), Some(Some(id))),
         (Encoding::Bincode, vec![0], Some(None)),
-        (Encoding::Bincode, wide(&[3, 1]), None),
+        (Encoding::Bincode, bincode(&[3, 1]), None),
         (Encoding::Msgpack, b"\x92\x92\x03\x01\xcd\x01\x2c".to_vec(), Some(Some(id))),
         (Encoding::Msgpack, vec![0xc0], Some(None)),
         (Encoding::Json, json("null"), Some(None)),
@@ -178,7 +178,7 @@ fn votes_are_read_in_both_forms_of_leader_ids() {
         (
             Encoding::Bincode,
             Leader::Term,
-            [wide(&[3]), vec![1], wide(&[1]), vec![1]].concat(),
+            [bincode(&[3]), vec![1], bincode(&[1]), vec![1]].concat(),
             vote(one.clone()),
         ),
         (
@@ -227,15 +227,15 @@ fn node_ids_may_be_text_in_encodings_without_types() {
         commit: None,
     }));
     assert_eq!(codec(Encoding::Postcard).hard_state(b"\x05\x02n1\x01"), named);
-    let wide_vote = [wide(&[5, 2]), b"n1\0".to_vec()].concat();
-    assert_eq!(codec(Encoding::Bincode).hard_state(&wide_vote), named);
+    let bincode_vote = [bincode(&[5, 2]), b"n1\0".to_vec()].concat();
+    assert_eq!(codec(Encoding::Bincode).hard_state(&bincode_vote), named);
     // A length beyond the end of the value, and bytes that are not UTF-8.
-    assert_eq!(codec(Encoding::Bincode).hard_state(&wide(&[5, u64::MAX])), None);
+    assert_eq!(codec(Encoding::Bincode).hard_state(&bincode(&[5, u64::MAX])), None);
     assert_eq!(codec(Encoding::Postcard).proven_term(b"\x03\x02\xff\xfe\x07\0", LogIndex(7)), None);
 }
 
 #[test]
-fn the_quick_path_reads_entries_as_the_general_one_does() {
+fn the_fast_path_reads_entries_as_the_general_one_does() {
     let (normal, blank) = (b"\x81\xa6Normal", b"\xa5Blank");
     let nested = b"\x93\xc4\x02ab\x82\x01\xc0\xa1x\xcb\x01\x02\x03\x04\x05\x06\x07\x08\xd0\x80";
     let entries = [
