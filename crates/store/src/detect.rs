@@ -45,7 +45,7 @@ pub const NO_SUCH_PATH: &str = "no such file or directory";
 pub const RENAMED: &str = "these are segments of etcd's WAL under other names; rename each to the \
                            name after its arrow";
 
-/// The program in whose data directory a store lies.
+/// The program that owns the data directory of a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Product {
     /// Dkron.
@@ -75,7 +75,7 @@ pub enum Product {
 }
 
 impl Product {
-    /// The word in every output.
+    /// The name used in text and JSON output.
     pub fn as_str(self) -> &'static str {
         match self {
             Product::Dkron => "dkron",
@@ -104,11 +104,11 @@ pub struct Layout {
 }
 
 impl Layout {
-    /// Says in one line when the server opens the store; `None` if that is not known.
+    /// A phrase that describes who opens the store and when; `None` if that is not known.
     pub fn opened(&self, store: &Path, format: Format) -> Option<&'static str> {
         let server = self.product.server();
         let has_usual_name = format.driver().has_usual_name(store);
-        // `otherwise` says who opens a log in a format that this server does not know.
+        // `otherwise` is the phrase for a log in a format that this server does not support.
         match server.store(format) {
             Some(known) => has_usual_name.then_some(known.opened),
             None if server.otherwise.is_empty() => None,
@@ -123,7 +123,7 @@ impl Layout {
     /// The usual format of the log that the server opens at `store`; `None` if the server does not
     /// look there, or if it is not certain which server this is.
     fn format_needed_at(&self, store: &Path) -> Option<Format> {
-        // A directory `server` alone does not show that the program is Nomad.
+        // A directory named `server` alone does not prove that the program is Nomad.
         let is_certain = self.product != Product::Nomad || self.node.is_some();
         let mut formats = self.product.server().stores.iter().map(|one| one.format);
         formats.find(|format| is_certain && format.driver().has_usual_name(store))
@@ -141,7 +141,7 @@ pub struct Description {
     pub format: Format,
     /// The reasons for this format, one line each.
     pub evidence: Vec<String>,
-    /// The server in whose data directory the store lies, if raftlog recognises one.
+    /// The server that owns the data directory of the store, if raftlog recognises one.
     pub layout: Option<Layout>,
     /// The data directory, if `path` is one or lies in one.
     pub data_dir: Option<PathBuf>,
@@ -186,22 +186,22 @@ impl Description {
         }
     }
 
-    /// The program that wrote the log. Its data directory shows it, or the format, if only one
-    /// program uses it.
+    /// The program that wrote the log, derived from the data directory, or from the format if only
+    /// one program uses it.
     pub fn product(&self) -> Option<Product> {
         let by_directory = self.layout.as_ref().map(|layout| layout.product);
         by_directory.or(self.format.driver().product())
     }
 
-    /// The commands that move a log away, and then write it in the place and format that its server
-    /// opens. The log is moved first, so that the data directory never has two logs. `None` if
-    /// raftlog does not write that format.
+    /// The shell commands that move a log aside, and then migrate it to the path and format that
+    /// its server expects. The log is moved first, so that the data directory never has two logs.
+    /// `None` if raftlog does not write that format.
     pub fn conversion_for_server(&self) -> Option<String> {
         let usual = self.product()?.server().stores.first()?.format;
         if !usual.driver().can_write() {
             return None;
         }
-        // The commands will run on this machine.
+        // Use the real file system, because that is where the commands will run.
         let away = quoted_path(&unused_name(&OsFs, &self.store, ".old"));
         let is_in_place = usual.driver().has_usual_name(&self.store);
         let new =
@@ -257,8 +257,8 @@ pub enum Detected {
 ///
 /// # Errors
 /// `NotFound` if the path holds no known format (the error lists what it holds), `Ambiguous` if
-/// there are several stores, `Unsupported` for a kind of store that cannot be read, `Io` when the
-/// system refused.
+/// there are several stores, `Unsupported` for a kind of store that cannot be read, `Io` if a
+/// system call fails.
 pub fn detect(
     fs: &Arc<dyn Fs>,
     path: &Path,
@@ -338,7 +338,7 @@ fn another_format(path: &Path, candidate: &Candidate, requested: Format) -> Stor
     not_found(path, &reason, candidate.evidence.clone())
 }
 
-/// Handles a file that is not a store: an archive, or an error that says what the file is.
+/// Handles a file that is not a store. Accepts an archive; otherwise the error describes the file.
 fn other_file(fs: &dyn Fs, path: &Path, found: Content) -> Result<Detected, StoreError> {
     match found {
         Content::Archive(evidence) => Ok(Detected::Archive { evidence: vec![evidence] }),
@@ -365,7 +365,7 @@ fn is_named_like_log(path: &Path) -> bool {
 }
 
 /// Describes a recognised store: the server that uses it, and other logs beside it. `path` is the
-/// path that the operator named. The result has the given `faults` and those that are found here.
+/// path that the operator named. Faults found here are appended to `faults`.
 fn describe(
     fs: &dyn Fs,
     path: &Path,
@@ -411,9 +411,9 @@ fn describe(
     })
 }
 
-/// The path from which the data directory of a store is derived. Links in it are not resolved. If
-/// the operator named a relative path that does not contain the data directory, the path of the
-/// current directory is put in front.
+/// The path from which the data directory of a store is derived: usually `store` itself. If the
+/// operator named a relative path that does not contain the data directory, its parent directory is
+/// canonicalized.
 fn path_with_data_dir(fs: &dyn Fs, driver: &dyn Driver, store: &Path) -> PathBuf {
     let has_whole_path = driver.data_dir(store).is_some_and(|root| !root.as_os_str().is_empty());
     let directory =

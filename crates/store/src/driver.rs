@@ -1,6 +1,7 @@
-//! What raftlog does with each format: the trait [`Driver`], and the list of all drivers.
+//! The trait [`Driver`], through which raftlog recognises, opens, repairs and writes a format, and
+//! the list of all drivers.
 //!
-//! All other code uses a format only through its driver. So a new format needs only a folder and a
+//! All other code uses a format only through its driver, so a new format needs only a module and a
 //! line in this list; `docs/adding-a-format.md` shows the steps.
 
 use std::fmt;
@@ -93,8 +94,8 @@ impl Format {
         self.driver().why_not_smaller()
     }
 
-    /// Whether `raftlog repair` may save more of a store with a fault of this code than a plain
-    /// read does.
+    /// Whether `raftlog repair` may recover more than a plain read from a store that has a fault
+    /// with this code.
     pub fn is_repaired_after(self, code: Code) -> bool {
         self.driver().can_salvage() && self.driver().is_repaired_after(code)
     }
@@ -127,7 +128,7 @@ pub(crate) struct Opening<'o> {
     pub(crate) options: &'o OpenOptions,
     /// Whether to read the archive of a FastLog as well.
     pub(crate) with_archive: bool,
-    /// Gets the progress and may stop the opening.
+    /// Progress callback, which may cancel the opening.
     pub(crate) watch: &'o mut OpeningWatch<'o>,
     /// How the store was recognised. The driver adds what it learns.
     pub(crate) description: &'o mut Description,
@@ -164,22 +165,22 @@ impl Opening<'_> {
     }
 }
 
-/// What a program may do with its log, and what it stores there. This decides which findings are
-/// faults.
+/// What a program may do with its log, and what it stores there. The checks use this to decide what
+/// is a fault.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LogRules {
     /// How the program encodes the members in an entry.
     pub(crate) memberships: Memberships,
     /// Whether the program may write an entry of a lower term after one of a higher term.
     pub(crate) terms_may_fall: bool,
-    /// What the record of purged entries means to the program.
+    /// Whether the stored id of the last purged entry lets the program start without a snapshot.
     pub(crate) purge_mark: PurgeMark,
-    /// Whether the first entries of the log name the first members.
+    /// Whether the first entries of the log contain the initial members.
     pub(crate) names_first_members: bool,
 }
 
-/// What raftlog does with the stores of one format. The default methods say that the format cannot
-/// be written, repaired or followed, and that no server is known for it.
+/// The operations on stores of one format. The default methods describe a format that cannot be
+/// written, repaired or followed, and that no known server uses.
 pub(crate) trait Driver: Sync {
     /// The name on the command line and in every output.
     fn id(&self) -> &'static str;
@@ -197,8 +198,8 @@ pub(crate) trait Driver: Sync {
         None
     }
 
-    /// What the record of purged entries means in a store of this format. `for_program` is the
-    /// meaning that the record has for the program that wrote the log.
+    /// The [`PurgeMark`] that applies to a store of this format. `for_program` is that of the
+    /// program that wrote the log.
     fn purge_mark(&self, for_program: PurgeMark, _state: &LogState) -> PurgeMark {
         for_program
     }
@@ -226,8 +227,8 @@ pub(crate) trait Driver: Sync {
         Ok(None)
     }
 
-    /// Recognises the directory `dir` with these `names` as a store, and returns the reasons, one
-    /// line each.
+    /// Recognises the directory `dir` with these `names` as a store. Returns the evidence, one line
+    /// each.
     ///
     /// # Errors
     /// Only when a file cannot be read.
@@ -266,7 +267,7 @@ pub(crate) trait Driver: Sync {
         usual_data_dir(store)
     }
 
-    /// The server that uses the data directory `root`, in which `store` lies.
+    /// The server that uses the data directory `root`, which contains `store`.
     fn layout(&self, fs: &dyn Fs, root: &Path, store: &Path) -> Option<Layout> {
         match self.product() {
             Some(product) => Some(Layout { product, node: None }),
@@ -306,7 +307,7 @@ pub(crate) trait Driver: Sync {
         false
     }
 
-    /// Opens a damaged store and reads everything that can still be proven.
+    /// Opens a damaged store and reads all data that can be proven to be correct.
     ///
     /// # Errors
     /// As [`Driver::open`], but damage is not an error.

@@ -1,4 +1,4 @@
-//! Functions of earlier releases, which programs may still call.
+//! Deprecated aliases of renamed methods, kept so that code written for earlier releases compiles.
 
 use crate::codec::ValueCodec;
 use crate::redb::{FileLayout, RedbSalvage, RedbStore};

@@ -12,7 +12,7 @@ use raftlog_vfs::Fs;
 
 pub(crate) struct DEngineDriver;
 
-/// Whether a file that begins with the bytes `start` begins with an entry of d-engine.
+/// Whether `start`, the first bytes of a file, begins with an entry of d-engine.
 fn is_log(start: &[u8]) -> bool {
     let is_entry = |(len, entry): (&[u8; 8], &[u8])| Head::read(entry, u64::from_be_bytes(*len));
     start.split_first_chunk::<8>().and_then(is_entry).is_some()

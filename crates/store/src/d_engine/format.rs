@@ -22,7 +22,7 @@
 use raftlog_model::EntryKind;
 use raftlog_model::bytes::split_varint;
 
-/// Size of the length before each entry.
+/// Size of the length prefix of each entry.
 pub const LENGTH_BYTES: u64 = 8;
 /// Number of bytes that always suffice for [`Head::read`]. It reads four tags, each with a number
 /// of at most 10 bytes.
@@ -45,7 +45,7 @@ impl Head {
     /// the form that d-engine writes.
     pub fn read(bytes: &[u8], len: u64) -> Option<Head> {
         let offset_of = |rest: &[u8]| (bytes.len() - rest.len()) as u64;
-        // A tag is the number of a field times 8. If the field has a length, 2 is added.
+        // A protobuf tag is the field number times 8, plus 2 if the field is length-delimited.
         let [0x08, rest @ ..] = bytes else { return None };
         let (index, rest) = split_varint(rest)?;
         let (term, rest) = match rest {

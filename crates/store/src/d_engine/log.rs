@@ -1,9 +1,9 @@
-//! Reads the entries of `log.data` as d-engine does when it starts, and finds out what a crash did
-//! to them.
+//! Reads the entries of `log.data` as d-engine does when it starts, and detects the damage that a
+//! crash leaves.
 //!
 //! A crash may interrupt the write of an entry. When d-engine starts again, it ignores the
 //! incomplete entry, but leaves its bytes in the file. New entries follow these bytes, and the
-//! first of them has the same index as the incomplete one. At the next start, d-engine takes the
+//! first of them has the same index as the incomplete one. At the next start, d-engine mistakes the
 //! beginning of the new entries for the missing part of the incomplete one.
 
 use std::collections::BTreeSet;
@@ -16,13 +16,13 @@ use crate::window::{Source, Window};
 use crate::{StoreError, broken, note};
 use raftlog_model::{Code, Fault, FaultKind, LogIndex, SharedBytes};
 
-/// Maximum number of entries in the wrong order that are reported.
+/// Maximum number of out-of-order entries that are reported.
 const FAULTS_MAX: usize = 100;
 
 /// What `log.data` contains.
 #[derive(Default)]
 pub struct Log {
-    /// Where the entries lie.
+    /// The location of each entry in the file.
     pub entries: Pieces,
     /// The highest term.
     pub term: u64,
@@ -72,8 +72,9 @@ impl Log {
         }
     }
 
-    /// Says why d-engine stops reading before the end of the file; `None` if it reads all of it. If
-    /// entries follow, they are lost (R115). Otherwise the last write is incomplete (R114).
+    /// The fault that makes d-engine stop reading before the end of the file; `None` if it reads
+    /// all of it. If entries follow, they are lost (R115). Otherwise the last write is incomplete
+    /// (R114).
     fn stop_fault(&self, window: &mut Window<'_>) -> Result<Option<Fault>, StoreError> {
         let (end, size) = (self.end, window.source().size_bytes);
         if end == size {
@@ -148,8 +149,8 @@ impl EntryReader<()> for Entries<'_> {
     }
 }
 
-/// Reads the entry whose length is at `at`. Returns its head and length; `None` if the entry is
-/// incomplete or has another form.
+/// Reads the entry whose length prefix is at offset `at`. Returns its head and length; `None` if
+/// the entry is incomplete or has another form.
 fn read_head(window: &mut Window<'_>, at: u64) -> Result<Option<(Head, u64)>, StoreError> {
     let need = LENGTH_BYTES + HEAD_BYTES as u64;
     let bytes = window.at(at, usize::try_from(need).unwrap_or(usize::MAX))?;

@@ -1,4 +1,4 @@
-//! The file store of d-engine. `format` describes its bytes. The module `rocksdb` reads the logs
+//! The file store of d-engine. `format` describes its layout. The module `rocksdb` reads the logs
 //! that d-engine keeps in RocksDB.
 //!
 //! A node saves its term and vote only when it is stopped. After a crash they may be older than the
@@ -56,9 +56,9 @@ pub(crate) fn old_state_fault(saved: Option<Term>, newest: Term) -> Fault {
         None => "no term is saved".to_owned(),
     };
     let found = format!(
-        "{saved}, but the log is in term {newest}: d-engine saves term and vote only at a clean stop. \
-         raftlog takes term {newest}. It is not known whom the node voted for, so the node may vote \
-         twice in that term"
+        "{saved}, but the log is in term {newest}: d-engine saves term and vote only at a clean \
+         stop. raftlog takes term {newest}. It is not known whom the node voted for, so the node \
+         may vote twice in that term"
     );
     note(Code::R106, found).as_severity(Severity::Warning)
 }

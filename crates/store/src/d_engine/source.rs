@@ -36,7 +36,7 @@ pub struct DEngineStore {
     applied: Option<u64>,
     faults: Vec<Fault>,
     files: Vec<StoreFile>,
-    /// Says whether a process may be writing the store.
+    /// A message about whether a process may be writing the store.
     writers_note: String,
 }
 
@@ -174,7 +174,7 @@ impl LogSource for DEngineStore {
     }
 
     /// The term is the higher one of the saved term and the newest term in the log. A vote of an
-    /// older term no longer counts.
+    /// older term is ignored.
     fn state(&self, group: &GroupId) -> Result<LogState, StoreError> {
         only_unnamed(&self.source.path, group)?;
         let (saved, newest) = (self.saved_state(), self.log.term);
@@ -231,7 +231,7 @@ impl RecordScan for DEngineStore {
         }
         let unread_bytes = self.source.size_bytes - self.log.end;
         if unread_bytes > 0 {
-            // R115 says that entries follow the place at which d-engine stops reading.
+            // R115 means that entries follow the offset at which d-engine stops reading.
             let is_damaged = self.faults.iter().any(|fault| fault.code == Code::R115);
             let status = if is_damaged { RecordStatus::Damaged } else { RecordStatus::Torn };
             let place = self.source.place(self.log.end, unread_bytes);
@@ -262,7 +262,7 @@ impl Store for DEngineStore {
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Checked, StoreError> {
         let _asked_to_stop_at_the_end = progress(self.source.size_bytes);
-        // R114 says that the last write is incomplete.
+        // R114 means that the last write is incomplete.
         let is_torn = self.faults.iter().any(|fault| fault.code == Code::R114);
         let torn_bytes = if is_torn { self.source.size_bytes - self.log.end } else { 0 };
         Ok(Checked {

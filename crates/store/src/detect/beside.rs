@@ -40,7 +40,7 @@ pub(super) fn unused_log_fault(log: &Candidate) -> Fault {
     leftover_fault(&log.path, total_bytes(&log.files), &explanation)
 }
 
-/// The fault for a file that an interrupted run or Nomad's own migration left.
+/// The fault for a file left behind by an interrupted run or by Nomad's own migration.
 pub(super) fn run_leftover_fault(path: &Path, size_bytes: u64) -> Fault {
     if is_migrated(path) {
         let explanation = "the log from before Nomad's own migration to raft-wal, which succeeded; \
@@ -110,7 +110,8 @@ pub(super) fn other_logs_beside(
     Ok(found_beside)
 }
 
-/// Says when a server opens this log, if another log in a different format lies beside it.
+/// A phrase that describes when a server opens this log, given that a log in another format is
+/// beside it.
 pub(super) fn who_opens(fs: &dyn Fs, log: &Candidate) -> &'static str {
     let driver = log.format.driver();
     let place = path_with_data_dir(fs, driver, &log.path);

@@ -23,9 +23,9 @@ pub(crate) enum Content {
     Unreadable(Format, String),
     /// The database of Vault or OpenBao that holds the applied entries.
     VaultState,
-    /// An archive or compressed data, described in words.
+    /// An archive or compressed data, and its description.
     Archive(String),
-    /// Something else, described in words.
+    /// Something else, and its description.
     Other(String),
 }
 

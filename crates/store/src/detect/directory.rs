@@ -1,5 +1,5 @@
-//! Recognises the log in a directory: the directory is a store itself, or a store lies at any depth
-//! below it.
+//! Recognises the log in a directory: the directory is a store itself, or a store is in one of its
+//! subdirectories.
 
 use std::mem;
 use std::path::{Path, PathBuf};
@@ -43,7 +43,7 @@ pub(super) fn detect_directory(
     }
     let mut contents = DirectoryContents::below(fs, path)?;
     // A running server may just be creating its log.
-    let lost_at = place_without_log(&contents).filter(|_| !options.live);
+    let missing_at = place_without_log(&contents).filter(|_| !options.live);
     let mut candidates = mem::take(&mut contents.candidates);
     if let Some(requested) = options.format {
         let (matching, others): (Vec<_>, Vec<_>) =
@@ -53,7 +53,7 @@ pub(super) fn detect_directory(
         }
         candidates = matching;
     }
-    // An Alpha of Dgraph keeps its data in a database of Badger, beside its log.
+    // An Alpha of Dgraph keeps its data in a Badger database, beside its log.
     let mut databases = candidates.iter().filter(|one| one.format == Format::Badger);
     let lost_log_of_alpha = databases.find_map(|data| dgraph::lost_log(fs, &data.path));
     let (mut candidates, mut unsupported): (Vec<_>, Vec<_>) =
@@ -69,17 +69,16 @@ pub(super) fn detect_directory(
     let Chosen { log, other_logs, unrelated } =
         choose_log(fs, path, candidates, &mut contents, options)?;
     let Some(mut log) = log else {
-        return Err(no_log_error(shared, path, contents, lost_at, &unrelated));
+        return Err(no_log_error(shared, path, contents, missing_at, &unrelated));
     };
     log.evidence.extend(describe_unrelated(&unrelated));
-    // With the option --wal, an Alpha keeps its log elsewhere. So another log of Dgraph may be its
-    // log.
+    // With --wal, an Alpha keeps its log elsewhere, so any other Dgraph log may belong to it.
     let has_other = other_logs.iter().any(|one| one.format == Format::Dgraph);
     let lost_log_of_alpha = lost_log_of_alpha.filter(|_| !options.alone && !has_other);
     let (mut faults, mut server_place, mut move_back) = (Vec::new(), None, None);
     if !options.alone {
         let renamed = || place_before_rename(&log.path).filter(|place| place.starts_with(path));
-        let place = lost_at.or_else(renamed);
+        let place = missing_at.or_else(renamed);
         let place_fault = match place.and_then(|place| misplaced_log_fault(shared, &log, &place)) {
             Some((fault, command)) => {
                 server_place = fault.place.as_ref().map(|place| place.file.to_path_buf());
@@ -100,11 +99,11 @@ pub(super) fn detect_directory(
     Ok(description)
 }
 
-/// The first place where a server looks for its log and finds none.
+/// The first path where a server looks for its log and finds none.
 fn place_without_log(contents: &DirectoryContents) -> Option<PathBuf> {
     let has_log = |place: &PathBuf| {
         contents.candidates.iter().filter(|one| one.has_usual_name()).any(|one| {
-            // A place below the folder of a log is part of a copy.
+            // A path below the directory of an existing log belongs to a copy.
             let is_in_copy = one.data_dir().is_some() && place.starts_with(parent_of(&one.path));
             is_in_copy || one.path.parent() == place.parent()
         })
@@ -215,13 +214,13 @@ fn ambiguous_error(
     StoreError::Ambiguous { path, what, candidates: candidates.iter().map(line).collect(), by }
 }
 
-/// The error for a directory without a log. `lost_at` is the place where a server looks for its
+/// The error for a directory without a log. `missing_at` is the path where a server looks for its
 /// log and finds none.
 fn no_log_error(
     shared: &Arc<dyn Fs>,
     path: &Path,
     contents: DirectoryContents,
-    lost_at: Option<PathBuf>,
+    missing_at: Option<PathBuf>,
     unrelated: &[(Candidate, &str)],
 ) -> StoreError {
     let fs = shared.as_ref();
@@ -233,13 +232,13 @@ fn no_log_error(
         file.size_bytes == 0 && is_named_like_log(&file.path) && is_in_place
     };
     let empty_log = contents.other_files.iter().find(is_empty_log).map(|file| file.path.clone());
-    // If the log of etcd is missing, a list of the other files says more than the usual fault.
+    // If the log of etcd is missing, a list of the other files is more useful than the usual fault.
     let is_listed_instead = |place: &PathBuf| {
         place.ends_with("member/wal")
             && compressed_log_fault(fs, place).is_none()
             && fs.deleted_file(place).is_none()
     };
-    if let Some(log) = empty_log.or(lost_at.filter(|place| !is_listed_instead(place))) {
+    if let Some(log) = empty_log.or(missing_at.filter(|place| !is_listed_instead(place))) {
         return missing_log_fault(shared, &log).into();
     }
     let unrelated = unrelated
@@ -267,7 +266,7 @@ fn renamed_segments_error(fs: &dyn Fs, path: &Path, segments: &[PathBuf]) -> Sto
     not_found(path, RENAMED, lines)
 }
 
-/// The faults for everything in a directory beside its `log`. `place_fault` says that the log is
+/// The faults for everything in a directory beside its `log`. `place_fault` reports that the log is
 /// not where its server looks for it.
 fn faults_beside(
     log: &Candidate,

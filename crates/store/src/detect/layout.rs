@@ -1,5 +1,5 @@
-//! Finds out from paths and file names which server a data directory belongs to, for etcd, TiKV and
-//! servers that use hashicorp/raft.
+//! Determines from paths and file names which server a data directory belongs to, for etcd, TiKV
+//! and servers that use hashicorp/raft.
 
 use std::path::{Path, PathBuf};
 
@@ -26,9 +26,9 @@ pub(crate) fn usual_data_dir(store: &Path) -> Option<PathBuf> {
     }
 }
 
-/// Finds out whose data directory `root` is: that of a server on hashicorp/raft, of etcd or of
-/// TiKV. `store` is the log in this directory. `has_usual_name` says whether the log has a name
-/// that servers use.
+/// Identifies the owner of the data directory `root`: etcd, TiKV, or a server that uses
+/// hashicorp/raft. `store` is the log in this directory. `has_usual_name` says whether the log has
+/// a name that servers use.
 pub(crate) fn usual_layout(
     fs: &dyn Fs,
     root: &Path,
@@ -40,8 +40,8 @@ pub(crate) fn usual_layout(
         Some(Layout { product, node: node_id(fs, &node_dir.join("node-id")) })
     };
     let raft = store.parent()?;
-    // The place decides, whatever the format of the log is: a log that was converted by mistake may
-    // lie where etcd or TiKV looks for its own.
+    // The path decides, regardless of the format: a log that was converted by mistake may lie where
+    // etcd or TiKV looks for its own.
     if store.ends_with("member/wal") {
         return Some(Layout { product: Product::Etcd, node: None });
     }

@@ -1,5 +1,5 @@
 //! Explains why a server finds no log where it looks for one. The log may be empty, deleted,
-//! compressed or in another place.
+//! compressed or moved.
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -51,7 +51,7 @@ pub(super) fn missing_log_fault(fs: &Arc<dyn Fs>, log: &Path) -> Fault {
     no_log_fault(log, found)
 }
 
-/// Says what is at the path `log` instead of a log.
+/// Describes what is at the path `log` instead of a log.
 fn reason_for_missing_log(fs: &dyn Fs, log: &Path) -> String {
     let folder = parent_of(log);
     let is_broken = |path: &Path| fs.symlink_metadata(path).is_ok() && fs.metadata(path).is_err();
@@ -79,8 +79,8 @@ fn reason_for_missing_log(fs: &dyn Fs, log: &Path) -> String {
     reason.to_owned()
 }
 
-/// Says which data of the server still exists beside a missing log, as the first part of a
-/// sentence. Empty if raftlog finds none.
+/// Describes the server data that still exists beside a missing log, as the start of a sentence.
+/// Empty if raftlog finds none.
 fn state_beside(fs: &Arc<dyn Fs>, log: &Path) -> String {
     let driver = Format::BoltDb.driver();
     let place = path_with_data_dir(fs.as_ref(), driver, log);
@@ -101,9 +101,9 @@ fn state_beside(fs: &Arc<dyn Fs>, log: &Path) -> String {
     }
 }
 
-/// A kind of compressed files.
+/// A compression format.
 struct Compression {
-    /// The ending that the name of a compressed file gets.
+    /// The file extension.
     ending: &'static str,
     /// The command that unpacks a file.
     unpack: &'static str,
@@ -123,7 +123,7 @@ static COMPRESSIONS: [Compression; 4] = [
 /// all others is an old copy, which the log does not need.
 pub(super) fn compressed_part_faults(fs: &dyn Fs, store: &Path) -> Vec<Fault> {
     const NAMES_MAX: usize = 10_000;
-    const ENDINGS_OF_LOGS: [&str; 5] = ["wal", "seg", "raftlog", "rewrite", "log"];
+    const LOG_EXTENSIONS: [&str; 5] = ["wal", "seg", "raftlog", "rewrite", "log"];
     let names = fs.walk(store, NAMES_MAX).unwrap_or_default();
     let names: BTreeSet<PathBuf> = names.into_iter().map(|(path, _)| path).collect();
     let unpack_command = |packed: &PathBuf| {
@@ -135,7 +135,7 @@ pub(super) fn compressed_part_faults(fs: &dyn Fs, store: &Path) -> Vec<Fault> {
         let is_of_same_log =
             |other: &&PathBuf| other.parent() == path.parent() && other.extension() == Some(ending);
         let first = names.iter().find(is_of_same_log);
-        let is_needed = ENDINGS_OF_LOGS.iter().any(|known| ending == *known)
+        let is_needed = LOG_EXTENSIONS.iter().any(|known| ending == *known)
             && name.starts_with(|letter: char| letter.is_ascii_digit())
             && !names.contains(&path)
             && first.is_none_or(|first| *first < path);
@@ -153,7 +153,7 @@ pub(super) fn compressed_part_faults(fs: &dyn Fs, store: &Path) -> Vec<Fault> {
 }
 
 /// The fault for a deleted log that its server still has open. It can be copied until the server
-/// ends.
+/// exits.
 fn deleted_log_fault(fs: &dyn Fs, log: &Path) -> Option<Fault> {
     let (holder, open) = fs.deleted_file(log)?;
     let (pid, name) = (holder.pid?, holder.name.unwrap_or_else(|| "a process".to_owned()));
@@ -176,10 +176,10 @@ fn deleted_log_fault(fs: &dyn Fs, log: &Path) -> Option<Fault> {
     Some(no_log_fault(log, found))
 }
 
-/// The fault for a log that somebody compressed where it lies.
+/// The fault for a log that was compressed in place.
 pub(super) fn compressed_log_fault(fs: &dyn Fs, log: &Path) -> Option<Fault> {
     let command = match fs.metadata(log).is_ok_and(|found| found.kind == FileKind::File) {
-        true => unpack_under_name_of_log(fs, log)?,
+        true => unpack_in_place(fs, log)?,
         false => unpack_beside(fs, log)?,
     };
     let found = format!(
@@ -189,9 +189,9 @@ pub(super) fn compressed_log_fault(fs: &dyn Fs, log: &Path) -> Option<Fault> {
     Some(no_log_fault(log, found))
 }
 
-/// The command that unpacks the file `log`, if it is compressed although its name does not say so.
-/// Otherwise this file is the log, and compressed files beside it are copies.
-fn unpack_under_name_of_log(fs: &dyn Fs, log: &Path) -> Option<String> {
+/// The command that unpacks the file `log`, if it is compressed but lacks the extension. If it is
+/// not compressed, it is the log, and compressed files beside it are copies.
+fn unpack_in_place(fs: &dyn Fs, log: &Path) -> Option<String> {
     let is_packed = |one: &&Compression| matches!(has_bytes_at(fs, log, 0, one.magic), Ok(true));
     let Compression { ending, unpack, .. } = COMPRESSIONS.iter().find(is_packed)?;
     let packed = with_suffix(log, &format!(".{ending}"));
@@ -221,16 +221,16 @@ fn unpack_beside(fs: &dyn Fs, log: &Path) -> Option<String> {
     dirs.iter().find_map(|dir| COMPRESSIONS.iter().find_map(|one| command(one, dir)))
 }
 
-/// Where a log was before somebody gave its folder the name of a copy, such as `raft.old`.
+/// Where a log was before its directory was renamed to something like `raft.old`.
 pub(super) fn place_before_rename(log: &Path) -> Option<PathBuf> {
     let (folder, name) = (log.parent()?, log.file_name()?);
     let places = ["raft", "member"].map(|old| folder.with_file_name(old).join(name));
     places.into_iter().find(|place| is_in_copied_folder(place, log))
 }
 
-/// The fault for a log that lies elsewhere in the data directory than at `place`, where its server
-/// looks for it. Also returns the command that moves the log back, unless something at `place`
-/// shows that the found log is only a copy.
+/// The fault for a log that is in the data directory, but not at `place`, where its server looks
+/// for it. Also returns the command that moves the log back, unless something at `place` shows that
+/// the found log is only a copy.
 pub(super) fn misplaced_log_fault(
     shared: &Arc<dyn Fs>,
     log: &Candidate,

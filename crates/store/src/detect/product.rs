@@ -18,8 +18,9 @@ const DKRON_COMMAND_MAX: u8 = 4;
 /// and commit a transaction.
 const OPENBAO_OPERATIONS: [u64; 3] = [32, 64, 128];
 
-/// The product that uses an opened store. `by_name` is the product that the path suggests. The
-/// commands may show another one: Dkron instead of an unknown program, or OpenBao instead of Vault.
+/// Identifies the product that uses an opened store. `by_name` is the product that the path
+/// suggests. The commands in the log may refine it: Dkron instead of an unknown program, or OpenBao
+/// instead of Vault.
 pub(crate) fn product_by_content(
     fs: &dyn Fs,
     store: &Path,
@@ -122,7 +123,7 @@ fn is_vault_command(payload: &[u8]) -> bool {
 }
 
 /// Whether only OpenBao can have written this command. Such a command has a field or an operation
-/// that Vault does not know.
+/// that Vault does not have.
 fn is_openbao_command(payload: &[u8]) -> bool {
     if !fields(payload).all(|field| field.is_ok()) {
         return false;

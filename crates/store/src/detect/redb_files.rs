@@ -1,4 +1,4 @@
-//! Finds out whether several redb files in one directory are groups of one store, copies, or
+//! Determines whether several redb files in one directory are groups of one store, copies, or
 //! unrelated. A group is one Raft log. Some programs keep each group in a file of its own, whose
 //! name contains the number of the group.
 //!
@@ -14,7 +14,7 @@ use crate::{Format, RedbSchema, StoreError, StoreFile};
 use raftlog_vfs::Fs;
 
 /// Suffixes that people use for copies.
-const ENDINGS_OF_COPIES: [&str; 7] = ["bak", "backup", "copy", "old", "orig", "save", "tmp"];
+const COPY_SUFFIXES: [&str; 7] = ["bak", "backup", "copy", "old", "orig", "save", "tmp"];
 
 /// The redb files of a directory, sorted into stores and other files.
 pub(super) struct SortedFiles {
@@ -84,7 +84,7 @@ fn sort_by_family(
             None => sorted.stores.push(candidate),
         }
     }
-    // A copy has another ending (`raft-7.bak` beside `raft-7.redb`), or the whole name and more
+    // A copy has another extension (`raft-7.bak` beside `raft-7.redb`), or an added suffix
     // (`raft-7.redb.bak`).
     let patterns: Vec<String> = families.keys().map(|(_, pattern)| pattern.clone()).collect();
     families.retain(|(_, pattern), (_, files)| {
@@ -111,7 +111,8 @@ fn sort_by_family(
     Ok(sorted)
 }
 
-/// Whether the files may be groups of one node, judging by the first file that shows it.
+/// Whether the files may be groups of one node, according to the first file that gives a definite
+/// answer.
 fn may_be_groups(
     fs: &dyn Fs,
     files: &[Candidate],
@@ -136,8 +137,8 @@ pub(super) fn is_lost_group(store: &Candidate, link: &Path, schema: &RedbSchema)
 }
 
 /// A pattern with which the operator can read the files as one store; `None` if there is none.
-/// `{}.redb`, which matches any name with this ending, is tried first, and then the pattern of each
-/// family.
+/// `{}.redb`, which matches any name with this extension, is tried first, and then the pattern of
+/// each family.
 ///
 /// # Errors
 /// When a file cannot be read.
@@ -191,7 +192,7 @@ fn is_pattern_of_copies(pattern: &str, patterns: &[String]) -> bool {
     let original = |other: &String| {
         other != pattern && other.rsplit_once('.').is_some_and(|(same, _)| same == before)
     };
-    ENDINGS_OF_COPIES.contains(&ending) && patterns.iter().any(original)
+    COPY_SUFFIXES.contains(&ending) && patterns.iter().any(original)
 }
 
 /// Whether `other` has the same path as `log`, except for one folder whose name marks a copy, such
@@ -208,10 +209,10 @@ pub(super) fn is_in_copied_folder(log: &Path, other: &Path) -> bool {
         return false;
     };
     let ending = copy.strip_prefix(name.as_str()).unwrap_or_default().to_ascii_lowercase();
-    log.last() == other.last() && ENDINGS_OF_COPIES.iter().any(|word| ending.contains(word))
+    log.last() == other.last() && COPY_SUFFIXES.iter().any(|word| ending.contains(word))
 }
 
-/// Whether `other` has the name of `original`, followed by one of `separators` and more.
+/// Whether `other` has the name of `original`, followed by one of `separators` and a suffix.
 pub(super) fn is_copy_beside(original: &Path, other: &Path, separators: &[char]) -> bool {
     let names =
         [original, other].map(|path| path.file_name().unwrap_or_default().to_string_lossy());

@@ -14,7 +14,7 @@ const DEPTH_MAX: usize = 5;
 const NAMES_MAX: usize = 20_000;
 /// Maximum number of lines in [`DirectoryContents::seen`].
 const SEEN_MAX: usize = 20;
-/// The number of the error that Linux returns for links that form a circle.
+/// Linux's errno for a loop of symbolic links.
 const ELOOP: i32 = 40;
 /// Names of directories that contain a log. The search follows links with these names, because such
 /// directories are often moved to another disk.
@@ -48,8 +48,8 @@ impl Candidate {
         self.format.driver().data_dir(&self.path)
     }
 
-    /// Whether `other` lies in the data directory of this log, but in a place where no server
-    /// looks, such as `raft.bak/raft.db` or `old/raft/raft.db`.
+    /// Whether `other` is in the data directory of this log, but at a path where no server looks,
+    /// such as `raft.bak/raft.db` or `old/raft/raft.db`.
     pub(super) fn has_copy(&self, other: &Candidate) -> bool {
         self.data_dir()
             .is_some_and(|root| other.path.starts_with(&root) && other.data_dir() != Some(root))
@@ -71,7 +71,7 @@ pub(super) struct DirectoryContents {
     pub(super) other_files: Vec<OtherFile>,
     /// Leftovers of interrupted runs of raftlog or of servers, with their sizes.
     pub(super) leftovers: Vec<(PathBuf, u64)>,
-    /// What is there besides stores, one line each. Printed if no store is found.
+    /// Descriptions of everything that is not a store, one line each. Printed if no store is found.
     pub(super) seen: Vec<String>,
     /// Broken links, and what is wrong with each.
     pub(super) broken_links: Vec<(PathBuf, &'static str)>,
@@ -168,7 +168,7 @@ impl DirectoryContents {
             self.candidates.push(candidate);
             return Ok(());
         }
-        self.places.extend(place_of_log(dir, &names));
+        self.places.extend(expected_log_path(dir, &names));
         for path in names {
             self.names_checked += 1;
             if self.names_checked > NAMES_MAX {
@@ -282,8 +282,8 @@ impl DirectoryContents {
     }
 }
 
-/// Where a server looks for its log, if other files in `dir` show that it keeps the log there.
-fn place_of_log(dir: &Path, names: &[PathBuf]) -> Option<PathBuf> {
+/// The path where a server expects its log, if the files in `dir` identify such a server.
+fn expected_log_path(dir: &Path, names: &[PathBuf]) -> Option<PathBuf> {
     let absolute = std::path::absolute(dir).ok()?;
     let has = |name: &str| names.iter().any(|path| path.ends_with(name));
     let (log, signs): (&str, &[&str]) = match absolute.file_name()?.to_str()? {

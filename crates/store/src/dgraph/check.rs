@@ -1,5 +1,5 @@
-//! Reports faults of a Dgraph log that do not belong to a single entry, and what the format cannot
-//! prove.
+//! Reports faults of a Dgraph log that do not belong to a single entry, and notes on data that
+//! cannot be verified.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -100,8 +100,8 @@ impl DgraphStore {
         faults
     }
 
-    /// The fault for the last entries if their term is newer than that of the state. Dgraph writes
-    /// the entries first and then the state, so the write was interrupted between them.
+    /// The fault for the last entries if their term is newer than that of the HardState. Dgraph
+    /// writes the entries first and then the HardState, so the write was interrupted between them.
     pub(super) fn unfinished_write_fault(&self) -> Option<Fault> {
         let hard = self.meta.hard?;
         let is_beyond = |index: u64, term: u64| index > hard.commit && term > hard.term;
@@ -179,7 +179,7 @@ impl DgraphStore {
     }
 }
 
-/// Says that the contents of `count` entries are encrypted.
+/// The message that the contents of `count` entries are encrypted.
 pub(super) fn encrypted_contents(count: u64) -> String {
     let entries = if count == 1 { "entry" } else { "entries" };
     format!("the contents of {count} {entries} are encrypted")

@@ -68,8 +68,8 @@ impl Driver for DgraphDriver {
             Some(meta) if source::is_meta(fs, meta)? => {
                 Ok(Some(vec!["wal.meta with the state of a Raft log".to_owned()]))
             }
-            // An Alpha with data must have had a log, so the empty directory is recognised. Then
-            // raftlog can report the loss.
+            // An Alpha with data must have had a log, so an empty directory is recognised as a log.
+            // This lets raftlog report the loss.
             None if names.is_empty() && self.has_usual_name(dir) => {
                 let data = fs.list(&parent_of(dir).join("p")).unwrap_or_default();
                 let evidence = || vec!["an empty directory beside the data of an Alpha".to_owned()];

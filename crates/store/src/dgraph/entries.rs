@@ -67,7 +67,7 @@ impl Iterator for HeadWalk<'_> {
 /// the credentials in a proposal to restore a backup.
 pub struct EntryWalk<'s> {
     heads: HeadWalk<'s>,
-    /// The current file, by its position in the list.
+    /// The read buffer of the current file, and the position of this file in the list.
     window: Option<(u32, Window<'s>)>,
 }
 

@@ -45,7 +45,7 @@ pub const TABLE_BYTES: usize = 30_000 * SLOT_BYTES;
 pub const KEY_ID_AT: u64 = 1_048_560;
 /// Offset of the contents of the first entry.
 pub const DATA_AT: u64 = 1 << 20;
-/// Size of the length before contents and messages.
+/// Size of the length prefix of contents and messages.
 pub const LENGTH_BYTES: u64 = 4;
 /// Number of bytes before the message in the contents of a normal entry.
 pub const PROPOSAL_KEY_BYTES: u64 = 8;
@@ -55,12 +55,12 @@ pub const CONTENTS_BYTES_MAX: u64 = (1 << 31) - 2;
 /// applied.
 const SNAPSHOT_BYTES_MAX: u64 = 64 << 20;
 
-/// Where `wal.meta` has the checkpoint.
+/// Byte range of the checkpoint in `wal.meta`.
 pub const CHECKPOINT_PLACE: Range<u64> = 16..24;
 const HARD_STATE_AT: u64 = 512;
 /// Maximum length of a HardState: three numbers of up to ten bytes, each after a tag of one byte.
 const HARD_STATE_BYTES_MAX: u64 = 33;
-/// Where `wal.meta` has the HardState, with the length before it.
+/// Byte range of the HardState in `wal.meta`, including its length prefix.
 pub const HARD_STATE_PLACE: Range<u64> =
     HARD_STATE_AT..HARD_STATE_AT + LENGTH_BYTES + HARD_STATE_BYTES_MAX;
 /// Offset of the index and term of the snapshot.
@@ -210,7 +210,7 @@ impl Meta {
     }
 }
 
-/// The invalid length of a message at the offset `at`.
+/// Describes an invalid length prefix at the offset `at`.
 fn too_long(what: &'static str, at: u64, len: u64) -> InvalidValue {
     let expected = "a length that fits into the file".to_owned();
     InvalidValue {
@@ -221,8 +221,8 @@ fn too_long(what: &'static str, at: u64, len: u64) -> InvalidValue {
     }
 }
 
-/// Reads the message whose length is at the offset `at`. The inner error is the length, if it is
-/// above `max` or beyond the end of the file.
+/// Reads the message whose length prefix is at the offset `at`. The inner error is the length, if
+/// it is above `max` or beyond the end of the file.
 fn message(window: &mut Window<'_>, at: u64, max: u64) -> Result<Result<Vec<u8>, u64>, StoreError> {
     let Some(len) = length_at(window, at)? else { return Ok(Ok(Vec::new())) };
     let bytes_after = window.source().size_bytes.saturating_sub(at + LENGTH_BYTES);

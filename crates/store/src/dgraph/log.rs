@@ -49,7 +49,7 @@ pub fn open_files(fs: &Arc<dyn Fs>, dir: &Path) -> Result<Vec<File>, StoreError>
     Ok(files)
 }
 
-/// Whether an entry is undamaged, and how it is shown.
+/// The result of checking an entry. It also decides whether the contents are shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EntryState {
     /// It is sound.
@@ -94,7 +94,7 @@ pub struct EntryInfo {
 /// Detects whether `dgraph debug --wal DIR --truncate` removed contents. This tool sets the length
 /// of all normal entries up to some index to 0.
 #[derive(Clone, Copy, Debug, Default)]
-struct TruncateTool {
+struct TruncateDetector {
     /// Number of normal entries with the length 0.
     emptied_entries: u64,
     /// Index of the last of these entries.
@@ -116,7 +116,7 @@ pub struct Log {
     pub covered_entries: u64,
     /// The last entry whose contents Dgraph's tool removed.
     pub emptied_through: Option<u64>,
-    tool: TruncateTool,
+    truncation: TruncateDetector,
     /// Index of the previous entry while the slots are read.
     previous: Option<u64>,
 }
@@ -156,8 +156,8 @@ impl Log {
                 log.add(info, next, snapshot_index, place);
             }
         }
-        let TruncateTool { emptied_entries, last, has_other_emptied, .. } = log.tool;
-        // A single entry without its contents counts as damage.
+        let TruncateDetector { emptied_entries, last, has_other_emptied, .. } = log.truncation;
+        // A single emptied entry is treated as damage.
         log.emptied_through = (emptied_entries > 1 && !has_other_emptied).then_some(last);
         Ok(log)
     }
@@ -185,7 +185,7 @@ impl Log {
             }
         }
         self.previous = Some(info.index);
-        self.tool.observe(&info);
+        self.truncation.observe(&info);
         if info.index <= snapshot_index {
             self.covered_entries += 1;
             return;
@@ -195,7 +195,7 @@ impl Log {
                 let found = format!("entry {} comes after entry {}", info.index, last.index);
                 let expected = "each index once, ascending from file to file".to_owned();
                 let kind = FaultKind::Rule { expected, found };
-                // A file in the wrong place is reported only once.
+                // A file that is out of order is reported only once.
                 if self.faults.last().is_none_or(|fault| fault.code != Code::R103) {
                     let fault = Fault::new(Code::R103, kind).at(place);
                     self.faults.push(fault.at_index(LogIndex(info.index)));
@@ -292,8 +292,8 @@ fn is_beyond_end(info: &EntryInfo, files: &[File]) -> bool {
     files.get(info.file as usize).is_some_and(|file| end > file.source.size_bytes)
 }
 
-impl TruncateTool {
-    /// Takes note of the next entry.
+impl TruncateDetector {
+    /// Updates the detector with the next entry.
     fn observe(&mut self, info: &EntryInfo) {
         match info.state {
             EntryState::Emptied if self.is_past_emptied || u64::from(info.kind) != NORMAL => {
@@ -342,8 +342,8 @@ struct EntryChecker<'f> {
 }
 
 impl EntryChecker<'_> {
-    /// Returns the entry in slot `number`, and whether the position of the next entry is doubtful.
-    /// `is_doubtful` says whether the position of this entry is doubtful.
+    /// Returns the entry in slot `number`, and whether the offset in the next slot looks damaged.
+    /// `is_doubtful` is that result for this slot, from the previous call.
     ///
     /// If the contents of an entry do not end where those of the next one begin, one of the two
     /// slots is damaged. It is the one that does not fit its other neighbour either.
@@ -390,9 +390,10 @@ impl EntryChecker<'_> {
         Ok((info, is_next_doubtful))
     }
 
-    /// Whether the contents of slot `number` end where those of the next entry begin, if they lie
-    /// at the offset `at`. The last entry of the newest file has no next entry. Its contents must
-    /// end inside the file, and if `is_doubtful` is set, they must also be a valid message.
+    /// Whether the contents of slot `number` end where those of the next entry begin, assuming that
+    /// they start at the offset `at`. The last entry of the newest file has no next entry. Its
+    /// contents must end inside the file, and if `is_doubtful` is set, they must also be a valid
+    /// message.
     fn is_adjacent(
         &mut self,
         at: u64,
@@ -420,7 +421,8 @@ impl EntryChecker<'_> {
         self.slots.get(number + 1).map(|slot| slot.at).or(self.end)
     }
 
-    /// Classifies the contents of an entry of this `kind`. Their length is at the offset `at`.
+    /// Classifies the contents of an entry of this `kind`. Their length prefix is at the offset
+    /// `at`.
     fn contents(&mut self, at: u64, len: u64, kind: u64) -> Result<Contents, StoreError> {
         let start = at.saturating_add(LENGTH_BYTES);
         let range: Range<u64> = start..start.saturating_add(len);

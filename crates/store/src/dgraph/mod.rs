@@ -1,10 +1,10 @@
-//! The Raft log of Dgraph. An Alpha, which is a server with data, has it in the directory `w`. A
-//! Zero, which coordinates the Alphas, has it in `zw`. `format` describes every byte.
+//! The Raft log of Dgraph. An Alpha, which is a server with data, keeps it in the directory `w`. A
+//! Zero, which coordinates the Alphas, keeps it in `zw`. `format` describes the layout.
 //!
-//! Opening a log reads every slot and every length field, and keeps 40 bytes for each entry. The
-//! format has no checksums, so each entry is checked against its neighbours: its contents must end
-//! where those of the next one begin. Proposals to restore a backup contain credentials, which
-//! raftlog never returns.
+//! Opening a log reads every slot (the fixed-size header of an entry) and every length field, and
+//! keeps 40 bytes for each entry. The format has no checksums, so each entry is checked against its
+//! neighbours: its contents must end where those of the next one begin. Proposals to restore a
+//! backup contain credentials, which raftlog never returns.
 
 mod check;
 mod driver;

@@ -46,7 +46,7 @@ pub struct DgraphStore {
     faults: Vec<Fault>,
     /// `wal.meta` and the files with entries.
     store_files: Vec<StoreFile>,
-    /// Says whether a process may be writing the log.
+    /// A message about whether a process may be writing the log.
     pub(super) writers_note: String,
 }
 

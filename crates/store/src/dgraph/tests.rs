@@ -24,7 +24,7 @@ struct TestLog {
     slots: usize,
 }
 
-/// A protobuf message with numbers, each after the number of its field.
+/// A protobuf message of varint fields, each given as field number and value.
 fn message(fields: &[(u64, u64)]) -> Vec<u8> {
     let mut out = Vec::new();
     for (number, value) in fields {
@@ -202,8 +202,8 @@ fn damage_to_one_entry_is_reported_only_for_that_entry() {
     let slot = |index: usize, at: usize| (index - 1) * SLOT_BYTES + at;
     let log = TestLog::through(12);
     let whole = log.files[0].clone();
-    // Where the length of entry 6 is. It has four bytes. Eight bytes that identify the proposal
-    // follow, and then its message.
+    // Offset of the 4-byte length prefix of entry 6. It is followed by eight bytes that identify
+    // the proposal, and then the message.
     let length = number(&whole, slot(6, 16)) as usize;
     let cases = [
         ("length", length + 3, Code::R115, 6),
@@ -314,7 +314,7 @@ fn credentials_never_leave_the_store() {
 }
 
 #[test]
-fn contents_that_dgraphs_tool_removed_are_no_damage_but_others_are() {
+fn emptied_entries_are_damage_unless_dgraphs_tool_emptied_them() {
     let mut log = TestLog::through(12);
     let remove_contents = |log: &mut TestLog, index: usize| {
         let length = number(&log.files[0], (index - 1) * SLOT_BYTES + 16) as usize;
@@ -347,7 +347,7 @@ fn encrypted_logs_show_everything_but_contents() {
 }
 
 #[test]
-fn an_unacknowledged_write_at_the_end_is_no_damage() {
+fn an_unacknowledged_write_at_the_end_is_not_damage() {
     let mut log = TestLog::through(8);
     log.set_state(1, 1, 7);
     let end = log.files[0].len() - 2;

@@ -1,4 +1,4 @@
-//! The key-value store beside the log: `snap/db`, a BoltDB file. raftlog checks its pages and
+//! etcd's key-value store beside its log: `snap/db`, a BoltDB file. raftlog checks its pages and
 //! compares the last applied entry with the log. etcd reads the members from this file when it
 //! starts.
 //!
@@ -34,11 +34,12 @@ pub const NAME: &str = "db";
 const ROWS_MAX: usize = 4_096;
 /// Maximum number of members that a fault lists.
 const MEMBERS_NAMED: usize = 8;
-/// How many entries are searched for the first members. The first entries of a log add them.
+/// How many entries at the start of a log are searched for the changes that add the initial
+/// members.
 const FIRST_ENTRIES: u64 = 64;
 /// The bucket of former members. Only etcd has a bucket with this name.
 const REMOVED: &str = "members_removed";
-/// How many pages are searched for keys of etcd if the pages that lead to the buckets are damaged.
+/// How many pages are searched for keys of etcd if the root bucket is damaged.
 const PAGES_SEARCHED: u64 = 64;
 
 /// An opened key-value store.
@@ -53,7 +54,7 @@ pub struct Database {
     removed: Vec<String>,
     /// The release that wrote the file, or an older one.
     pub release: Release,
-    /// Faults in the pages that lead to the buckets.
+    /// Faults in the meta pages and the root bucket.
     pub faults: Vec<Fault>,
 }
 
@@ -117,7 +118,7 @@ pub struct Saved {
 /// Reads the copy at `path`; `None` if another program wrote the file.
 ///
 /// # Errors
-/// When the system refuses to read it.
+/// When it cannot be read.
 pub fn saved(fs: &dyn Fs, path: &Path) -> Result<Option<Saved>, StoreError> {
     let Ok(Database { pages, metas, members, .. }) = open_file(fs, path)? else { return Ok(None) };
     let (list, _) = buckets(&pages, Root::Page(metas.used.root))?;
@@ -129,8 +130,8 @@ pub fn saved(fs: &dyn Fs, path: &Path) -> Result<Option<Saved>, StoreError> {
     Ok(Some(Saved { revision, members, used_bytes }))
 }
 
-/// Whether a BoltDB file with these buckets belongs to etcd. If the page that leads to the buckets
-/// is damaged, the form of the keys decides.
+/// Whether a BoltDB file with these buckets belongs to etcd. If the root bucket is damaged, the
+/// form of the keys decides.
 pub fn is_etcd_database(pages: &Pages, list: &[Bucket]) -> Result<bool, StoreError> {
     if !list.is_empty() {
         return Ok(list.iter().any(|bucket| bucket.name == REMOVED.as_bytes()));
@@ -148,7 +149,7 @@ pub fn is_etcd_database(pages: &Pages, list: &[Bucket]) -> Result<bool, StoreErr
     Ok(false)
 }
 
-/// The assumed release of a store that does not name one.
+/// The release that is assumed if the store records none.
 const OLDEST: Release = Release(3, 0, 0);
 
 /// Parses a release such as `3.7.0`. The file always has 0 as the patch number.
@@ -241,7 +242,7 @@ fn member(json: &[u8]) -> Option<Server> {
 }
 
 /// Whether one of the first entries of the log adds the member, as in every new cluster. Only
-/// entries up to `applied` count.
+/// entries up to `applied` are searched.
 fn is_first_member(member: u64, applied: u64, log: &Log) -> Result<bool, StoreError> {
     let Some(range) = indexes(1, applied.min(FIRST_ENTRIES)) else { return Ok(false) };
     for located in log.walk(range, &[]).entries() {
@@ -268,7 +269,8 @@ impl Database {
         self.pages.size_bytes()
     }
 
-    /// Checks all pages. Returns the number of bytes read, or `None` if `progress` broke.
+    /// Checks all pages. Returns the number of bytes read, or `None` if `progress` cancelled the
+    /// check.
     pub fn check(
         &self,
         faults: &mut Vec<Fault>,
@@ -295,7 +297,7 @@ impl Database {
     }
 
     /// The fault (R110) for a key-value store that belongs to another cluster than the log. Such a
-    /// store does not know the member that wrote the log, although it has applied so many entries
+    /// store does not list the member that wrote the log, although it has applied so many entries
     /// that this member must have been added.
     pub fn fault_if_foreign(&self, log: &Log) -> Result<Option<Fault>, StoreError> {
         let member = log.replay.metadata.map_or(0, |metadata| metadata.node);
@@ -328,8 +330,8 @@ impl Database {
     }
 
     /// The fault (R118) for a store that has applied more entries than the log holds, or more than
-    /// the log marks as committed. The second case is no damage: etcd does not sync a record
-    /// that only changes the commit index.
+    /// the log marks as committed. The second case is not damage: etcd does not sync a record that
+    /// only changes the commit index.
     pub fn fault_if_ahead(&self, commit: u64, last: u64) -> Option<Fault> {
         let applied = self.applied.filter(|applied| *applied > commit)?;
         let (message, limit, severity) = match applied > last {

@@ -65,7 +65,8 @@ impl Driver for EtcdWalDriver {
         store.ends_with("wal")
     }
 
-    /// The log itself reports on the key-value store, and on damaged snapshots that etcd renamed.
+    /// The check of the log also covers the key-value store, and damaged snapshots that etcd
+    /// renamed.
     fn owns(&self, store: &Path, path: &Path) -> bool {
         let is_known = path.file_name().is_some_and(|name| name == "db")
             || path.extension().is_some_and(|suffix| suffix == "broken");
@@ -107,7 +108,7 @@ impl Driver for EtcdWalDriver {
 }
 
 /// Waits until no etcd holds a lock on a segment, and then locks the newest segment. A running etcd
-/// has locked the segment that names its newest snapshot, and all later segments.
+/// has locked the segment that contains the index of its newest snapshot, and all later segments.
 fn lock_out_etcd(opening: &Opening<'_>) -> Result<Option<Box<dyn Held>>, StoreError> {
     let mut newest = None;
     for (_, path) in segment_paths(opening.fs.as_ref(), opening.store_path())? {

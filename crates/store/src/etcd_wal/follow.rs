@@ -1,4 +1,4 @@
-//! Reads new records of a log while etcd still writes it.
+//! Reads new records of an etcd log while etcd is writing it.
 //!
 //! The checksum of each record covers all records before it too. So the checksum of a new record
 //! proves that the record continues the log, and the first record of a segment proves that the
@@ -10,8 +10,8 @@
 //! its identity (device and inode). The log was replaced if the path of the segment leads to
 //! another file, or if the segment was removed and no later one exists.
 //!
-//! A look is one call of [`Follow::look`]. Bytes that are not a valid record may be a write in
-//! progress. They count as damage only if many looks find the same bytes.
+//! A look is one poll: a call of [`Follow::look`]. Bytes that are not a valid record may be a write
+//! in progress, so they count as damage only if many looks stop at the same offset.
 
 use std::io::ErrorKind;
 use std::ops::ControlFlow::{self, Break, Continue};
@@ -37,7 +37,7 @@ use raftlog_vfs::{Fs, OpenMode, VfsFile};
 /// An open file, and its identity, which distinguishes it from a later file with the same path.
 type Identified = (Arc<dyn VfsFile>, (u64, u64));
 
-/// How many bytes before the next record are compared, to notice that the file was overwritten with
+/// How many bytes before the next record are compared, to detect that the file was overwritten with
 /// another log.
 const GUARD_BYTES: u64 = 32;
 
@@ -73,11 +73,11 @@ pub struct EtcdWalFollower {
     snapshot_index: u64,
     /// Unreadable bytes where the next record should be.
     unread: Option<Unread>,
-    /// How often in a row the next segment did not continue the log.
+    /// Number of consecutive looks in which the next segment did not continue the log.
     unrelated_looks: u32,
 }
 
-/// Size of a file, and the time of its last change.
+/// Size and modification time of a file.
 type Version = (u64, i128);
 
 /// Bytes that are not a record, or not a complete one yet.
@@ -195,7 +195,7 @@ impl EtcdWalFollower {
                     }
                     checksum = continued;
                     flow = visit_fault(fault, visit);
-                    // The fault already says that entries are missing here.
+                    // The fault already reports that entries are missing here.
                     self.position.last = None;
                 }
             }
@@ -221,7 +221,8 @@ impl EtcdWalFollower {
         is_unchanged
     }
 
-    /// Remembers that the next bytes are not a valid record. Returns how many looks found this.
+    /// Records that the next bytes are not a valid record. Returns how many looks have stopped at
+    /// this offset.
     fn count_look(&mut self, source: &Source, version: Version) -> u32 {
         let place = source.rest(self.position.at);
         let known = self.unread.take().filter(|known| {
@@ -232,7 +233,7 @@ impl EtcdWalFollower {
         looks
     }
 
-    /// If the stored checksum of a record is wrong: the checksum that it should have.
+    /// Returns the expected checksum of a record if the stored one differs from it.
     fn expected_if_mismatched(&self, frame: &Frame, data: &[u8]) -> Option<u32> {
         let checksum = self.position.checksum?;
         let expected = match frame.kind {
@@ -346,7 +347,7 @@ impl Follow for EtcdWalFollower {
         loop {
             let Some((source, version)) = self.segment()? else { return Ok(Looked::Lost) };
             let is_removed = version.is_none();
-            // The time of a removed segment is not known.
+            // The modification time of a removed segment is not known.
             let version = version.unwrap_or((source.size_bytes, 0));
             let (has_new, flow) = self.read(&source, version, visit)?;
             has_any_new |= has_new;
@@ -362,7 +363,8 @@ impl Follow for EtcdWalFollower {
                 return Ok(Looked::Lost);
             }
             // The next segment may seem not to continue the log, because etcd wrote more records
-            // after this one was read. Only if this happens again and again, the log was replaced.
+            // after the current one was read. The log counts as replaced only if the mismatch
+            // persists.
             let is_unrelated = !has_new && next == NextSegment::Unrelated;
             self.unrelated_looks =
                 if is_unrelated { self.unrelated_looks.saturating_add(1) } else { 0 };

@@ -3,11 +3,13 @@
 //!
 //! | frame: offset | size | field |
 //! |---|---|---|
-//! | 0 | u64, little-endian | bits 0 to 55: length of the record; bits 56 to 58: length of the padding, if bit 63 is set |
+//! | 0 | u64, little-endian | the length word |
 //! | 8 | | the record |
 //! | | 0 to 7 | padding, not covered by any checksum |
 //!
-//! A length of zero ends the segment; the rest is reserved space.
+//! Bits 0 to 55 of the length word are the length of the record. If bit 63 is set, bits 56 to 58
+//! are the length of the padding. A length word of zero ends the segment; the rest is preallocated
+//! space.
 //!
 //! | record, a protobuf message | field | |
 //! |---|---|---|

@@ -1,8 +1,10 @@
-//! Reads the segments of a log frame by frame. A frame is a record with its length and padding.
+//! Reads the segments of an etcd log frame by frame. A frame is a record with its length and
+//! padding.
 //!
-//! Entries are found through pieces (see the module `pieces`). A piece stands for entries with
-//! consecutive indexes. If a log has very many pieces, neighbouring ones are joined to save memory.
-//! In a joined piece, later entries may replace earlier ones of the same piece.
+//! Entries are found through pieces (see the module `pieces`). A piece records where a run of
+//! entries with consecutive indexes is stored. If a log has very many pieces, neighbouring ones are
+//! joined to save memory. In a joined piece, later entries may replace earlier ones of the same
+//! piece.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -121,7 +123,7 @@ impl<'s> Frames<'s> {
         is_valid.then(|| self.frame(length, record))
     }
 
-    /// The next frame, which contains `record`.
+    /// Builds the frame at the current offset from its length and its parsed record.
     #[inline]
     fn frame(&self, length: Length, Record { kind, crc, data }: Record) -> Frame {
         let record_at = self.at + WORD_BYTES;

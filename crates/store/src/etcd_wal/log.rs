@@ -1,6 +1,6 @@
-//! Holds the contents of all segments, and checks that the log is complete and agrees with the
-//! markers of snapshots. A marker is a record that says which entries a snapshot covers; the
-//! snapshot itself is another file.
+//! Holds the contents of all segments of an etcd log, and checks that the log is complete and
+//! agrees with its snapshot markers. A marker is a record that says which entries a snapshot
+//! covers; the snapshot itself is another file.
 
 use crate::etcd_wal::frames::EntryFrames;
 use crate::etcd_wal::replay::{EntryFacts, LocatedMarker, Replay, replay};
@@ -49,8 +49,8 @@ impl Log {
         self.replay.markers.iter().filter(move |marker| (1..=commit).contains(&marker.index))
     }
 
-    /// Reads the entries in `range`. `faults` are the faults to which the pieces of the log refer
-    /// by position.
+    /// Reads the entries in `range`. The pieces of the log refer to their faults by position in
+    /// `faults`.
     pub fn walk<'s>(
         &'s self,
         range: IndexRange,
@@ -69,8 +69,8 @@ impl Log {
         Ok(found.transpose()?.map(|found| Term(found.term)))
     }
 
-    /// The last index of the newest snapshot whose last entry is not in the log; 0 if there is none.
-    /// Up to there, entries are missing, or a snapshot from a leader replaced them.
+    /// The last index of the newest snapshot whose last entry is not in the log, or 0. Up to this
+    /// index, entries are missing, or a snapshot from a leader replaced them.
     pub fn replaced_up_to(&self) -> Result<u64, StoreError> {
         for marker in self.markers().rev().take(MARKERS_COMPARED) {
             if self.term_of(marker.index)? != Some(Term(marker.term)) {
@@ -85,9 +85,9 @@ impl Log {
     }
 
     /// Reports markers (R108) whose term differs from that of another marker at the same index, or
-    /// of the entry there. Entries up to `start`, the last index that the used snapshot covers, are
-    /// not compared: when a snapshot from a leader replaces entries that were never committed, the
-    /// old entries stay in the files.
+    /// of the entry there. Entries up to `start`, the last index of the snapshot from which etcd
+    /// starts, are not compared: when a snapshot from a leader replaces entries that were never
+    /// committed, the old entries stay in the files.
     pub fn contradictions(&self, start: u64) -> Result<Vec<Fault>, StoreError> {
         let mut faults = Vec::new();
         let mut newer: Option<&LocatedMarker> = None;
@@ -113,9 +113,9 @@ impl Log {
         Ok(faults)
     }
 
-    /// Reports missing entries that no snapshot covers (R115). `start` is the last index that the
-    /// used snapshot covers. If it is given, only holes that begin there or below are reported,
-    /// because the general checks of a Raft log find later holes.
+    /// Reports missing entries that no snapshot covers (R115). `start` is the last index of the
+    /// snapshot from which etcd starts. If it is given, only holes that begin there or below are
+    /// reported, because the general checks of a Raft log find later holes.
     ///
     /// A hole below `start` does not affect a server, because the log is complete after `start`.
     /// But the hole shows that a record there is damaged: the record's type, which no checksum

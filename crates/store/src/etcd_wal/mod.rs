@@ -1,7 +1,7 @@
 //! etcd's write-ahead log, with the snapshots and the key-value store beside it.
 //!
-//! `format` describes the bytes, and `frames` reads them. `replay` reads all records once when a
-//! log is opened, and `tail` distinguishes damage from interrupted writes. `log` holds the result.
+//! `format` describes the layout, and `frames` reads it. `replay` reads all records once when a log
+//! is opened, and `tail` distinguishes damage from interrupted writes. `log` holds the result.
 //! `start` finds the snapshot after which the log begins, and `server` decides whether etcd would
 //! start with this log. So raftlog shows the log that a node would use if it opened the directory
 //! now.

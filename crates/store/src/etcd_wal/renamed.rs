@@ -1,6 +1,6 @@
-//! Finds the proper names of renamed segments, because etcd and raftlog find a log by the names of
-//! its segments. Often the new name still contains the old one. Otherwise the checksums show the
-//! order of the segments, and the entries show the first index of each.
+//! Reconstructs the names of renamed segments of an etcd log, because etcd and raftlog find a log
+//! by the names of its segments. Often the new name still contains the old one. Otherwise the
+//! checksums show the order of the segments, and the entries show the first index of each.
 
 use std::path::{Path, PathBuf};
 

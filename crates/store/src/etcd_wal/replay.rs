@@ -2,9 +2,9 @@
 //! log.
 //!
 //! etcd may write an index again. The new entry replaces the old one and all entries with a higher
-//! index. A marker is a record which says that a snapshot was made.
+//! index. A marker is the record that etcd writes when it makes a snapshot.
 //!
-//! Entries with consecutive indexes are kept together as a piece (`crate::pieces`). If very many
+//! Entries with consecutive indexes are indexed together as a piece (`crate::pieces`). If very many
 //! entries were replaced, pieces are joined to save memory. A joined piece contains the replaced
 //! entries too, and a reader has to skip them.
 
@@ -37,14 +37,15 @@ const FAULTS_MAX: usize = 1_000;
 pub const PIECES_MAX: usize = if cfg!(test) { 1 << 13 } else { 1 << 18 };
 /// Number of pieces at which replaced ones are removed for the first time. From then on, pieces are
 /// also joined.
-const PIECES_UNTIL_TIDYING: usize = 1 << 12;
+const PIECES_BEFORE_PRUNING: usize = 1 << 12;
 /// Maximum number of entries that a reader of a joined piece has to read, including replaced ones.
 const JOINED_ENTRIES_MAX: u64 = 1 << 12;
-/// How many of the newest snapshot markers are always kept. etcd writes one every 10,000 entries.
+/// How many of the newest snapshot markers are always kept. By default, etcd writes one every
+/// 10,000 or 100,000 entries, depending on its release.
 const MARKERS_KEPT: usize = 4_096;
 /// Length of the frame with which each segment begins.
 pub const CHECKSUM_FRAME_BYTES: u64 = 16;
-/// Bytes between two progress reports. The receiver of a report may stop the reading.
+/// Bytes between two progress reports. The callback may cancel the reading.
 const PROGRESS_BYTES: u64 = 1 << 20;
 /// Largest list of members that is kept with a marker.
 const MEMBERS_BYTES_MAX: usize = 64 << 10;
@@ -85,7 +86,7 @@ impl PieceFacts for EntryFacts {
     }
 }
 
-/// The marker of a snapshot, with its place.
+/// A snapshot marker, with its location in the segments.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LocatedMarker {
     /// Last index that the snapshot covers.
@@ -106,7 +107,7 @@ pub struct Reached {
 }
 
 impl Reached {
-    /// What is reached at the end of `next`, which follows this part of the log.
+    /// The result after this part of the log and then the part that reached `next`.
     pub fn followed_by(self, next: Reached) -> Reached {
         match next.entry {
             Some(_) => next,
@@ -277,7 +278,7 @@ struct Replayer {
     /// Whether the current segment has a metadata record.
     has_metadata: bool,
     /// Number of pieces at which replaced ones are removed again; 0 before the first time.
-    tidy_at: usize,
+    prune_at: usize,
     /// Whether the log needs more than [`PIECES_MAX`] pieces.
     has_too_many_pieces: bool,
     /// Whether the rest of the log is not read, because too much of it is damaged.
@@ -287,26 +288,26 @@ struct Replayer {
 }
 
 impl Replayer {
-    /// Keeps finished pieces. When the number of pieces has doubled, removes those that no reader
+    /// Stores finished pieces. When the number of pieces has doubled, removes those that no reader
     /// needs.
     fn keep_pieces(&mut self, pieces: impl IntoIterator<Item = (u64, Piece<EntryFacts>)>) {
         for next in pieces {
             let written = &mut self.replay.written;
-            let last = written.last_mut().filter(|_| self.tidy_at > 0);
+            let last = written.last_mut().filter(|_| self.prune_at > 0);
             match last.and_then(|last| Some((join(*last, next)?, last))) {
                 Some((piece, last)) => last.1 = piece,
                 None => written.push(next),
             }
         }
-        if self.replay.written.len() >= self.tidy_at.max(PIECES_UNTIL_TIDYING) {
+        if self.replay.written.len() >= self.prune_at.max(PIECES_BEFORE_PRUNING) {
             self.replay.remove_replaced();
-            self.tidy_at = self.replay.written.len() * 2;
+            self.prune_at = self.replay.written.len() * 2;
             self.has_too_many_pieces |= self.replay.written.len() >= PIECES_MAX;
         }
     }
 
-    /// Reads the segment at position `at`. `progress` gets the number of bytes read from this
-    /// segment, and can break to stop.
+    /// Reads the segment at position `at`. `progress` receives the number of bytes read from this
+    /// segment, and may cancel.
     fn read_segment(
         &mut self,
         (at, segment): (usize, &Segment),
@@ -344,8 +345,8 @@ impl Replayer {
         }
     }
 
-    /// Skips the rest of a segment. So much is damaged that the log has more pieces than fit into
-    /// memory.
+    /// Skips the rest of a segment, because damage has split the log into more than [`PIECES_MAX`]
+    /// pieces.
     fn give_up(&mut self, segment: &Segment, at: u64) {
         if !std::mem::replace(&mut self.has_given_up, true) {
             let found = "too many records are damaged; nothing from here on is read";
@@ -572,8 +573,8 @@ impl Replayer {
     }
 
     /// Reports that the newest segment has at most a checksum, and ends at `at`. etcd opens such a
-    /// log, but never leaves one: a segment only gets its name after its checksum, its metadata and
-    /// the newest state were synced.
+    /// log, but never produces one: a segment only gets its name after its checksum, its metadata
+    /// and the newest state were synced.
     fn report_empty(&mut self, segment: &Segment, at: u64) {
         let found = "the newest segment lacks the records with which every segment begins. etcd \
                      never leaves a segment like this, so its records are lost: entries, perhaps a \
@@ -582,7 +583,7 @@ impl Replayer {
         self.add_fault(fault.as_severity(Severity::Warning));
     }
 
-    /// Adds a fault because of which entries are missing, or may be missing.
+    /// Adds a fault that may have caused a loss of entries.
     fn add_damage(&mut self, fault: Fault) {
         self.damage = Some(self.add_fault(fault));
         let ended = self.entries.end();
@@ -602,7 +603,7 @@ impl Replayer {
     }
 }
 
-/// The error for an undamaged log of which the list of pieces does not fit into memory.
+/// The error for an undamaged log that needs more than [`PIECES_MAX`] pieces.
 fn too_many_pieces(path: &Path) -> StoreError {
     StoreError::Unsupported {
         path: path.to_owned(),

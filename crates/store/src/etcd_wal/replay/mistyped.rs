@@ -23,10 +23,10 @@ const CONF_CHANGE: u64 = 1;
 /// change.
 const CONF_CHANGE_V2: u64 = 2;
 
-/// Returns a fault if a record is probably no entry, although its type says so: its term or index
-/// is 0, or it lacks the contents that its type requires. An entry of type `CONF_CHANGE_V2` without
-/// contents is only a fault if it can be read as the next state. `previous` is the last state
-/// before the record, and `last_index` is the last index of the log at that point.
+/// Returns a fault if a record is probably not an entry, although its type says so: its term or
+/// index is 0, or it lacks the contents that its type requires. An entry of type `CONF_CHANGE_V2`
+/// without contents is only a fault if it can be read as the next state. `previous` is the last
+/// state before the record, and `last_index` is the last index of the log at that point.
 #[inline]
 pub fn fault_if_not_entry(
     parts: &EntryParts,
