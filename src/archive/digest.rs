@@ -1,5 +1,5 @@
-//! Digests of files. A sparse file has holes, which hold no data on the disk and read as zeros. Its
-//! digest can leave the holes out, so that they cost no time.
+//! Computes the length, CRC-32 and SHA-256 of a file. The digest of a sparse file can skip its
+//! holes (unallocated ranges that read as zeros), so that they cost no time.
 
 use std::fmt;
 
@@ -26,7 +26,7 @@ impl fmt::Debug for Sha {
 pub struct Digest {
     /// Number of bytes.
     pub bytes: u64,
-    /// CRC-32 (IEEE), as gzip and zip have it.
+    /// CRC-32 (IEEE), as in gzip and zip.
     pub crc32: u32,
     /// SHA-256, if it was computed.
     pub sha256: Option<Sha>,
@@ -143,7 +143,7 @@ impl ContentDigester {
         }
     }
 
-    /// Gives up the digest of the whole content.
+    /// Stops computing the digest of the whole content.
     pub fn drop_whole(&mut self) {
         self.whole = None;
     }

@@ -18,7 +18,7 @@ use crate::archive::BLOCK_BYTES;
 /// More threads would need memory and save no time.
 const THREADS_MAX: usize = 16;
 
-/// The header of every gzip member: deflate, without name, time, level and system.
+/// The header of every gzip member: deflate, with no file name, timestamp, level or OS recorded.
 pub(super) const GZIP_HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 255];
 
 /// The memory for a block and for its compressed bytes.
@@ -42,13 +42,13 @@ pub(super) struct ParallelGzip<W: Write> {
     sink: W,
     /// The input that was not given to a worker yet.
     block: Vec<u8>,
-    /// Gives blocks to the workers. They end when this is dropped.
+    /// Sends blocks to the workers, which exit when this sender is dropped.
     jobs: Option<SyncSender<Job>>,
     workers: Vec<JoinHandle<()>>,
     /// Receives the compressed blocks, in the order of the input.
     pending: VecDeque<Receiver<io::Result<Buffers>>>,
     pending_max: usize,
-    /// Empty buffers of earlier blocks, to use again.
+    /// Emptied buffers, kept for reuse.
     spare: Vec<Buffers>,
 }
 
@@ -157,7 +157,7 @@ fn work(queue: &Mutex<Receiver<Job>>, level: Compression) {
         };
         let Ok(Job { buffers: Buffers { input, output }, reply }) = job else { return };
         let compressed = compress(&input, output, level).map(|output| Buffers { input, output });
-        // Fails if the caller gave up. Then the block is not needed.
+        // Fails only if the writer was dropped, and then the block is not needed.
         let _unwanted = reply.send(compressed);
     }
 }

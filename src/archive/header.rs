@@ -26,7 +26,7 @@ pub enum MemberKind {
     File,
     /// A directory.
     Directory,
-    /// Another type, in words, such as a link or a device. raftlog never writes one.
+    /// Any other type, with a description such as "a symbolic link". raftlog never writes one.
     Other(&'static str),
 }
 
@@ -37,7 +37,7 @@ pub struct Member {
     pub name: String,
     /// Its type.
     pub kind: MemberKind,
-    /// Bytes of a file; 0 for a directory.
+    /// File size; 0 for a directory.
     pub size_bytes: u64,
     /// Permission bits, `0o7777` at most.
     pub mode: u32,
@@ -157,7 +157,7 @@ pub(super) fn member_of(
         0 if name.ends_with('/') => MemberKind::Directory,
         // `7` is a file in contiguous blocks, and `S` a sparse file of GNU tar.
         0 | b'0' | b'7' | b'S' => MemberKind::File,
-        other => MemberKind::Other(type_words(other)),
+        other => MemberKind::Other(describe_type(other)),
     };
     let size_bytes = size_of(header)?;
     // Links, devices, directories and pipes have no content, even if the header has a size.
@@ -166,13 +166,13 @@ pub(super) fn member_of(
         name: plain_name(&name).to_owned(),
         kind,
         size_bytes: if has_no_content { 0 } else { size_bytes },
-        // Programs may leave the mode out.
+        // Some tar programs leave the mode field empty.
         mode: header.mode().unwrap_or_default() & 0o7777,
         mtime_s: header.mtime().unwrap_or_default(),
     })
 }
 
-/// A name without the `./` at its beginning and the `/` at its end that some programs write.
+/// Strips the leading `./` and the trailing `/` that some tar programs write.
 fn plain_name(name: &str) -> &str {
     let mut name = name.trim_end_matches('/');
     while let Some(rest) = name.strip_prefix("./") {
@@ -184,7 +184,7 @@ fn plain_name(name: &str) -> &str {
 /// A part of a sparse file that the archive stores. Everything between two extents is zeros.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Extent {
-    /// First byte.
+    /// Offset in the file.
     pub offset_bytes: u64,
     /// Number of bytes.
     pub len_bytes: u64,
@@ -194,7 +194,7 @@ pub struct Extent {
 const EXTENTS_IN_HEADER: usize = 4;
 /// Number of extents in each following block.
 const EXTENTS_IN_BLOCK: usize = 21;
-/// Offsets in the header of a sparse file: of the extents, and of its size including its holes.
+/// Offsets of two fields in a sparse file's header: the extents, and the size including holes.
 const EXTENTS_AT: usize = 386;
 const WHOLE_SIZE_AT: usize = 483;
 /// Size of a number in a header.
@@ -202,7 +202,7 @@ const NUMBER_BYTES: usize = 12;
 /// Size of an extent in a header: its offset and its length.
 const EXTENT_BYTES: usize = 2 * NUMBER_BYTES;
 
-/// The headers of a sparse file in the form of GNU tar. Only `extents` are stored.
+/// The headers of a sparse file in GNU tar format. Only `extents` are stored.
 pub(super) fn sparse_headers(member: &Member, extents: &[Extent]) -> Result<Vec<u8>, Error> {
     let refused = |reason| Error::Name { name: member.name.clone(), reason };
     check_name(&member.name).map_err(refused)?;
@@ -257,13 +257,14 @@ fn put_extents(
     }
 }
 
-/// Writes a number in binary form, which the first byte marks. Every tar program can read this.
+/// Writes a number in base-256 encoding, marked by the high bit of the first byte. Every tar
+/// program can read this.
 fn put_number(block: &mut [u8], offset: usize, number: u64) {
     let mut field = [0; NUMBER_BYTES];
     field[0] = 0x80;
     field[4..].copy_from_slice(&number.to_be_bytes());
-    if let Some(place) = block.get_mut(offset..offset + NUMBER_BYTES) {
-        place.copy_from_slice(&field);
+    if let Some(slot) = block.get_mut(offset..offset + NUMBER_BYTES) {
+        slot.copy_from_slice(&field);
     }
 }
 
@@ -318,7 +319,7 @@ fn extents_at(
     Some((used, *block.get(offset + slots * EXTENT_BYTES)? != 0))
 }
 
-fn type_words(flag: u8) -> &'static str {
+fn describe_type(flag: u8) -> &'static str {
     match flag {
         b'1' => "a hard link",
         b'2' => "a symbolic link",

@@ -1,7 +1,7 @@
 //! Decompresses an archive on another thread.
 //!
-//! A gzip file is a chain of parts, each with its own checksum. gzip calls these parts members.
-//! They have nothing to do with the members of the tar archive, which are files and directories.
+//! A gzip file is a sequence of gzip members, each with its own checksum. They are unrelated to the
+//! members of the tar archive, which are files and directories.
 
 use std::cell::Cell;
 use std::io::{self, BufRead, Read};
@@ -52,11 +52,11 @@ enum Step {
 }
 
 /// Decompresses a chain of gzip members on another thread, or reads a file that is not compressed.
-/// Members of up to one MiB, as a backup has them, are only returned after their checksum was
-/// verified.
+/// The data of a member of up to one MiB (the size that `backup` writes) is returned only after its
+/// checksum has been verified.
 pub(super) struct Inflater {
     steps: Receiver<Step>,
-    /// Returns blocks to the thread, which uses their memory again.
+    /// Returns consumed blocks to the thread for reuse.
     spare: SyncSender<Vec<u8>>,
     /// The block that is being read.
     block: Vec<u8>,
@@ -72,17 +72,17 @@ pub(super) struct Inflater {
 pub(super) struct ReaderState {
     /// Whether the archive is compressed.
     pub is_compressed: bool,
-    /// The place of the gzip member that is being read, or of the uncompressed block.
+    /// The byte range of the current gzip member, or of the current block if uncompressed.
     pub span: Span,
     /// Set when the whole archive was read.
     pub end: Option<End>,
 }
 
 impl Inflater {
-    /// Reads `source`. Faults name `path`.
+    /// Reads `source`. `path` is used in error messages.
     pub fn new(source: Box<dyn Read + Send>, path: &Path) -> io::Result<Inflater> {
         let (send, steps) = sync_channel(BLOCKS_WAITING);
-        // All waiting blocks, and those that the two threads are using.
+        // Room for all queued blocks, plus one for each of the two threads.
         let (spare, spare_blocks) = sync_channel(BLOCKS_WAITING + 2);
         let skips_content = Arc::new(AtomicBool::new(false));
         let worker = Worker {
@@ -98,12 +98,12 @@ impl Inflater {
         Ok(Inflater { steps, spare, block, consumed: 0, state, skips_content })
     }
 
-    /// How far the archive was read. The result is updated while `self` reads on.
+    /// How far the archive was read. The shared cell is updated as reading continues.
     pub fn state(&self) -> Rc<Cell<ReaderState>> {
         Rc::clone(&self.state)
     }
 
-    /// Returns no more content. The rest of the archive is still read for its size and digest.
+    /// Stops decompressing. The rest of the archive is still read for its size and digest.
     pub fn skip_content(&self) {
         self.skips_content.store(true, Ordering::Relaxed);
     }
@@ -145,7 +145,7 @@ impl Read for Inflater {
 /// The compressed bytes. They are counted and hashed while they are read.
 struct Source {
     inner: Box<dyn Read + Send>,
-    /// The bytes from `start` to before `filled` wait to be decompressed.
+    /// `buffer[start..filled]` has not been decompressed yet.
     buffer: Vec<u8>,
     start: usize,
     filled: usize,
@@ -169,7 +169,7 @@ impl Source {
         }
     }
 
-    /// The bytes that are ready: at least `count`, except at the end.
+    /// Returns the buffered bytes: at least `count`, unless the input ends first.
     fn fill_to(&mut self, count: usize) -> io::Result<&[u8]> {
         if self.filled - self.start < count {
             self.buffer.copy_within(self.start..self.filled, 0);
@@ -233,7 +233,7 @@ struct Worker {
     source: Source,
     path: PathBuf,
     send: SyncSender<Step>,
-    /// Blocks whose memory can be used again.
+    /// Consumed blocks, for reuse.
     spare_blocks: Receiver<Vec<u8>>,
     /// Set if no more content is needed.
     skips_content: Arc<AtomicBool>,
@@ -360,7 +360,8 @@ impl Worker {
         Ok(())
     }
 
-    /// What to report after `error`. `start` is the offset of the gzip member or block.
+    /// Classifies `error` as a read error, truncation or damage. `start` is the offset of the gzip
+    /// member or block.
     fn error_from(&mut self, error: io::Error, start: u64) -> Error {
         let offset = self.source.offset();
         if let Some(read_error) = self.source.read_error.take() {

@@ -1,11 +1,12 @@
 //! Writes and reads `.tar.gz` archives.
 //!
 //! Written archives are as simple as possible. They record no owners. Each MiB of input is
-//! compressed separately and becomes a gzip member without a time. Equal input gives equal bytes on
-//! any number of cores.
+//! compressed separately and becomes a gzip member without a timestamp. Equal input gives equal
+//! bytes on any number of cores.
 //!
-//! Archives to read may come from any program, compressed or not. The caller has to check their
-//! names, links and sizes. A length in a header is not trusted until that many bytes were read.
+//! The reader accepts archives from any tar program, compressed or not. The caller must validate
+//! member names, links and sizes. A length in a header is not trusted until that many bytes were
+//! read.
 
 #![deny(
     clippy::unwrap_used,
@@ -68,12 +69,12 @@ pub enum Error {
         /// What is wrong with it.
         reason: NameFault,
     },
-    /// A member has another length than its header says.
+    /// The content written for a member differs in length from the size in its header.
     #[error("{name:?} has {found_bytes} bytes instead of {promised_bytes}")]
     Length {
         /// The member.
         name: String,
-        /// The length that its header says.
+        /// The size in its header.
         promised_bytes: u64,
         /// Bytes that were written.
         found_bytes: u64,
@@ -104,7 +105,8 @@ pub enum NameFault {
     /// It has a NUL or another control character.
     #[error("holds a control character")]
     Control,
-    /// It does not fit into a ustar header: 99 bytes, or 155 and 99 around a slash.
+    /// It does not fit into a ustar header: the limit is 99 bytes, or 155 before a slash and 99
+    /// after it.
     #[error("is longer than a ustar header holds")]
     TooLong,
 }

@@ -1,4 +1,4 @@
-//! Writes archives. A member is a file or directory in an archive.
+//! Writes `.tar.gz` archives. A member is a file or directory in an archive.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -14,7 +14,7 @@ pub(super) const TAR_END: [u8; 1024] = [0; 1024];
 /// The member that is being written.
 struct OpenMember {
     name: String,
-    /// The length of the content, as the header says.
+    /// The content size declared in the header.
     promised_bytes: u64,
     /// The length of the content that was written so far.
     written_bytes: u64,
@@ -29,7 +29,8 @@ pub struct Packer<W: Write> {
 }
 
 impl<W: Write> Packer<W> {
-    /// Packs into `sink`, compressing at `level` (0 to 9) on all cores. Errors name `path`.
+    /// Packs into `sink`, compressing at `level` (0 to 9) on all cores. `path` is used in error
+    /// messages.
     ///
     /// # Errors
     /// When no thread can be started.
@@ -39,8 +40,8 @@ impl<W: Write> Packer<W> {
         Ok(Packer { gzip, path: path.to_owned(), open: None })
     }
 
-    /// Ends the previous member and begins the next one. Its content must have the size that
-    /// `member` says.
+    /// Ends the previous member and begins the next one. Exactly `member.size_bytes` of content
+    /// must follow.
     ///
     /// # Errors
     /// [`Error::Name`] for a forbidden name, [`Error::Length`] if the previous member is too short,
@@ -100,7 +101,7 @@ impl<W: Write> Packer<W> {
         self.gzip.finish().map_err(|source| IoError::new("write", path, source).into())
     }
 
-    /// Checks the length of the current member, and fills its last block with zeros.
+    /// Checks the length of the current member, and pads its last block with zeros.
     fn end_member(&mut self) -> Result<(), Error> {
         let Some(open) = self.open.take() else { return Ok(()) };
         if open.written_bytes != open.promised_bytes {

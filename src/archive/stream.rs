@@ -1,4 +1,4 @@
-//! Files of the VFS as streams.
+//! `Read` and `Write` adapters for VFS files, and a writer that hashes its output.
 
 use std::io::{self, Read, Write};
 
@@ -7,7 +7,7 @@ use sha2::Digest as _;
 use crate::archive::Sha;
 use crate::vfs::VfsFile;
 
-/// Reads a file of the VFS from its first byte on.
+/// Reads a VFS file sequentially.
 pub struct FileReader {
     file: Box<dyn VfsFile>,
     offset: u64,
@@ -41,7 +41,7 @@ impl<W> HashingWriter<W> {
         HashingWriter { sink, bytes: 0, sha256: sha2::Sha256::new() }
     }
 
-    /// The other stream, the number of bytes that it got, and their SHA-256.
+    /// Returns the inner writer, the number of bytes written, and their SHA-256.
     pub fn finish(self) -> (W, u64, Sha) {
         (self.sink, self.bytes, Sha(self.sha256.finalize().into()))
     }
@@ -62,7 +62,7 @@ impl<W: Write> Write for HashingWriter<W> {
     }
 }
 
-/// Writes a file of the VFS from its first byte on.
+/// Writes a VFS file sequentially.
 pub struct FileSink<'f> {
     file: &'f dyn VfsFile,
     offset: u64,

@@ -1,4 +1,4 @@
-//! Reads archives. A member is a file or directory in an archive. The archive may leave out the
+//! Reads tar archives. A member is a file or directory in an archive. The archive may leave out the
 //! holes of a sparse file (ranges of zeros). The parts that it stores are called extents.
 
 use std::cell::Cell;
@@ -30,7 +30,7 @@ const EXTENTS_MAX: usize = 1 << 20;
 /// such padding.
 const PADDING_BYTES_MAX: u64 = 16 << 20;
 
-/// Reads a `.tar.gz` or `.tar` archive of any program, member by member and in constant memory.
+/// Reads a `.tar.gz` or `.tar` archive from any program, member by member and in constant memory.
 pub struct Unpacker {
     inflater: Inflater,
     position: Position,
@@ -77,7 +77,7 @@ struct Extensions {
 }
 
 impl Unpacker {
-    /// Reads the archive in `source`. Errors name `path`.
+    /// Reads the archive in `source`. `path` is used in error messages.
     ///
     /// # Errors
     /// When no thread can be started.
@@ -106,7 +106,7 @@ impl Unpacker {
             }
             let header = match verified_header(&block) {
                 Ok(header) => header,
-                // Without the magic number of tar, this is another file and not a damaged header.
+                // Without the tar magic, this is some other kind of file, not a damaged archive.
                 Err(_) if is_first && block.get(257..262) != Some(b"ustar") => {
                     return Err(self.position.no_archive(&block).into());
                 }
@@ -123,7 +123,7 @@ impl Unpacker {
                         extensions.name = name.map(<[u8]>::to_vec);
                     }
                     b'x' => extensions.read(&content),
-                    // Names of links, and extensions for all members, are not needed.
+                    // Long link targets (`K`) and global pax headers (`g`) are not needed.
                     _ => {}
                 }
                 continue;
@@ -239,9 +239,9 @@ impl Unpacker {
         Ok((extents, size_bytes))
     }
 
-    /// The extents that are listed before the content of a sparse file, and the size of this list.
-    /// Each line has one decimal number: first the number of extents, then offset and length of
-    /// each.
+    /// Reads the extent map that precedes the content of a pax sparse file. Returns the extents and
+    /// the size of the map. Each line has one decimal number: first the number of extents, then
+    /// offset and length of each.
     fn extents_before_content(&mut self) -> Result<(Vec<Extent>, u64), Error> {
         /// Length of the largest `u64`.
         const DIGITS_MAX: usize = 20;
@@ -300,8 +300,7 @@ impl Unpacker {
     }
 }
 
-/// Whether extents are in order, are inside a file of `size_bytes`, and have `stored` bytes
-/// together.
+/// Whether the extents are sorted, lie within `size_bytes`, and add up to `stored` bytes.
 fn are_extents_valid(extents: &[Extent], size_bytes: u64, stored: u64) -> bool {
     let mut reached = 0;
     let mut sum = 0u64;
@@ -330,7 +329,7 @@ impl Extensions {
             let (key, value) = record.split_at(equals);
             let value = value.get(1..).unwrap_or_default();
             match key {
-                // For a sparse file, `path` is an invented name.
+                // For a sparse file, `path` is only a placeholder.
                 b"path" if self.sparse_bytes.is_none() => self.name = Some(value.to_vec()),
                 b"GNU.sparse.name" => self.name = Some(value.to_vec()),
                 b"size" => self.size_bytes = number(value),
@@ -391,7 +390,7 @@ impl Content<'_> {
         Ok(count)
     }
 
-    /// Reads the whole content into memory. The caller has to check its size before.
+    /// Reads the whole content into memory. The caller must check its size first.
     ///
     /// # Errors
     /// As [`Content::next`].
@@ -416,7 +415,7 @@ impl Content<'_> {
     }
 }
 
-/// The place of a member in findings: the path of the archive, then the name of the member.
+/// The location of a member for use in findings: `ARCHIVE/NAME`.
 pub fn member_place(archive: &Path, name: &str, size_bytes: u64) -> Place {
     let mut file = archive.as_os_str().to_owned();
     file.push("/");

@@ -16,7 +16,7 @@ use crate::store::{Level, StoreError};
 use crate::vfs::{FileKind, Fs, OpenMode};
 
 /// Verifies the archive at `path`: its structure, its manifest, every size and CRC-32, and with
-/// [`Level::Full`] every SHA-256. Damage is in [`Checked::findings`] and not an error.
+/// [`Level::Full`] every SHA-256. Damage is reported in [`Checked::findings`], not as an error.
 ///
 /// # Errors
 /// [`Error::Store`] if there is no such file, [`Error::Io`] if it cannot be read,
@@ -76,8 +76,7 @@ pub fn begins_as_backup(fs: &dyn Fs, path: &Path) -> bool {
     is_manifest
 }
 
-/// Opens the archive at `path`. It may also be the database of an etcd, as `etcdctl snapshot save`
-/// writes it.
+/// Opens the archive at `path`. It may also be a database written by `etcdctl snapshot save`.
 pub(super) fn file_input<'p>(fs: &dyn Fs, path: &'p Path) -> Result<Input<'p>, Error> {
     let not_found = |reason: &str| {
         Error::Store(StoreError::NotFound {

@@ -1,4 +1,5 @@
-//! Writes and reads the bytes of the manifest, and checks its checksum and its lines.
+//! Encodes, decodes and validates the backup manifest. A "line" of the manifest is its record for
+//! one file or directory.
 
 use std::cmp::Ordering;
 use std::collections::HashSet;
@@ -15,7 +16,7 @@ use crate::vfs::Owner;
 /// Every manifest begins with these bytes. Its checksum follows, as 64 hexadecimal digits.
 const OPENING: &[u8] = b"{\n  \"manifest_sha256\": \"";
 const DIGITS: usize = 64;
-/// The checksum is computed with zeros in its own place.
+/// Stands in for the checksum's digits while the checksum is computed.
 const ZEROS: &[u8; DIGITS] = &[b'0'; DIGITS];
 
 const NS_PER_S: i128 = 1_000_000_000;
@@ -47,14 +48,14 @@ pub(super) fn encode(manifest: &mut Manifest) -> Result<Vec<u8>, FaultKind> {
     })?;
     bytes.push(b'\n');
     let digits = Sha::of(&[&bytes]).to_string();
-    if let Some(place) = bytes.get_mut(OPENING.len()..OPENING.len() + DIGITS) {
-        place.copy_from_slice(digits.as_bytes());
+    if let Some(field) = bytes.get_mut(OPENING.len()..OPENING.len() + DIGITS) {
+        field.copy_from_slice(digits.as_bytes());
     }
     manifest.manifest_sha256 = digits;
     Ok(bytes)
 }
 
-/// The manifest in `bytes`, after its checksum, its version and every line were checked.
+/// Parses a manifest and validates its checksum, its version and every line.
 pub(super) fn decode(bytes: &[u8]) -> Result<Manifest, Refusal> {
     #[derive(Deserialize)]
     struct Version {
@@ -198,7 +199,7 @@ impl MemberOrder {
     }
 }
 
-/// Compares two names part by part, so that `a/b` comes before `a-b`.
+/// Compares two names by path component, so that `a/b` comes before `a-b`.
 pub(super) fn compare_names(a: &str, b: &str) -> Ordering {
     a.split('/').cmp(b.split('/'))
 }
@@ -223,7 +224,7 @@ fn mode_bits(text: &str) -> Result<u32, FaultKind> {
         .ok_or_else(|| fault("a mode", "four octal digits", format!("{text:?}")))
 }
 
-/// What a line says of a file or directory besides its name and content.
+/// The owner, mode and modification time that a line records.
 pub(super) struct Attributes {
     /// `None` if an earlier version of raftlog wrote the archive.
     pub owner: Option<Owner>,
@@ -297,8 +298,8 @@ impl FileLine {
     }
 }
 
-/// The content of the last member. Its digest covers the bytes of the manifest, then the SHA-256 of
-/// each file in order, 32 bytes each.
+/// The content of `END.json`, the last member. Its digest covers the bytes of the manifest, then
+/// the SHA-256 of each file in order, 32 bytes each.
 pub(super) fn encode_end(manifest_bytes: &[u8], manifest: &Manifest) -> Result<Vec<u8>, FaultKind> {
     #[derive(Serialize)]
     struct End {

@@ -1,4 +1,4 @@
-//! Reads files without their holes.
+//! Reads files for a backup, skipping the holes of sparse files.
 
 use std::io;
 use std::path::Path;
@@ -35,8 +35,8 @@ impl Part<'_> {
 /// Smaller holes are stored as zeros.
 const HOLE_BYTES_MIN: u64 = 1 << 20;
 
-/// An archive leaves out the holes of a file only if they have at least this many bytes together.
-/// Older versions of raftlog cannot restore such an archive, so smaller savings are not worth it.
+/// An archive leaves out the holes of a file only if they add up to at least this many bytes. Older
+/// versions of raftlog cannot restore such an archive, so smaller savings are not worth it.
 pub(super) const HOLES_SUM_MIN: u64 = 1 << 30;
 
 /// The stored parts of a file, if its holes are worth leaving out.

@@ -15,8 +15,8 @@ const SHA_BYTES: usize = 32;
 /// The size of a BoltDB file is a multiple of this.
 const SECTOR_BYTES: u64 = 512;
 
-/// Reads a BoltDB file to its end and verifies the hash. In a stream, only the hash shows that the
-/// file is from etcd.
+/// Reads a BoltDB file to its end and verifies the hash. For a stream, the trailing hash is the
+/// only evidence that the file is an etcd snapshot.
 pub(super) fn read_through(
     input: Input<'_>,
     mut progress: Progress<'_>,

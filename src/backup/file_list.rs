@@ -35,7 +35,8 @@ pub(super) struct FileList {
 
 impl FileList {
     /// Lists `root` and everything below it, as its server sees it. This includes mounted file
-    /// systems, and what lies behind links on the path to `log`. Other links are not followed.
+    /// systems, and the targets of symbolic links on the path to `log`. Other links are not
+    /// followed.
     pub fn of(fs: &dyn Fs, root: &Path, log: &Path) -> Result<FileList, Error> {
         let metadata = fs.symlink_metadata(root).map_err(io_error("access", root))?;
         let mut list = FileList::default();
@@ -79,8 +80,8 @@ impl FileList {
         all.fold(0o666, |mode, found| mode & found.metadata.mode)
     }
 
-    /// Adds the files that a FastLog removed from its directory `log` and keeps in another one, its
-    /// archive. In the backup, they are in `archive` below the directory of the log.
+    /// Adds the files that a FastLog has moved from its directory `log` to its archive directory.
+    /// The backup stores them in a subdirectory `archive` of the log.
     pub fn add_fastlog_archive(
         &mut self,
         fs: &dyn Fs,

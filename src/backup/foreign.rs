@@ -12,8 +12,7 @@ use crate::model::{Code, Fault, FaultKind, Findings, LogIndex, Term};
 use crate::store::etcd_wal::Saved as EtcdDatabase;
 use crate::store::snapshots::read_meta;
 
-/// Members of a snapshot archive: the description of the snapshot, its state and the SHA-256 of
-/// both.
+/// Members of a snapshot archive: the metadata, the state machine's data, and the SHA-256 of both.
 const META_NAME: &str = "meta.json";
 const STATE_NAME: &str = "state.bin";
 const SUMS_NAME: &str = "SHA256SUMS";
@@ -22,7 +21,7 @@ const SEALED_NAME: &str = "SHA256SUMS.sealed";
 
 /// The magic number at offset 16 of every BoltDB file.
 const BOLT_MAGIC: [u8; 4] = [0xed, 0xda, 0x0c, 0xed];
-/// Number of bytes that tell whether a file is a BoltDB file.
+/// Number of leading bytes needed to recognise a BoltDB file.
 pub(super) const BOLT_HEAD_BYTES: u64 = 20;
 
 /// Maximum number of cluster members that the description of an etcd snapshot lists.
@@ -31,8 +30,8 @@ const CLUSTER_MEMBERS_MAX: usize = 9;
 /// An archive that is not a backup of raftlog.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Foreign {
-    /// What `consul snapshot save`, `nomad operator snapshot save` and `vault operator raft
-    /// snapshot save` write.
+    /// An archive written by `consul snapshot save`, `nomad operator snapshot save` or `vault
+    /// operator raft snapshot save`.
     Snapshot {
         /// Last index that it covers.
         index: LogIndex,
@@ -41,7 +40,7 @@ pub enum Foreign {
         /// Whether Vault or OpenBao wrote it.
         sealed: bool,
     },
-    /// What `etcdctl snapshot save` writes. Its contents are known if it is a file, not a stream.
+    /// A database written by `etcdctl snapshot save`. `None` if it was read from a stream.
     Etcd(Option<EtcdDatabase>),
     /// Files that somebody packed with `tar`.
     Tree {
@@ -73,7 +72,7 @@ pub(super) fn is_state(member: &str) -> bool {
 }
 
 impl Foreign {
-    /// What it is, in words.
+    /// A description for messages.
     pub fn words(&self) -> String {
         match self {
             Foreign::Snapshot { index, term, sealed } => {
@@ -156,7 +155,8 @@ struct Snapshot<'s> {
 }
 
 impl<'s> Snapshot<'s> {
-    /// A snapshot archive has a description and a state in the same directory, and nothing else.
+    /// A snapshot archive has `meta.json` and `state.bin` in one directory, and no other files
+    /// except checksum lists.
     fn of(path: &'s Path, members: &'s BTreeMap<String, MemberSummary>) -> Option<Snapshot<'s>> {
         let state = members.keys().find(|name| is_state(name))?;
         let prefix = state.strip_suffix(STATE_NAME)?;
@@ -210,7 +210,7 @@ impl<'s> Snapshot<'s> {
                 (index, term) = (meta.index, meta.term);
                 let state = self.member(STATE_NAME);
                 let found = state.map_or(0, |state| state.size_bytes);
-                // Consul writes the description before it knows the size.
+                // Consul writes the metadata before it knows the size, and records 0.
                 if found != meta.size_bytes && meta.size_bytes != 0 {
                     let (what, expected) = ("bytes of a snapshot's state", meta.size_bytes);
                     add_fault(STATE_NAME, FaultKind::Count { what, expected, found });

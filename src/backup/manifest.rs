@@ -20,8 +20,8 @@ pub const MANIFEST_NAME: &str = "MANIFEST.json";
 /// Name of the last member.
 pub const END_NAME: &str = "END.json";
 
-/// The directory in the archive with everything that was backed up. It keeps these files apart from
-/// the manifest.
+/// The archive directory that holds all backed-up files, so that none can collide with the
+/// manifest.
 pub const DATA_NAME: &str = "data";
 
 /// Largest manifest that is written or read.
@@ -30,7 +30,7 @@ pub const MANIFEST_BYTES_MAX: u64 = 32 << 20;
 /// Maximum number of files and directories that an archive holds.
 pub const NAMES_MAX: usize = 100_000;
 
-/// The manifest. The fields are in the order of the file.
+/// The manifest. The fields are declared in the order in which they are written.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Manifest {
     /// SHA-256 of the manifest, computed with zeros in place of these 64 digits. Always the first
@@ -56,9 +56,10 @@ pub struct Manifest {
     pub groups: Vec<GroupNote>,
     /// The verdict on the store.
     pub verdict: Verdict,
-    /// Names in the source that are not in the archive.
+    /// Links and special files in the source, which are not packed.
     pub not_packed: Vec<NotPacked>,
-    /// Directories, sorted by name. Names are compared part by part, and have no slash at the end.
+    /// Directories, sorted by name. Names are compared by path component, and have no slash at the
+    /// end.
     pub directories: Vec<DirectoryLine>,
     /// Files, in the same order.
     pub files: Vec<FileLine>,
@@ -82,7 +83,7 @@ pub struct LayoutNote {
     pub node: Option<String>,
 }
 
-/// A name in the source that an archive does not hold.
+/// A link or special file that was not packed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NotPacked {
     /// The path below the source, escaped if it is not UTF-8.
@@ -180,12 +181,12 @@ pub struct VerdictFinding {
     pub place: Option<VerdictPlace>,
 }
 
-/// The place of a finding.
+/// The location of a finding.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct VerdictPlace {
     /// The file, relative to the directory that was backed up.
     pub file: String,
-    /// First byte.
+    /// Offset in the file.
     pub offset_bytes: u64,
     /// Number of bytes.
     pub len_bytes: u64,
@@ -201,8 +202,7 @@ impl Verdict {
     pub(super) fn combine(self, other: Verdict) -> Verdict {
         let sound = match (self.sound, other.sound) {
             (Some(one), Some(two)) => Some(one && two),
-            // One store was not verified. The source is not sound if the other store is not, and
-            // otherwise nothing is known.
+            // At least one store was not verified, so the result is either unsound or unknown.
             (one, two) => one.or(two).filter(|sound| !sound),
         };
         Verdict {

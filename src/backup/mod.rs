@@ -3,7 +3,7 @@
 //! [`backup`] writes a `.tar.gz`. Its first member, `MANIFEST.json`, lists every file with its
 //! digests; see [`manifest`]. [`restore()`] verifies the whole archive before it writes the first
 //! byte. [`verify`] verifies an archive without unpacking it. All three work on streams and need a
-//! few MiB of memory, and some bytes for each file.
+//! few MiB of memory, plus a small record per file.
 
 #![deny(
     clippy::unwrap_used,
@@ -108,7 +108,7 @@ pub struct BackupOptions {
     /// Creation time for the manifest, in seconds since 1970: now, or `SOURCE_DATE_EPOCH`. With the
     /// same time, equal input gives equal archives.
     pub created_unix_s: u64,
-    /// Whether to replace the partial file of an interrupted run.
+    /// Whether to replace the unfinished archive left by an interrupted run.
     pub replace_partial: bool,
 }
 
@@ -117,7 +117,7 @@ pub struct BackupOptions {
 pub struct RestoreOptions {
     /// Only verify the archive and report what would be written.
     pub dry_run: bool,
-    /// Whether to replace the partial target of an interrupted run.
+    /// Whether to replace the unfinished directory left by an interrupted run.
     pub replace_partial: bool,
 }
 
@@ -197,7 +197,7 @@ pub struct Restored {
     pub owner: Option<Owner>,
 }
 
-/// What verifying an archive found.
+/// The result of verifying an archive.
 #[derive(Clone, Debug)]
 pub struct Checked {
     /// What is wrong with the archive.
@@ -254,7 +254,7 @@ pub enum Error {
         /// How large it may be.
         limit: u64,
     },
-    /// The file system has not enough free space.
+    /// The file system has too little free space.
     #[error("{}: {needed_bytes} bytes are needed, {free_bytes} are free", path.display())]
     NoSpace {
         /// The target.
@@ -323,7 +323,7 @@ fn findings_of(fault: Fault) -> Findings {
     findings
 }
 
-/// Converts an error of the operating system. `action` is what raftlog tried to do with `path`.
+/// Wraps an I/O error. `action` is what raftlog tried to do with `path`.
 fn io_error(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> IoError {
     move |source| IoError::new(action, path, source)
 }

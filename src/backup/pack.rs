@@ -34,10 +34,10 @@ use crate::vfs::{Clock, FileKind, Fs, OpenMode, Owner};
 
 /// Packs the store or data directory at `path` into `destination`.
 ///
-/// The store has a shared lock until the archive is complete. A directory is packed with everything
-/// in it, including snapshots and peer lists; a file is packed alone. `judge` verifies the opened
-/// store once. A store that does not open, because it is damaged or has an unsupported format, is
-/// packed all the same.
+/// A shared lock on the store is held until the archive is complete. A directory is packed with
+/// everything in it, including snapshots and peer lists; a file is packed alone. `judge` verifies
+/// the opened store once. A store that does not open, because it is damaged or has an unsupported
+/// format, is packed all the same.
 ///
 /// # Errors
 /// [`Error::Store`] as from [`crate::store::open::open`]: locked, not found, refused.
@@ -256,8 +256,8 @@ impl Job<'_> {
         let partial = target.begin()?;
         let file =
             self.fs.open(&partial, OpenMode::CreateNew).map_err(io_error("create", &partial))?;
-        // From here on, an error drops `sealed`, which removes the unfinished file. A backup does
-        // not use the two numbers, which count files and bytes.
+        // From here on, an error drops `sealed`, which removes the unfinished file. The arguments
+        // (file and byte counts) are unused in a backup.
         let sealed = target.clone().sealed(1, 0);
         self.restrict(&partial)?;
         let (_, written) = self.write(FileSink::new(file.as_ref()), target.path(), contents)?;
@@ -284,8 +284,8 @@ impl Job<'_> {
         Ok(())
     }
 
-    /// Reads every file for the second time, packs it and compares it with the first reading.
-    /// Errors name `path`.
+    /// Reads every file for the second time, packs it and compares its digest with that of the
+    /// first pass. `path` is used in error messages.
     fn write<W: Write>(
         &mut self,
         sink: W,

@@ -1,4 +1,4 @@
-//! Progress of the phases of a backup.
+//! Progress reporting for backups, restores and the verification of archives.
 
 use crate::backup::Error;
 use crate::event::{Event, Observer, Phase};
@@ -27,7 +27,7 @@ impl<'o> Progress<'o> {
         self.report(&Event::Started { phase: self.phase, total_bytes, total_entries: None })
     }
 
-    /// Adds `bytes` to those that were processed. Does nothing before the phase begins.
+    /// Reports `bytes` more bytes as processed. Does nothing before the phase begins.
     pub fn advance(&mut self, bytes: u64) -> Result<(), Error> {
         if !self.has_begun {
             return Ok(());

@@ -1,9 +1,9 @@
 //! Reads an archive and compares it with its own manifest. `backup`, `verify` and `restore` all use
 //! this module, so that they accept the same archives.
 //!
-//! Only the manifest counts. If somebody packed or compressed the archive again, the order of the
-//! members, their headers and the directories above them may have changed. Every file in the
-//! manifest must exist and have its digests, and only these files are restored.
+//! The manifest is authoritative, because repacking or recompressing an archive can change the
+//! order of its members (files and directories), their headers and their parent directories. Every
+//! file in the manifest must exist and match its digests, and only these files are restored.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::io::{Cursor, Read};
@@ -33,10 +33,10 @@ const INFLATION_MAX: u64 = 1032;
 /// Maximum number of zeros in holes that are digested. A tiny archive can claim holes of any size.
 const HOLES_DIGESTED_MAX: u64 = 16 << 30;
 
-/// Maximum number of members that are remembered: those of a manifest, and as many others.
+/// Maximum number of members that are tracked: twice as many as a manifest can list.
 const MEMBERS_MAX: usize = 2 * NAMES_MAX;
 
-/// Maximum number of bytes of the names of members, and of contents that describe other members.
+/// Memory budget for member names and for the contents of metadata files such as `SHA256SUMS`.
 const TEXT_BYTES_MAX: u64 = 64 << 20;
 
 /// Minimum size of a block of zeros for which `restore` leaves a hole.
@@ -47,10 +47,10 @@ pub(super) fn becomes_hole(block: &[u8]) -> bool {
     block.len() >= ZERO_BLOCK_BYTES_MIN && first_nonzero(block).is_none()
 }
 
-/// What was found while an archive was read.
+/// The result of reading an archive and comparing it with its manifest.
 #[derive(Debug, Default)]
 pub(super) struct ReadResult {
-    /// What is wrong. Without an error, every file in the manifest exists and is undamaged.
+    /// Problems found. If none is an error, every file in the manifest exists and is undamaged.
     pub findings: Findings,
     /// The manifest, if it is undamaged.
     pub manifest: Option<Manifest>,
@@ -83,7 +83,7 @@ pub(super) struct Input<'i> {
     pub database: Option<EtcdDatabase>,
 }
 
-/// What is remembered of a member.
+/// The size, digests and type of a member that has been read.
 #[derive(Debug)]
 pub(super) struct MemberSummary {
     /// Its type.
@@ -258,7 +258,7 @@ struct ArchiveReader<'r, 'o> {
     progress: Progress<'o>,
     manifest: Option<FoundManifest>,
     members: BTreeMap<String, MemberSummary>,
-    /// Bytes that are kept in memory, as [`TEXT_BYTES_MAX`] counts them.
+    /// Bytes charged against [`TEXT_BYTES_MAX`].
     text_bytes: u64,
     /// Number of members that were ignored because there are too many.
     ignored_members: u64,
@@ -352,7 +352,7 @@ impl ArchiveReader<'_, '_> {
                         digests.drop_whole();
                     }
                     digests.add_hole(len_bytes);
-                    // Both would lack the zeros of the hole.
+                    // Discard the CRC-64 and the text, which would lack the zeros of the hole.
                     (crc64, summary.text) = (None, None);
                     continue;
                 }
@@ -580,7 +580,7 @@ impl ReadResult {
     }
 
     /// Checks the members that are not in the manifest. They are never restored, but a name that
-    /// leads out of the directory is an error, because `tar` would write the file.
+    /// escapes the target directory is an error, because `tar` would write the file.
     fn compare_rest(
         &mut self,
         path: &Path,

@@ -1,5 +1,5 @@
-//! Restores an archive: verifies it completely, writes its files into a directory with a temporary
-//! name, the partial target, reads them back and renames the directory.
+//! Restores an archive: verifies it completely, writes its files into a temporary directory (the
+//! "partial target"), reads them back and renames the directory.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read};
@@ -96,8 +96,7 @@ pub fn restore(
     Ok(Restored { result, manifest, dry: options.dry_run, findings: read.findings, owner })
 }
 
-/// The owner of most files in the manifest. `None` if all restored files have the owners that the
-/// manifest records.
+/// If any restored file lacks its recorded owner, returns the most common owner in the manifest.
 fn missing_owner(fs: &dyn Fs, target: &Path, manifest: &Manifest) -> Result<Option<Owner>, Error> {
     let mut owners: BTreeMap<Owner, usize> = BTreeMap::new();
     let mut has_all_owners = true;
@@ -169,8 +168,8 @@ impl Job<'_> {
     fn create_partial(&self) -> Result<(Sealed, u32), Error> {
         let root = self.target.begin()?;
         self.fs.create_dir(&root).map_err(io_error("create", &root))?;
-        // From here on, an error drops `sealed`, which removes the partial target. A restore does
-        // not use the two numbers, which count files and bytes.
+        // From here on, an error drops `sealed`, which removes the partial target. The arguments
+        // (file and byte counts) are unused in a restore.
         let sealed = self.target.clone().sealed(0, 0);
         let found = self.fs.symlink_metadata(&root).map_err(io_error("access", &root))?;
         set_attributes(self.fs.as_ref(), &root, PRIVATE_MODE, found.modified_unix_ns)?;

@@ -1,4 +1,4 @@
-//! The source of a backup: recognises, opens and locks it, and notices changes.
+//! Recognises, opens and locks the source of a backup, and detects changes to it.
 
 use std::collections::HashSet;
 use std::ffi::OsStr;
@@ -73,7 +73,7 @@ pub(super) fn describe(
 /// The description of a data directory whose log is empty or missing. The other files may be the
 /// only copy of the data, so they are packed.
 fn describe_without_log(path: &Path, fault: &Fault) -> Description {
-    // `fault` names the place where the log should be.
+    // `fault` holds the path where the log should be.
     let log = fault.place.as_ref().map_or(path, |place| &place.file);
     let format = match log.file_name().and_then(OsStr::to_str) {
         Some("wal") => Format::RaftWal,
@@ -184,7 +184,7 @@ fn open_stores(
 }
 
 impl LockedSource {
-    /// The verdict on all stores. Its places are relative to the packed directory.
+    /// The verdict on all stores. Its file paths are relative to the packed directory.
     pub fn verdict(
         &self,
         fs: &dyn Fs,
@@ -292,7 +292,7 @@ fn verdict_without_opening(error: StoreError) -> Result<Verdict, Error> {
     }
 }
 
-/// `path`, or if it is a link, the path that it leads to.
+/// `path`, or if it is a link, its resolved target.
 fn follow_link(fs: &dyn Fs, path: &Path) -> Result<PathBuf, Error> {
     if fs.symlink_metadata(path).map_err(io_error("access", path))?.kind == FileKind::Link {
         return Ok(fs.canonicalize(path).map_err(io_error("access", path))?);
@@ -332,7 +332,7 @@ fn refuse_running_server(fs: &dyn Fs, list: &FileList) -> Result<(), Error> {
     Ok(())
 }
 
-/// The finding about a name that is not packed.
+/// The finding about a link or special file that is not packed.
 fn not_packed(path: &Path, kind: FileKind) -> Fault {
     let what = match kind {
         FileKind::Link => "a symbolic link",

@@ -18,11 +18,10 @@ use crate::vfs::{Fs, OpenMode, Vfs};
 pub const UNPACKED_BYTES_MAX: u64 = 512 << 20;
 
 /// Returns a file system that shows the tar archive at `path` as a directory with the packed files.
-/// These files are kept in memory. Links in the archive are left out. Everything else is as on
-/// `fs`.
+/// These files are kept in memory. Links in the archive are left out. All other paths are passed
+/// through to `fs`.
 ///
-/// # Errors
-/// [`Error::Foreign`] if the files have more than [`UNPACKED_BYTES_MAX`], [`Error::Io`],
+/// # Errors [`Error::Foreign`] if the files exceed [`UNPACKED_BYTES_MAX`], [`Error::Io`],
 /// [`Error::Damaged`].
 pub fn unpacked(fs: &Arc<dyn Fs>, path: &Path) -> Result<Arc<dyn Fs>, Error> {
     let overlay = Overlay::new(Arc::clone(fs));
@@ -63,7 +62,7 @@ impl Tree<'_> {
         if !is_file {
             return Ok(());
         }
-        // If a name occurs twice, the later member counts, as with `tar`.
+        // If a name occurs twice, the later member wins, as with `tar`.
         let _earlier = self.overlay.remove(&path);
         let file = self
             .overlay
