@@ -15,7 +15,7 @@ impl BatchSource {
     pub(super) fn new(value: ValueBytes, batch_entries: u32) -> BatchSource {
         let (noise, value_bytes) = (noise(), value.0);
         let room = noise.len().saturating_sub(value_bytes).max(1);
-        // The step is a prime number, so each payload begins at another place of the random bytes.
+        // The step is a prime number, so each payload begins at a different offset in the noise.
         let payload = |number: usize| {
             let start = number.wrapping_mul(7_919) % room;
             noise.slice(start..start.saturating_add(value_bytes)).unwrap_or_default()
@@ -48,7 +48,7 @@ impl BatchSource {
         self.entries.len() as u64
     }
 
-    /// Length of all values of a batch.
+    /// Total payload size of a batch.
     pub(super) fn batch_bytes(&self) -> u64 {
         self.entries.iter().map(|entry| entry.payload_bytes().len() as u64).sum()
     }

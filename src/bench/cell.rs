@@ -14,8 +14,8 @@ use crate::model::Durability;
 /// Maximum size of a value.
 pub const VALUE_BYTES_MAX: usize = 1 << 20;
 
-/// Declares an enum whose variants have a word each, with `ALL`, `as_str` and `FromStr`.
-macro_rules! words {
+/// Declares an enum whose variants each have a string name, with `ALL`, `as_str` and `FromStr`.
+macro_rules! named_enum {
     ($(#[$about:meta])* $name:ident, $what:literal {
         $($(#[$doc:meta])* $variant:ident => $word:literal,)+
     }) => {
@@ -29,7 +29,7 @@ macro_rules! words {
             /// All of them, in the order in which reports list them.
             pub const ALL: &[$name] = &[$($name::$variant,)+];
 
-            /// The word on the command line and in every output.
+            /// The name used on the command line and in all output.
             pub fn as_str(self) -> &'static str {
                 match self {
                     $($name::$variant => $word,)+
@@ -48,12 +48,12 @@ macro_rules! words {
     };
 }
 
-words! {
+named_enum! {
     /// What is measured.
     Workload, "workload" {
         /// One writer appends single entries.
         A => "A",
-        /// Sixteen writers append to a group each.
+        /// Sixteen writers, each appending to its own group.
         B => "B",
         /// One writer appends batches of 64 entries.
         C => "C",
@@ -74,14 +74,14 @@ words! {
     }
 }
 
-words! {
+named_enum! {
     /// The engine that is measured.
     Engine, "engine" {
-        /// What the machine can do: each writer makes only the necessary system calls.
+        /// The baseline: each writer makes only the system calls that any log needs.
         Limit => "limit",
-        /// One thread writes the data of all writers with one sync.
+        /// A baseline in which one thread writes the data of all writers with one sync.
         LimitJoined => "limit-joined",
-        /// Writes past the page cache, which are synced by the same call.
+        /// A baseline that uses direct I/O, with one call to write and sync.
         LimitDirect => "limit-direct",
         /// FastLog.
         FastLog => "fastlog",
@@ -102,7 +102,7 @@ words! {
     }
 }
 
-words! {
+named_enum! {
     /// What each call does.
     Operation, "operation" {
         /// Appends entries.
@@ -121,7 +121,7 @@ words! {
         Interleaved => "interleaved",
         /// Makes all synced writes to the log first, and then the unsynced ones.
         Sequential => "sequential",
-        /// Sets a stable key to 16 bytes. Stable keys name data beside the entries.
+        /// Sets a stable key to 16 bytes. Stable keys hold metadata such as the current term.
         Set => "set",
         /// Reads the key that `Set` sets.
         Get => "get",
@@ -180,7 +180,7 @@ impl Engine {
         !self.is_peer() || cfg!(feature = "bench-peers")
     }
 
-    /// Whether it shows what the machine can do.
+    /// Whether it is one of the baselines, which use plain system calls.
     pub fn is_limit(self) -> bool {
         matches!(self, Engine::Limit | Engine::LimitJoined | Engine::LimitDirect)
     }
@@ -223,7 +223,7 @@ impl Mode {
     ];
 }
 
-/// The words of a flush policy: `immediate`, `batch`, `batch:THRESHOLD,INTERVAL_MS`.
+/// Formats a flush policy: `immediate`, `batch`, `batch:THRESHOLD,INTERVAL_MS`.
 pub fn flush_words(flush: Flush) -> String {
     match flush {
         Flush::Immediate => "immediate".to_owned(),
@@ -234,7 +234,7 @@ pub fn flush_words(flush: Flush) -> String {
     }
 }
 
-/// Reads a flush policy as [`flush_words`] writes it.
+/// Parses a flush policy as [`flush_words`] writes it.
 ///
 /// # Errors
 /// When there is no such policy, with the reason.
@@ -266,7 +266,7 @@ pub struct ValueBytes(pub usize);
 impl FromStr for ValueBytes {
     type Err = String;
 
-    /// Reads bytes, `KiB` or `MiB`: `128`, `4KiB`, `1MiB`.
+    /// Parses a size in bytes, `KiB` or `MiB`: `128`, `4KiB`, `1MiB`.
     fn from_str(text: &str) -> Result<ValueBytes, String> {
         let units = [("KiB", 1usize << 10), ("MiB", 1 << 20), ("B", 1), ("", 1)];
         let bytes = units.iter().find_map(|(unit, factor)| {
@@ -299,17 +299,18 @@ pub struct Cell {
     pub value: ValueBytes,
     /// Entries in each call.
     pub batch: u32,
-    /// Threads that write to a group each.
+    /// Number of writer threads, each with its own group.
     pub writers: u32,
-    /// Size of the log before the measurement: entries, groups or segments, as the operation says.
+    /// Size of the log before the measurement: entries, groups or segments, depending on the
+    /// operation.
     pub extent: u64,
     /// How long the cell is measured.
     pub seconds: f64,
 }
 
 impl Cell {
-    /// The cell that this cell is compared with: the engine `limit` does the same there. `None` if
-    /// there is nothing to compare.
+    /// The baseline for this cell: the same measurement with the engine `limit`. `None` if the
+    /// operation has no baseline.
     pub fn limit(&self) -> Option<Cell> {
         use Operation::{DeleteRange, Set, SetUint64, StoreLog, StoreLogs};
         let writes = [Set, SetUint64, DeleteRange, StoreLog, StoreLogs];
@@ -361,8 +362,7 @@ impl Cell {
             return self.extent.saturating_mul(3 * (self.value.0 as u64 + 256));
         }
         let values = self.bytes_max().saturating_add(self.filled_bytes());
-        // Engines need room for several copies of the values, and for files that they fill in
-        // advance.
+        // Engines need room for several copies of the values, and for preallocated files.
         let (factor, more) = match self.engine {
             engine if engine.is_limit() => (2, 64 << 20),
             Engine::FastLog => (4, 256 << 20),
@@ -440,7 +440,7 @@ fn number<T: FromStr>(text: &str) -> Result<T, String> {
     text.parse().map_err(|_| format!("{text:?} is not a number"))
 }
 
-/// Reads a strategy by its word.
+/// Parses the name of a strategy.
 ///
 /// # Errors
 /// When there is no such strategy.

@@ -38,7 +38,8 @@ struct Series {
     /// Entries in each call.
     batches: &'static [u32],
     writers: u32,
-    /// Size of the log before the measurement: entries, groups or segments, as the operation says.
+    /// Size of the log before the measurement: entries, groups or segments, depending on the
+    /// operation.
     extents: &'static [u64],
 }
 
@@ -72,7 +73,7 @@ const SIZES: &[ValueBytes] = &[B128, KIB1, KIB4, KIB64];
 const PAIR_SIZES: &[ValueBytes] = &[KIB1, KIB64, MIB1];
 
 /// Everything that can be measured. Workload G has no value sizes here, because [`Choice::opened`]
-/// says which logs it opens.
+/// lists the logs that it opens.
 const SERIES: &[Series] = &[
     series(Workload::A, Operation::Append, &[High], &[B128, KIB1, KIB4, KIB64, MIB1]),
     Series { writers: 16, ..series(Workload::B, Operation::Append, &[High], SIZES) },
@@ -221,8 +222,8 @@ impl Choice {
         }
     }
 
-    /// The cell that measures the limit, which is what the machine can do.
-    /// [`Choice::add_for_each_engine`] derives the cells of the engines from it.
+    /// The baseline cell, whose engine is `limit`. [`Choice::add_for_each_engine`] derives the
+    /// cells of the engines from it.
     fn limit_cell(
         &self,
         series: &Series,

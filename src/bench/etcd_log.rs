@@ -1,5 +1,5 @@
 //! Writes a log in the format of etcd, for measurements and tests. The log has no snapshots, and
-//! its files (segments) have no reserved space at the end.
+//! its files (segments) are not preallocated.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::vfs::{Fs, OpenMode, VfsFile};
 
 /// Size at which a segment ends, as in etcd.
 const SEGMENT_BYTES: u64 = 64_000_000;
-/// Bytes that are collected before they are written.
+/// The buffer is written out when it reaches this size.
 const WRITE_BYTES: usize = 1 << 20;
 
 // Types of records. `store::etcd_wal::format` describes what they contain.
@@ -41,7 +41,7 @@ pub struct SegmentWriter {
     written_bytes: u64,
     /// Records that were not written yet.
     buffer: Vec<u8>,
-    /// The checksum of the data of all records so far, also of those in earlier segments.
+    /// The running CRC of the data of all records, carried across segments.
     checksum: u32,
     /// Number of segments.
     segments: u64,
@@ -51,7 +51,7 @@ impl SegmentWriter {
     /// Creates `dir` with the first segment of the member and cluster that `metadata` names.
     ///
     /// # Errors
-    /// When the system refuses.
+    /// When an I/O operation fails.
     pub fn create(
         fs: &Arc<dyn Fs>,
         dir: &Path,
@@ -81,7 +81,7 @@ impl SegmentWriter {
     /// Appends an entry. If the segment is full, a new one begins with this entry.
     ///
     /// # Errors
-    /// When the system refuses.
+    /// When an I/O operation fails.
     pub fn entry(&mut self, entry: &Entry) -> Result<(), StoreError> {
         if self.written_bytes + self.buffer.len() as u64 >= SEGMENT_BYTES {
             self.write_and_sync()?;
@@ -103,7 +103,7 @@ impl SegmentWriter {
     /// Appends a state with this term and commit index, and no vote (0).
     ///
     /// # Errors
-    /// When the system refuses.
+    /// When an I/O operation fails.
     pub fn state(&mut self, term: Term, commit: LogIndex) -> Result<(), StoreError> {
         self.state = Some((term, commit));
         self.put_record(STATE, &encode_numbers(&[term.0, 0, commit.0]));
@@ -113,7 +113,7 @@ impl SegmentWriter {
     /// Writes and syncs the rest.
     ///
     /// # Errors
-    /// When the system refuses.
+    /// When an I/O operation fails.
     pub fn finish(mut self) -> Result<(), StoreError> {
         self.write_and_sync()?;
         Ok(self.fs.sync_dir(&self.dir).map_err(io_error("sync", &self.dir))?)
@@ -173,9 +173,9 @@ fn encode_numbers(numbers: &[u64]) -> Vec<u8> {
     message
 }
 
-/// Appends a field of a protobuf message, up to the place where its bytes begin.
+/// Appends the tag and length of a protobuf `bytes` field.
 fn put_bytes_header(out: &mut Vec<u8>, field: u64, len: u64) {
-    // The lowest three bits are the type of the field: 2 for bytes, and 0 for a number.
+    // The lowest three bits are the wire type: 2 for bytes, and 0 for a number.
     put_varint(out, field << 3 | 2);
     put_varint(out, len);
 }

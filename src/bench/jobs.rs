@@ -1,6 +1,6 @@
 //! Measures jobs. A job is a command, such as `raftlog verify`, on a log that is made for it. In
-//! each round every job runs once, and then its limit: the least work that the job needs, such as
-//! reading the same bytes.
+//! each round every job runs once, followed by its baseline, called its limit: the least work that
+//! the job needs, such as reading the same bytes.
 
 mod list;
 
@@ -25,7 +25,7 @@ use crate::vfs::{Clock, Fs};
 /// Why the measurement ended early.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The system refused.
+    /// An I/O operation failed.
     #[error(transparent)]
     Io(#[from] IoError),
     /// A log could not be made.
@@ -96,8 +96,8 @@ pub struct Launched {
     pub rss_bytes: Option<u64>,
 }
 
-/// Runs a program, or raftlog if there is none, with these arguments in a new process. Discards the
-/// output of the program. If the program fails, returns its error message.
+/// Runs a program (raftlog for `None`) with these arguments in a new process. Discards the output
+/// of the program. If the program fails, returns its error message.
 pub type Launch<'a> = dyn FnMut(Option<&Path>, &[OsString]) -> Result<Launched, String> + 'a;
 
 /// Only logs with payloads up to this size have a target for entries per second, because with

@@ -1,5 +1,5 @@
-//! Measures the limits of jobs: how fast the machine can read, copy or compress the same bytes. The
-//! time of a job is divided by the time of its limit.
+//! The baselines ("limits") for `bench --jobs`: how fast the machine can read, copy or compress the
+//! same bytes. The time of a job is divided by the time of its limit.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -58,8 +58,8 @@ fn read_all(
 ///
 /// A virtual machine returns freed memory to its host after some seconds. Getting this memory back
 /// takes seconds for each GiB, and would slow down the job or its limit. Therefore this function
-/// writes the file `scratch`, which takes the memory, and removes the file before its data reach
-/// the disk.
+/// writes the file `scratch`, which pulls that memory into the page cache, and removes the file
+/// before its data reach the disk.
 pub fn prepare_machine(fs: &dyn Fs, scratch: &Path, writing_bytes: u64) -> Result<(), IoError> {
     if writing_bytes > 0 {
         let file = fs.open(scratch, OpenMode::CreateNew).map_err(io_error("create", scratch))?;

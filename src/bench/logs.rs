@@ -43,7 +43,7 @@ impl LogShape {
         LogShape { entries: 1_000_000, payload_bytes: 128 },
     ];
 
-    /// The size in words.
+    /// A description such as "1000 entries of 128 B".
     pub fn words(&self) -> String {
         format!("{} entries of {} B", self.entries, self.payload_bytes)
     }
@@ -131,7 +131,7 @@ impl LogShape {
         Ok(writer.finish()?)
     }
 
-    /// The state beside the entries: term 3, as hashicorp/raft stores it.
+    /// The log's metadata: term 3, as hashicorp/raft stores it.
     fn state(&self) -> LogState {
         let number = |value: u64| StableValue {
             bytes: SharedBytes::from(value.to_be_bytes().to_vec()),
@@ -146,7 +146,7 @@ impl LogShape {
     }
 
     fn entry(&self, index: u64, noise: &SharedBytes) -> Entry {
-        // The step is a prime number, so each payload begins at another place of the noise.
+        // The step is a prime number, so each payload begins at a different offset in the noise.
         let starts = noise.len().saturating_sub(self.payload_bytes).max(1) as u64;
         let start = usize::try_from(index.wrapping_mul(7_919) % starts).unwrap_or_default();
         Entry {
@@ -171,7 +171,7 @@ impl LogShape {
 impl FromStr for LogShape {
     type Err = String;
 
-    /// Reads `ENTRIESxSIZE`: `1000000x128`, `4096x64KiB`.
+    /// Parses `ENTRIESxSIZE`: `1000000x128`, `4096x64KiB`.
     fn from_str(text: &str) -> Result<LogShape, String> {
         let wrong = || {
             format!("{text:?} is not ENTRIESxSIZE in bytes or KiB, as in 1000000x128 or 4096x64KiB")

@@ -1,5 +1,5 @@
-//! Measures log engines and the commands of raftlog, and compares them with what the machine can
-//! do.
+//! Measures log engines and the commands of raftlog, and compares them with baselines, called
+//! limits, that show what the machine can do.
 //!
 //! Engines: a cell is one measurement of one engine, for example appends of 1 KiB to FastLog.
 //! [`choice`] lists the cells. [`rounds`] measures each cell once in every round, in a new process
@@ -117,7 +117,7 @@ pub struct BenchResult {
     pub jobs: Vec<JobRow>,
 }
 
-/// The spread of several measurements.
+/// The minimum, median and maximum of several measurements.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, schemars::JsonSchema)]
 pub struct Spread {
     /// Smallest.

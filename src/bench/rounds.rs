@@ -240,7 +240,7 @@ pub(super) fn repeat(
     tell(observer, &Event::Finished { phase })
 }
 
-/// Tells the observer of an event. Returns [`Error::Cancelled`] if the observer stops the
+/// Sends an event to the observer. Returns [`Error::Cancelled`] if the observer stops the
 /// measurement.
 pub(super) fn tell(observer: &mut dyn Observer, event: &Event) -> Result<(), Error> {
     match observer.on(event) {

@@ -1,6 +1,6 @@
 //! Turns the outcomes of a cell into a row of the result, and compares the row with its target. A
-//! cell is one measurement of one engine, and has one outcome for each round. Its limit is the cell
-//! in which plain system calls write or read the same data.
+//! cell is one measurement of one engine, and has one outcome for each round. Its limit is the
+//! baseline cell, in which plain system calls write or read the same data.
 
 use serde::{Deserialize, Serialize};
 
@@ -16,9 +16,9 @@ use crate::model::Durability;
 pub struct FlushNote {
     /// `immediate` or `batch`.
     pub policy: &'static str,
-    /// Entries that start a flush; null if it is immediate.
+    /// Number of pending entries that triggers a flush; null if it is immediate.
     pub threshold: Option<u32>,
-    /// Age of an entry that starts a flush; null if it is immediate.
+    /// Age of a pending entry that triggers a flush; null if it is immediate.
     pub interval_ms: Option<u64>,
 }
 
@@ -37,14 +37,14 @@ impl From<Flush> for FlushNote {
     }
 }
 
-/// How long calls took, in microseconds.
+/// How long calls took, in microseconds. Calls that do not wait for the disk are sampled.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Latency {
-    /// Half of the calls took no longer.
+    /// The median.
     pub p50: f64,
-    /// Of a hundred calls, 99 took no longer.
+    /// The 99th percentile.
     pub p99: f64,
-    /// The longest call.
+    /// The longest timed call.
     pub max: f64,
 }
 
@@ -77,9 +77,10 @@ pub struct Row {
     pub value_bytes: u64,
     /// Entries in each call.
     pub batch: u32,
-    /// Threads that wrote to a group each.
+    /// Number of writer threads, each with its own group.
     pub writers: u32,
-    /// Size of the log before the measurement: entries, groups or segments, as the operation says.
+    /// Size of the log before the measurement: entries, groups or segments, depending on the
+    /// operation.
     pub extent: u64,
     /// Entries per second, or calls per second if they handle no entries; null if the engine could
     /// not be measured.

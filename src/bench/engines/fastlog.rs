@@ -60,7 +60,8 @@ impl Log {
             strategy: Some(mode.strategy),
             flush: Some(mode.flush),
             segment_bytes,
-            // By default, only logs that keep entries in memory choose the faster way. Here all do.
+            // Use direct I/O unless it proves clearly slower than buffered writes. By default, only
+            // logs that keep entries in memory do this.
             past_cache: Some(PastCache::Measured),
             memory: memory_of(setup),
             ..Options::default()

@@ -1,5 +1,5 @@
-//! The limit that the engines are compared with: a file that is written and read with only those
-//! calls to the file system that every log must make.
+//! The baseline ("limit") for the engines: plain files, accessed with only the system calls that
+//! every log must make.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,7 +18,7 @@ use crate::vfs::{Clock, OpenMode, VfsFile};
 const REWRITTEN_BYTES: u64 = 64 << 20;
 /// Length of each write that fills a new file.
 const CHUNK_BYTES: usize = 1 << 20;
-/// Writes past the page cache consist of whole blocks of this size.
+/// Direct I/O writes whole blocks of this size.
 const BLOCK_BYTES: usize = 4_096;
 /// How often the thread that syncs at level 0 checks whether to sync or to end.
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
@@ -32,7 +32,7 @@ struct TargetFile {
     path: PathBuf,
     file: Arc<dyn VfsFile>,
     next_offset: AtomicU64,
-    /// At this offset, writing continues at the start of the file; `None` if the file grows.
+    /// The offset at which writing wraps around to the start of the file; `None` if the file grows.
     end: Option<u64>,
 }
 
@@ -123,8 +123,8 @@ impl BareWrites {
         })
     }
 
-    /// Creates the files for writes past the page cache. The inner error says why this file system
-    /// does not support such writes.
+    /// Creates the files and opens them for direct I/O. The inner error says why this file system
+    /// does not support it.
     pub(super) fn create_past_cache(
         setup: &Setup<'_>,
     ) -> Result<Result<BareWrites, String>, Error> {
@@ -222,8 +222,7 @@ impl super::Log for BareWrites {
     }
 }
 
-/// Bytes whose address in memory is a multiple of [`BLOCK_BYTES`], as writes past the page cache
-/// need them.
+/// A buffer aligned to [`BLOCK_BYTES`], as direct I/O requires.
 struct Aligned {
     buffer: Vec<u8>,
     start: usize,

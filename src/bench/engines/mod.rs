@@ -1,8 +1,8 @@
 //! A common interface for all log engines that `bench` measures. Each engine is used as its own
 //! documentation recommends.
 //!
-//! A cell is one measurement of one engine. A value is the payload of an entry. A stable key names
-//! data that a node keeps beside its entries, such as the current term.
+//! A cell is one measurement of one engine. A value is the payload of an entry. A stable key holds
+//! metadata that a node stores outside its entries, such as the current term.
 
 mod fastlog;
 mod limit;
@@ -44,7 +44,7 @@ pub(super) trait Log: Send + Sync {
     }
 
     /// Drops the entries of a group up to and including an index, as a node does after a snapshot.
-    /// Engines that do not reuse the space of dropped entries need not do it.
+    /// May be a no-op if the engine does not reuse the space of dropped entries.
     fn compact_after_snapshot(&self, _group: u32, _through: LogIndex) -> Result<(), Error> {
         Ok(())
     }
@@ -55,7 +55,7 @@ pub(super) trait Log: Send + Sync {
         Ok(())
     }
 
-    /// Removes an entry of group 0 and all entries after it.
+    /// Removes the entries of group 0 from an index on.
     fn truncate(&self, _first_removed: LogIndex) -> Result<(), Error> {
         Err(not_implemented())
     }
@@ -91,7 +91,7 @@ pub(super) trait Log: Send + Sync {
     }
 }
 
-/// The error of a cell that an operator made up for `bench --cell`.
+/// The error for an unsupported combination of engine and operation in `bench --cell`.
 fn not_implemented() -> Error {
     let message = "`bench` cannot measure this operation with this engine".to_owned();
     Error::Engine { engine: "the engine", message }
@@ -200,12 +200,12 @@ pub(super) fn reopen(
     })
 }
 
-/// The path of the existing log that an engine opens. The limit reads the log of FastLog.
+/// The path of the existing log that an engine opens. The baseline (`limit`) reads FastLog's log.
 pub(super) fn log_path(engine: Engine, dir: &Path) -> PathBuf {
     dir.join(if engine == Engine::Redb { "log.redb" } else { "log.fastlog" })
 }
 
-/// Makes the error that names the engine which failed.
+/// Returns a function that wraps an error of `engine`.
 pub(super) fn failed(engine: Engine) -> impl FnOnce(&dyn std::fmt::Display) -> Error {
     move |error| Error::Engine { engine: engine.as_str(), message: error.to_string() }
 }

@@ -1,6 +1,6 @@
-//! A log together with a state machine, because a node writes to both. The log syncs every entry.
-//! The state machine applies entries without a sync, because a node can restore them from a
-//! snapshot or from the log.
+//! The engines of workload H: a log paired with a state machine, because a node writes to both. The
+//! log syncs every entry. The state machine applies entries without a sync, because a node can
+//! restore them from a snapshot or from the log.
 
 use std::sync::Arc;
 

@@ -14,7 +14,7 @@ use crate::bench::cell::Engine;
 use crate::bench::engines::{Setup, SyncSchedule, log_path};
 use crate::model::{Durability, Entry, IndexRange, LogIndex};
 
-/// The table with the stable keys, which name values beside the entries, such as the current term.
+/// The table with the stable keys, which hold metadata such as the current term.
 const CONF: TableDefinition<'_, &'static [u8], &'static [u8]> = TableDefinition::new("conf");
 /// The table with the entries of a log that `bench` opens. `LogShape::write` made that log.
 const LOGS: TableDefinition<'_, u64, &'static [u8]> = TableDefinition::new("logs");

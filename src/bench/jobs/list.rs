@@ -1,5 +1,5 @@
 //! The table of the jobs that `bench --jobs` measures. A job is a command on a log, with its limit
-//! (the work that it is compared with) and the speed that it should reach.
+//! (the baseline that it is compared with) and the speed that it should reach.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -32,7 +32,7 @@ pub(super) struct Job {
     pub(super) peer: Option<PeerTarget>,
 }
 
-/// Another program does the same job. The job of raftlog should be several times as fast.
+/// The target speedup over another program that does the same job.
 #[derive(Clone, Copy)]
 pub(super) struct PeerTarget {
     /// The name of the job of the other program.
@@ -159,7 +159,7 @@ impl Job {
         self.command.split(' ').map(argument).collect()
     }
 
-    /// The limit in words: what is done with which log.
+    /// Describes the limit for the report, such as "copy and sync log.redb".
     pub(super) fn limit_words(&self) -> String {
         match self.limit {
             Limit::CopyAndSync => format!("copy and sync {}", self.log),

@@ -19,8 +19,8 @@ const TRUNCATED_ENTRIES: u64 = 4;
 const CALLS_PER_COMPACTION: u64 = 1_024;
 const KEPT_ENTRIES: u64 = 256;
 
-/// In workloads A to D at level 1, the log is compacted each time that 16 MiB were appended, as by
-/// a node that takes snapshots. Engines that reuse their files can then do so.
+/// In workloads A to D at level 1, the log is compacted after every 16 MiB of appends, as on a node
+/// that takes snapshots. Engines that reuse their files can then do so.
 const BYTES_PER_SNAPSHOT: u64 = 16 << 20;
 
 /// Workloads A to D. All writers begin at the same time. The measurement ends when everything that
@@ -82,7 +82,7 @@ fn write(
         Ok(Some(step))
     };
     let warmed_up = repeater.warm_up(&mut append);
-    // After an error this writer must wait too, because the others wait for it.
+    // Reach the barrier even after an error, or the other writers would block forever.
     begin.wait();
     warmed_up?;
     repeater.run(&mut append)

@@ -23,7 +23,7 @@ use crate::vfs::{Clock, Fs};
 const FILL_BATCH: u32 = 256;
 /// Entries in each call of the operation `range-read`.
 const RANGE_ENTRIES: u64 = 64;
-/// A stable key (a key beside the entries) for text, and the text that is stored under it.
+/// A stable key (a metadata key) for text, and the text that is stored under it.
 const TEXT_KEY: &[u8] = b"LastVoteCand";
 const TEXT: [u8; 16] = *b"node-1:7000.....";
 /// A stable key for numbers.
@@ -184,8 +184,8 @@ fn measure_pair(setup: &Setup<'_>) -> Result<Outcome, Error> {
     Ok(Tally { time: tally.time.start..setup.clock.monotonic(), ..tally }.outcome())
 }
 
-/// Workload I: one of the operations in the benchmark of tidwall/raft-fastlog, on a log as large as
-/// the cell says.
+/// Workload I: one of the operations in the benchmark of tidwall/raft-fastlog, on a log of
+/// [`Cell::extent`] entries.
 fn measure_operations_of_raft_fastlog(log: &dyn Log, setup: &Setup<'_>) -> Result<Outcome, Error> {
     let cell = setup.cell;
     let next = fill(log, setup, cell.extent)?;
@@ -233,7 +233,7 @@ fn measure_operations_of_raft_fastlog(log: &dyn Log, setup: &Setup<'_>) -> Resul
     })
 }
 
-/// Workload S: fills the log to the size that the cell names, and measures appends.
+/// Workload S: fills the log to the size [`Cell::extent`], and measures appends.
 fn measure_growth(log: &dyn Log, setup: &Setup<'_>) -> Result<Outcome, Error> {
     let cell = setup.cell;
     let groups = match cell.operation {

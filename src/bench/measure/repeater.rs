@@ -12,10 +12,10 @@ use crate::vfs::Clock;
 
 /// Duration of the warm-up before the measurement, as a share of the measurement's duration.
 const WARM_UP_SHARE: f64 = 0.1;
-/// Minimum number of calls in the warm-up. In its first calls, FastLog compares two ways of
-/// writing.
+/// Minimum number of calls in the warm-up. In its first calls, FastLog compares buffered with
+/// direct writes.
 const WARM_UP_CALLS_MIN: u32 = 50;
-/// Of quick calls, only every eighth is timed, because reading the clock takes time too.
+/// Fast calls are sampled, one in eight, to keep the cost of reading the clock low.
 const CALLS_PER_SAMPLE: u32 = 8;
 
 /// What one call did.
@@ -27,7 +27,7 @@ pub(super) struct Step {
     pub(super) bytes: u64,
 }
 
-/// What many calls did.
+/// The totals of a series of calls.
 pub(super) struct Tally {
     /// How many nanoseconds the timed calls took.
     pub(super) histogram: Histogram,

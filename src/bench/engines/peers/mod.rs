@@ -1,5 +1,5 @@
-//! Measures log engines of other projects, which are called peers. Only programs with the feature
-//! `bench-peers` contain them. They are measured with appends, and with reads if they find entries
+//! Measures log engines of other projects, which are called peers. They are compiled in only with
+//! the feature `bench-peers`. They are measured with appends, and with reads if they find entries
 //! by index.
 
 mod fjall;

@@ -1,5 +1,5 @@
-//! Measures raft-engine. It does not compress here, so that it writes as many bytes as the other
-//! engines. Its files are filled in advance, like those of FastLog.
+//! Measures raft-engine. Compression is off, so that it writes as many bytes as the other engines.
+//! Its files are prefilled, like those of FastLog.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -11,8 +11,8 @@ use crate::bench::cell;
 use crate::bench::engines::{Setup, SyncSchedule, peers::find_by_group};
 use crate::model::{Entry, IndexRange, LogIndex};
 
-/// About how many bytes of files are filled in advance.
-const FILLED_IN_ADVANCE: ReadableSize = ReadableSize::mb(256);
+/// Approximate total size of the prefilled files.
+const PREFILL_SIZE: ReadableSize = ReadableSize::mb(256);
 
 pub(super) struct Log {
     engine: Engine,
@@ -43,7 +43,7 @@ impl Log {
             dir: setup.dir.to_string_lossy().into_owned(),
             batch_compression_threshold: ReadableSize(0),
             target_file_size: ReadableSize::mb(64),
-            purge_threshold: FILLED_IN_ADVANCE,
+            purge_threshold: PREFILL_SIZE,
             enable_log_recycle: true,
             prefill_for_recycle: true,
             ..Config::default()
@@ -69,9 +69,9 @@ fn encode(entry: &Entry) -> BytesValue {
 
 impl super::super::Log for Log {
     fn append(&self, group: u32, entries: &[Entry]) -> Result<(), Error> {
-        // A node of TiKV has its entries in this encoding already, so encoding must not count. All
-        // calls append the same values, so only the first call encodes them, and the others change
-        // the indexes.
+        // A node of TiKV has its entries in this encoding already, so encoding must not be timed.
+        // All calls append the same values, so only the first call encodes them, and the others
+        // change the indexes.
         let values = find_by_group(&self.groups, group, cell::Engine::RaftEngine)?;
         let mut values = values.lock().unwrap_or_else(PoisonError::into_inner);
         if values.len() != entries.len() {
