@@ -1,7 +1,7 @@
-//! Turns the errors of the jobs into failures, which a command prints. A failure has hints:
-//! commands and sentences that tell the operator what to do. Each error type has a function, such
-//! as [`for_store`] for [`StoreError`], which matches every variant. So no new error comes without
-//! advice.
+//! Converts library errors into the [`Failure`]s that commands print, adding hints: commands and
+//! sentences that tell the operator what to do. Each error type has a function, such as
+//! [`for_store`] for [`StoreError`], with an exhaustive match, so a new variant cannot be added
+//! without advice.
 
 use std::error::Error as _;
 use std::ffi::OsStr;
@@ -29,10 +29,10 @@ use crate::vfs::{Fs, Holder, parent_of};
 use crate::{backup, bench, compare, inspect, migrate, repair, simulate, verify};
 
 pub fn for_io(error: &IoError, context: &Context) -> Box<Failure> {
-    /// The error number with which Linux reports a failed read or write of a disk.
+    /// The Linux errno for a failed disk read or write.
     const EIO: i32 = 5;
     let path = error.path.as_path();
-    // An unfinished target has the ending `.partial`, and was removed before this. Only its
+    // An unfinished target has the suffix `.partial` and has already been removed. Only its parent
     // directory still exists.
     let is_partial =
         |ancestor: &&Path| ancestor.extension().is_some_and(|ending| ending == "partial");
@@ -149,8 +149,8 @@ fn hints_while_in_use(path: &Path, holder: &Holder) -> Vec<String> {
     let product = product_of_process.or_else(|| found.as_ref()?.product());
     let mut hints = Vec::new();
     if let Some(save) = product.and_then(Product::snapshot_command) {
-        // Vault and OpenBao have the same log, which is recognised as that of Vault. Only the name
-        // of the process tells which of the two programs is running.
+        // Vault and OpenBao write identical logs, which are detected as Vault's. Only the process
+        // name distinguishes them.
         let may_be_openbao = product_of_process.is_none() && product == Some(Product::Vault);
         let alternative = if may_be_openbao { " (or `bao`)" } else { "" };
         hints.push(format!(
@@ -215,8 +215,8 @@ pub fn restore_commands(path: &Path, outrun: &Outrun) -> Option<Vec<String>> {
     }
     // The store does not say which member it belongs to.
     let warning = (outrun.members.len() > 1).then(|| {
-        "# only if this member is the voter; if it is a learner, remove it from the cluster and add \
-         it again"
+        "# only if this member is the voter; if it is a learner, remove it from the cluster and \
+         add it again"
             .to_owned()
     });
     Some(warning.into_iter().chain([restore, format!("raftlog verify {new}")]).collect())
@@ -257,7 +257,7 @@ pub fn for_store(error: StoreError, context: &Context) -> Box<Failure> {
                 let directory = quoted_path(directory.as_ref());
                 return failure.hint(format!("raftlog verify {directory}"));
             }
-            // If the beginning of a log is lost, nothing shows its format. `repair` may still find
+            // A log whose beginning is lost has no recognisable format. `repair` may still find
             // entries.
             let is_unknown = ["known format: zeros", "known format: bytes of no known format"]
                 .iter()
@@ -389,7 +389,7 @@ pub fn for_repair(error: repair::Error, context: &Context) -> Box<Failure> {
     }
 }
 
-/// The failure of `migrate`, and the plan if there is one.
+/// The failure for an error of `migrate`, and the outcome with the plan if planning got that far.
 pub fn for_migrate(
     error: migrate::Error,
     context: &Context,
@@ -467,8 +467,8 @@ fn no_space(message: String, target: &Path) -> Box<Failure> {
     Failure::new(Kind::NoSpace, message).hint(format!("df -h {parent}"))
 }
 
-/// The value for `--accept` that lets `migrate` copy a log with these findings. There is none if an
-/// error must not be accepted.
+/// The value for `--accept` that lets `migrate` copy a log with these findings. `None` if there is
+/// no error, or one that `--accept` cannot override.
 fn acceptable_codes(findings: &Findings) -> Option<String> {
     let mut codes: Vec<&str> = Vec::new();
     for fault in findings.kept().filter(|fault| fault.severity == Severity::Error) {
@@ -516,8 +516,10 @@ pub fn for_backup(error: backup::Error, context: &Context) -> Box<Failure> {
             .hint("back up the store alone, without the rest of the data directory"),
         backup::Error::NoSpace { path, .. } => no_space(message, &path),
         backup::Error::Damaged { path, findings } => {
-            let message =
-                format!("{}: the archive is incomplete; nothing was written", path.display());
+            let message = format!(
+                "{}: the archive is damaged or incomplete; nothing was written",
+                path.display()
+            );
             let mut failure = Failure::new(Kind::Damaged, message);
             failure.findings = findings;
             let failure = failure.hint("take another copy of the archive");

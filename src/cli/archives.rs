@@ -144,7 +144,7 @@ fn is_locked_backup(error: &backup::Error) -> bool {
     matches!(error, backup::Error::Store(error) if is_locked(error))
 }
 
-/// Verifies the store, because the manifest of the archive says whether it was sound.
+/// Verifies the store, because the manifest of the archive records whether it was sound.
 fn judge(opened: &Opened, observer: &mut dyn Observer) -> ControlFlow<(), Verdict> {
     ControlFlow::Continue(match verify::verify(opened.into(), &Default::default(), observer) {
         Ok(outcome) => Verdict::of(Level::Full, &outcome.findings),

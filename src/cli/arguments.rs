@@ -100,10 +100,9 @@ pub enum Command {
     },
 }
 
-/// The flags of `inspect` that show something other than entries. Filters such as `--grep` apply
-/// only to `--entries`, so each of them requires that flag. `clap` ignores this requirement if a
-/// flag is given that excludes `--entries`, as these three do. Therefore each filter must exclude
-/// them too.
+/// The flags of `inspect` that show something other than entries. Filters such as `--grep` require
+/// `--entries`, but `clap` waives a requirement when a flag that conflicts with the required one is
+/// present, as these three do. So each filter must also conflict with them explicitly.
 const OTHER_VIEWS: [&str; 3] = ["records", "state", "stats"];
 
 #[derive(Debug, Args)]

@@ -46,7 +46,7 @@ fn measure_here(session: &Session, dir: &Path, cell: &Cell) -> Result<Exit> {
 }
 
 /// Puts the figures into the answer, even if the measurement ended early.
-fn fill_in(session: &Session, result: BenchResult, answer: &mut Answer<BenchResult>) {
+fn store_result(session: &Session, result: BenchResult, answer: &mut Answer<BenchResult>) {
     if !result.rows.is_empty() || !result.jobs.is_empty() {
         answer.text = measured::text(&result, session.out);
         answer.result = Some(result);
@@ -92,8 +92,8 @@ fn measure_cells(
     let report = arguments.report.as_deref();
     let report = report.map(|path| session.target(path, replace_partial)).transpose()?;
     let mut watch = session.watch();
-    // The observer also returns whether to stop. This can be ignored here, because `run_cells` asks
-    // the observer again before the first cell.
+    // A request to stop can be ignored here, because `run_cells` asks the observer again before the
+    // first cell.
     let _asked_again = watch.on(&Event::Noted { message: plan_text(&plan, arguments) });
     let mut launch = |cell: &Cell, dir: &Path| launch_cell(session, cell, dir);
     let done = run_cells(&session.fs, &options, plan, &mut launch, &mut watch);
@@ -103,7 +103,7 @@ fn measure_cells(
         Some(target) => session.write_file(target, &measured::html(&done.result, &command)),
         None => Ok(()),
     });
-    fill_in(session, done.result, answer);
+    store_result(session, done.result, answer);
     ended
 }
 
@@ -142,7 +142,7 @@ fn measure_jobs(
     };
     let watch = &mut session.watch();
     let done = bench::run_jobs(&session.fs, &session.clock, &options, &mut launch, watch);
-    fill_in(session, done.result, answer);
+    store_result(session, done.result, answer);
     done.ended.map_err(|error| advice::for_bench(error, &session.context(&arguments.dir)))
 }
 

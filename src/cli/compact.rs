@@ -1,5 +1,5 @@
-//! `compact`: writes a log again in its own format, without the free space in its file. Other
-//! commands also use this module to tell the operator how to replace a log with its copy.
+//! `compact`: rewrites a log in its own format, without the free space in its file. Other commands
+//! also use this module to tell the operator how to replace a log with its copy.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -100,8 +100,8 @@ fn refuse_unfit(opened: &Opened) -> Result<()> {
         .hint(format!("{migrate} 3    for a program on redb 3 or newer")))
 }
 
-/// Writes the new log beside the old one, at first with the ending `.old`. Then exchanges the names
-/// of the two logs in one step, so that a server always finds a log.
+/// Writes the new log beside the old one, under the name that the old log will get (`.old`). Then
+/// swaps the two names atomically, so that a server always finds a log.
 fn replace_in_place(
     session: &Session,
     migrate: &Migrate,
@@ -142,18 +142,19 @@ fn replace_in_place(
 }
 
 /// Exchanges the names of the log `store` and its `copy`. If that is not possible, removes the
-/// copy. Hints name the log as `source`, because the operator gave that path.
+/// copy. `source` is the path that the operator gave, for use in hints.
 fn exchange(session: &Session, store: &Path, copy: &Path, source: &Path) -> Result<()> {
     let fs = session.fs.as_ref();
     if let Err(error) = fs.exchange(store, copy) {
-        // The log still has its name, and `copy` names the copy.
+        // Nothing was swapped, so `copy` is still the new file.
         let _nothing_else_can_be_done = remove_tree(fs, copy);
         let mut failure = session.failed("exchange the old and the new file at", store)(error);
         failure.hints = vec![format!("raftlog compact {} --out NEW", quoted_path(source))];
         return Err(failure);
     }
     // Now `copy` names the old log, which raftlog still locks. A server that waits for this lock
-    // has already opened the old log, and would write to it although the new one has its name.
+    // has already opened the old log, and would write to it instead of the new one, so undo the
+    // swap.
     if let Ok(Writers::Seen(holder)) = fs.writers(copy) {
         fs.exchange(store, copy).map_err(session.failed("restore", store))?;
         let _nothing_else_can_be_done = remove_tree(fs, copy);
@@ -166,8 +167,8 @@ fn exchange(session: &Session, store: &Path, copy: &Path, source: &Path) -> Resu
     fs.sync_dir(parent).map_err(session.failed("sync", parent))
 }
 
-/// The log itself, if `store` is a link to it. The link stays when the log is replaced, because the
-/// server finds the log through it, and the link may lie on another disk.
+/// Resolves `store` if it is a symbolic link. Callers replace the link's target and keep the link,
+/// through which the server finds the log and which may be on another disk.
 pub fn behind_link(fs: &dyn Fs, store: &Path) -> io::Result<PathBuf> {
     // With a slash at the end of the path, the system would follow the link.
     let store = store.components().as_path();
@@ -175,7 +176,7 @@ pub fn behind_link(fs: &dyn Fs, store: &Path) -> io::Result<PathBuf> {
     if is_link { fs.canonicalize(store) } else { Ok(store.to_owned()) }
 }
 
-/// The steps that put the copy `out` in the place of the log, for the operator.
+/// The steps with which the operator replaces the log by its copy `out`.
 pub fn steps_to_replace(fs: &dyn Fs, opened: &Opened, out: &Path) -> Vec<String> {
     let description = &opened.description;
     if is_in_server_place(fs, description, out) || is_old_copy(description) {
@@ -188,8 +189,7 @@ pub fn steps_to_replace(fs: &dyn Fs, opened: &Opened, out: &Path) -> Vec<String>
     steps
 }
 
-/// Whether `new` was written where the server looks for its log, while the log itself lies
-/// elsewhere.
+/// Whether `new` was written where the server looks for its log, while the source log is elsewhere.
 pub fn is_in_server_place(fs: &dyn Fs, description: &Description, new: &Path) -> bool {
     let place = description.server_place.as_ref().and_then(|place| fs.canonicalize(place).ok());
     place.is_some() && place == fs.canonicalize(new).ok()
@@ -200,20 +200,20 @@ pub fn is_old_copy(description: &Description) -> bool {
     description.server_place.is_some() && description.move_back.is_none()
 }
 
-/// The steps that move a log to the place where its server looks for it, if it lies elsewhere.
+/// The steps that move a misplaced log to the path at which its server expects it.
 pub fn steps_to_move_back(description: &Description) -> Vec<String> {
     let Some(command) = &description.move_back else { return Vec::new() };
     let condition = "if the log was only moved, move it back to where the server looks for it:";
     vec![condition.to_owned(), command.clone()]
 }
 
-/// The commands that put `new` in the place of the log `store`, which is no link. The old log is
-/// kept with `suffix` at the end of its name.
+/// The commands that replace the log `store` (not a symbolic link) with `new`. The old log is kept
+/// with `suffix` at the end of its name.
 ///
 /// If both logs are on one disk, the commands rename them with `mv`, and keep the old log in the
 /// directory `old_dir`.
 ///
-/// Between two disks, `mv` would copy without a sync and then delete, so a power cut could take
+/// Between two disks, `mv` would copy without a sync and then delete, so a power cut could destroy
 /// both logs. Therefore the commands copy and sync. If the log is a file, its disk may have no room
 /// for a second file. So the commands first copy the old log to the disk of the new one, and then
 /// overwrite the file. A mount point cannot be renamed, so its contents are replaced in this way
@@ -249,8 +249,8 @@ pub fn replacement_commands(
 }
 
 /// The `compact` command, if it is worth running because more than half of the file is free. There
-/// is none if the server does not start with this log, for example because the log lies in the
-/// wrong place: the operator has to solve that problem first.
+/// is none if the server does not start with this log, for example because the log is at the wrong
+/// path: the operator has to solve that problem first.
 pub fn suggestion(fs: &dyn Fs, opened: &Opened) -> Option<String> {
     /// It is not worth stopping a server to free less. redb reserves this much in every new file.
     const FREE_BYTES_MIN: u64 = 4 << 20;

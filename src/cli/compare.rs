@@ -124,9 +124,9 @@ fn needs_operator(conflict: &Conflict) -> bool {
     conflict.kind != ConflictKind::Diverged
 }
 
-/// Returns code 1 if committed entries may differ or something is damaged. Returns 4 if a node
-/// could not be judged. Returns 3 if no leader can be elected, or if a node is a copy of another
-/// one, is not a member, cannot be identified, cannot start or lost its vote.
+/// Exit code 1 if committed entries may differ or something is damaged. 4 if a node is unreadable
+/// or from another cluster. 3 if no leader can be elected, or if a node is a copy of another one,
+/// is not a member, cannot be identified, cannot start or lost its vote.
 fn exit_code(outcome: &Outcome) -> Exit {
     use WhyNotKind::{Fault, LostVote, OtherMembers, UnknownMember};
     let cluster = &outcome.cluster;
@@ -210,7 +210,8 @@ fn inspect_commands(conflict: &Conflict, flags: &str) -> Vec<String> {
 ///
 /// A raft-wal contains the times at which its files were created, so the logs of two nodes always
 /// differ. In other formats, the logs of two nodes may be equal until their servers write to them.
-/// There, a server must have written to the log, and the whole data directories must be equal.
+/// Such a log counts as a copy only if a server has written to it and the two data directories are
+/// identical.
 fn is_clone(fs: &dyn Fs, a: &Opened, b: &Opened) -> bool {
     let dirs = a.description.data_dir.as_ref().zip(b.description.data_dir.as_ref());
     let depth = 0;

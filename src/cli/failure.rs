@@ -1,4 +1,5 @@
-//! Why a command could not do what it was asked: what happened, where, and what to do next.
+//! The error type of all commands, [`Failure`] (what happened, where, and what to do next), and the
+//! [`Context`] from which suggested commands are built.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -28,8 +29,8 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// The word in JSON, and how the program ends.
-    fn word_and_exit(self) -> (&'static str, Exit) {
+    /// The name in JSON output, and the exit code.
+    fn name_and_exit(self) -> (&'static str, Exit) {
         match self {
             Kind::Usage => ("usage", Exit::Usage),
             Kind::NotFound => ("not-found", Exit::NotFound),
@@ -51,7 +52,7 @@ impl Kind {
     }
 
     pub fn exit(self) -> Exit {
-        self.word_and_exit().1
+        self.name_and_exit().1
     }
 }
 
@@ -81,7 +82,7 @@ pub struct Failure {
 }
 
 impl Failure {
-    /// Failures are passed on in a box, because they are large.
+    /// Returns a box, because the struct is large.
     pub fn new(kind: Kind, message: impl Into<String>) -> Box<Failure> {
         // These failures need no topic for `raftlog explain`.
         let explains_itself =
@@ -132,7 +133,7 @@ impl Failure {
     /// The failure in the form of the JSON output.
     pub fn note(&self) -> ErrorNote {
         ErrorNote {
-            kind: self.kind.word_and_exit().0.to_owned(),
+            kind: self.kind.name_and_exit().0.to_owned(),
             message: self.message.clone(),
             causes: self.causes.clone(),
             seen: self.seen.clone(),
@@ -170,18 +171,18 @@ impl Failure {
     }
 }
 
-/// The data for hints: the command line, and the path that the failure is about.
+/// The input for building hints: the command line, and the path that the failure is about.
 #[derive(Clone, Debug, Default)]
 pub struct Context {
     pub arguments: Vec<OsString>,
     pub path: PathBuf,
-    /// How the program ends, if a signal has stopped it.
+    /// The exit code, if a signal was received.
     pub signal_exit: Option<Exit>,
 }
 
 impl Context {
-    /// The command line with `more` flags. If it has `--dry-run`, it keeps that flag, so that a
-    /// hint never does more than the operator asked for.
+    /// The command line with the flags `more` added. `--dry-run` is kept, so that a hint never does
+    /// more than the operator asked for.
     pub fn rerun_with(&self, more: &str) -> String {
         // The command line may already have `--lock-timeout`, with a shorter time.
         let flag_to_replace = Some("--lock-timeout").filter(|flag| more.starts_with(flag));
@@ -228,8 +229,8 @@ impl Context {
         format!("raftlog {command} {}{}", quoted_path(&self.path), self.redb_flags())
     }
 
-    /// The flags of the command line that say where the log is in a redb file, each with a space
-    /// before it.
+    /// The flags of the command line that locate the log in a redb file, each with a space before
+    /// it.
     pub fn redb_flags(&self) -> String {
         let mut flags = String::new();
         let mut arguments = self.arguments.iter();
@@ -274,7 +275,7 @@ mod tests {
             (Kind::Terminated, "terminated", 143),
         ];
         for (kind, word, code) in wanted {
-            let (found, exit) = kind.word_and_exit();
+            let (found, exit) = kind.name_and_exit();
             assert_eq!((found, exit.code()), (word, code));
         }
     }

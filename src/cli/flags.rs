@@ -1,4 +1,4 @@
-//! Flags that several commands share, and how the values of flags are read.
+//! Flags that several commands share, and parsers for flag values.
 
 use std::path::Path;
 use std::time::Duration;
@@ -178,7 +178,7 @@ impl RedbArgs {
     }
 }
 
-/// Reads one of the values in `all`. `word` returns the word that the operator writes for a value.
+/// Parses one of the values in `all`. `word` returns a value's name on the command line.
 pub fn one_of<T>(all: &'static [T], word: fn(T) -> &'static str) -> impl TypedValueParser<Value = T>
 where
     T: Copy + Send + Sync + 'static,
@@ -186,7 +186,7 @@ where
     one_of_described(all, word, |_, value| value)
 }
 
-/// As [`one_of`]. `describe` adds what the help says of each word.
+/// As [`one_of`]. `describe` customises how each value appears in the help.
 fn one_of_described<T>(
     all: &'static [T],
     word: fn(T) -> &'static str,
@@ -202,8 +202,8 @@ where
     })
 }
 
-/// Reads the format of a target. The help lists only formats that raftlog writes. Other formats are
-/// accepted here, so that the command can say why it does not write them.
+/// Parses the format of a target. The help lists only formats that raftlog writes. Other formats
+/// are accepted here, so that the command can say why it does not write them.
 pub fn target_format() -> impl TypedValueParser<Value = Format> {
     one_of_described(&Format::ALL, Format::as_str, |format, value| {
         value.hide(target_profile(format, &SinkOptions::default(), Path::new("")).is_err())
@@ -217,7 +217,7 @@ pub fn redb_format_word(format: RedbFormat) -> &'static str {
     }
 }
 
-/// The word for the encoding of append times.
+/// The value of `--time-form` for this encoding of append times.
 pub fn time_form_word(form: TimeForm) -> &'static str {
     match form {
         TimeForm::Old => "old",
@@ -248,7 +248,7 @@ pub fn payload_mode() -> impl TypedValueParser<Value = PayloadMode> {
     })
 }
 
-/// Reads a durability level: -1, 0 or 1, or its word.
+/// Parses a durability level: -1, 0 or 1, or `low`, `mid` or `high`.
 pub fn durability() -> impl TypedValueParser<Value = Durability> {
     const LEVELS: [(&str, Durability); 3] =
         [("-1", Durability::Low), ("0", Durability::Mid), ("1", Durability::High)];
@@ -270,7 +270,7 @@ fn file_pattern(text: &str) -> Result<String, String> {
 }
 
 // In a struct of arguments, clap reads the type `Option` as a flag that may be left out, and `Vec`
-// as a flag that may be repeated. The names below hide these types from clap, because here the
+// as a flag that may be repeated. The aliases below hide these types from clap, because here the
 // value of a single flag is an `Option` or a `Vec`.
 
 /// A list of flush policies.
@@ -282,8 +282,8 @@ pub type Disk = Option<DiskModel>;
 /// At how many moments `simulate` cuts the power; `None` means at all that matter.
 pub type Points = Option<usize>;
 
-/// Reads a list of flush policies, each with `read`. A comma separates two of them, except the one
-/// inside `batch:ENTRIES,MS`.
+/// Parses a list of flush policies, each with `read`. Commas separate the policies, except for the
+/// comma inside `batch:ENTRIES,MS`.
 pub fn policies<T>(
     read: fn(&str) -> Result<T, String>,
 ) -> impl Fn(&str) -> Result<Policies<T>, String> + Clone {
@@ -308,7 +308,7 @@ pub fn seconds(text: &str) -> Result<f64, String> {
     seconds.ok_or_else(|| "write seconds from 0.01 to 3600, as in 0.25".to_owned())
 }
 
-/// Reads a number with `ms`, `s`, `m` or `h`.
+/// Parses a number followed by `ms`, `s`, `m` or `h`.
 pub fn duration(text: &str) -> Result<Duration, String> {
     const UNITS: [(&str, u64); 4] = [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000)];
     let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
@@ -325,7 +325,7 @@ pub fn duration(text: &str) -> Result<Duration, String> {
     }
 }
 
-/// Reads hexadecimal digits, with or without `0x`.
+/// Parses hexadecimal digits, with or without `0x`.
 pub fn seed(text: &str) -> Result<Seed, String> {
     let digits = text.strip_prefix("0x").unwrap_or(text);
     let is_hex = digits.bytes().all(|byte| byte.is_ascii_hexdigit());

@@ -1,4 +1,4 @@
-//! What `-h` and `--help` show around the flags.
+//! Adds examples and exit codes to the help that `clap` generates.
 
 use std::ffi::OsString;
 

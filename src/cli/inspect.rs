@@ -205,8 +205,8 @@ fn stream(
 }
 
 /// Opens the log and describes it in `source`. Fails if the log lacks the `wanted` group, or if the
-/// operator searches by time and no entry has a time. The returned boolean says whether any group
-/// of the log has a name.
+/// operator searches by time and no entry has a time. Also returns whether any group of the log has
+/// a name.
 fn open(
     session: &Session,
     arguments: &Inspect,
@@ -233,7 +233,8 @@ fn open(
     Ok((opened, has_group_names))
 }
 
-/// Notes that nothing was found, or that some entries could not be searched.
+/// The notes printed after a search: that nothing matched, or that some entries were not
+/// searchable.
 fn search_notes(filter: &Filter, streamed: &Streamed) -> String {
     let mut text = String::new();
     if *filter != Filter::default() && streamed.items == 0 {

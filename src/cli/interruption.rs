@@ -1,6 +1,6 @@
 //! Handles Ctrl-C, SIGTERM and SIGHUP. The first signal asks the job to stop. A second signal ends
-//! the process, but only if it comes at least half a second later. `timeout` and service managers
-//! send two signals at once: one to the process and one to its group.
+//! the process, but only if it comes at least half a second later, because `timeout` and service
+//! managers send two signals at once: one to the process and one to its group.
 //!
 //! SIGHUP means that the terminal was closed. It stops a job as SIGTERM does, so that nothing
 //! unfinished is left. Under `nohup`, SIGHUP is ignored and the job goes on.
@@ -22,7 +22,7 @@ use crate::vfs::os::{OsClock, ignores_signal};
 /// Signals that come this soon after the first one are ignored.
 const IGNORED_WITHIN: Duration = Duration::from_millis(500);
 
-/// Whether a signal came.
+/// Records whether a signal was received.
 #[derive(Clone, Debug, Default)]
 pub struct Interruption {
     /// The exit code for the signal; 0 without one.
@@ -59,7 +59,7 @@ impl Interruption {
         Ok(interruption)
     }
 
-    /// How the program ends, if a signal has stopped it.
+    /// The exit code, if a signal was received.
     pub fn exit(&self) -> Option<Exit> {
         let code = self.exit_code.load(Ordering::Relaxed);
         let exits = [Exit::Interrupted, Exit::Terminated];

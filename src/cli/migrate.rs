@@ -1,6 +1,6 @@
 //! `migrate`: copies a log into another format, and suggests what to do with the copy.
 //!
-//! The schema of a redb file says in which tables a log is, and how its entries are encoded.
+//! The schema of a redb file defines which tables hold the log and how its entries are encoded.
 
 mod grouped;
 
@@ -75,9 +75,9 @@ fn steps_to_switch(
     ]
 }
 
-/// Whether the copy is meant to replace its source. For this, both must have the same format. Also,
-/// the operator must have chosen how the append times of a server's log are encoded, or the source
-/// must have a fault that a copy removes.
+/// Whether the copy is meant to replace its source. That is the case if both have the same format,
+/// and the copy either re-encodes the append times of a server's log (`--time-form`) or removes a
+/// fault of the source.
 fn replaces_source(arguments: &Migrate, opened: &Opened, answer: &Answer<Migration>) -> bool {
     let Description { format, data_dir, .. } = &opened.description;
     let changes_times = arguments.time_form.is_some() && data_dir.is_some();
@@ -139,8 +139,8 @@ pub fn copy(
     if arguments.target_args.dry_run {
         answer.next.push(session.context(path).without_dry_run());
     } else {
-        // A target in the data directory of its source is a second log there, so the directory no
-        // longer names one log.
+        // A target in the data directory of its source is a second log there, so the directory's
+        // path has become ambiguous.
         let is_inside = target_path.starts_with(path);
         let path = if is_inside { &opened.description.store } else { path };
         answer.next =
@@ -166,8 +166,8 @@ fn refuse_unreadable_format(arguments: &Migrate, opened: &Opened, target: &Path)
     )))
 }
 
-/// Says that the server of a log cannot read `fastlog`. Dkron Pro reads a format with a similar
-/// name.
+/// A note that the server of this log cannot read `fastlog`. Dkron Pro reads a format with a
+/// similar name.
 fn note_about_fastlog(arguments: &Migrate, opened: &Opened) -> Option<String> {
     let from = opened.store.format();
     let is_of_hashicorp = Product::Hashicorp.server().store(from).is_some();
@@ -247,7 +247,7 @@ fn sink_options(
 }
 
 /// The schema that was given for a redb target. `--redb-schema` describes a redb source, and the
-/// target only if the source is no redb file.
+/// target only if the source is not a redb file.
 fn target_schema(session: &Session, arguments: &Migrate, is_from_redb: bool) -> Option<String> {
     let shared = session.flags.redb.redb_schema.clone().filter(|_| !is_from_redb);
     arguments.to_redb_schema.clone().or(shared)
@@ -273,7 +273,7 @@ fn next_commands(
     let needs_pattern =
         |names: &&Names| !has_files || !groups.iter().all(|group| is_numbered(names, group));
     let pattern = sink.redb_files.as_ref().filter(needs_pattern).map(Names::pattern);
-    // The log is in the same tables as in the source, or where raftlog finds it by itself.
+    // The target uses either the source's tables or tables that raftlog detects without flags.
     let has_same_tables = arguments.to != Format::Redb || sink.redb == source_tables;
     let tables = if has_same_tables { source_tables.clone() } else { RedbSchema::default() };
     let flags_fit_both = tables == source_tables;
@@ -297,7 +297,7 @@ fn next_commands(
 }
 
 /// Reports a copy that was made or planned, or the plan of a copy that failed. The exit code is 3
-/// if the source has a finding that did not stop the copy and was not accepted by name.
+/// if the source has a finding that did not stop the copy and is not listed in `--accept`.
 fn report(
     session: &Session,
     arguments: &Migrate,

@@ -57,7 +57,7 @@ pub fn run() -> ExitCode {
     ExitCode::from(guarded(|| run_with(arguments)).code())
 }
 
-/// Ends a panic with its own exit code, after unfinished targets were removed.
+/// Turns a panic into exit code 70. Unwinding removes unfinished targets on the way.
 fn guarded(run: impl FnOnce() -> Exit) -> Exit {
     catch_unwind(AssertUnwindSafe(run)).unwrap_or(Exit::Internal)
 }
@@ -71,7 +71,7 @@ fn run_with(arguments: Vec<OsString>) -> Exit {
     let color = color_before_parsing(&arguments);
     let mut session = Session::new(arguments, color);
     let ended = match parsed {
-        Err(error) => help_or_mistake(&session, &error),
+        Err(error) => print_help_or_usage_error(&session, &error),
         Ok(parsed) => match Interruption::install() {
             Ok(interruption) => {
                 session.interruption = interruption;
@@ -83,8 +83,8 @@ fn run_with(arguments: Vec<OsString>) -> Exit {
     ended.unwrap_or_else(|failure| session.print_failure(&failure))
 }
 
-/// Prints the help or the version if the arguments ask for it, and otherwise the mistake in them.
-fn help_or_mistake(session: &Session, error: &clap::Error) -> Result<Exit> {
+/// Prints the help or the version if it was requested, and otherwise the usage error.
+fn print_help_or_usage_error(session: &Session, error: &clap::Error) -> Result<Exit> {
     let paint = if error.use_stderr() { session.err } else { session.out };
     let text = error.render();
     let text = if paint.is_colored() { text.ansi().to_string() } else { text.to_string() };

@@ -23,7 +23,7 @@ use crate::store::{
 use crate::vfs::OpenMode;
 
 impl Session {
-    /// Opens the store at `path`, and waits for its lock as long as `--lock-timeout` says.
+    /// Opens the store at `path`, and waits for its lock for up to `--lock-timeout`.
     pub fn open(&self, path: &Path, options: &OpenOptions) -> Result<Opened, StoreError> {
         let opened = self.retry_while_locked(is_locked, |lock_timeout| {
             let options = OpenOptions { lock_timeout, ..options.clone() };
@@ -130,7 +130,7 @@ impl Session {
             findings.add(fault);
             let repair_command =
                 advice::salvage_command(&self.context(path), format.as_deref(), &findings);
-            // The advice to give the log up comes after the command that may save it.
+            // Put the `repair` command before the advice to abandon the log.
             let gives_up = |hint: &String| hint == NO_LOG_LEFT;
             let at = failure.hints.iter().position(gives_up).unwrap_or(failure.hints.len());
             failure.hints.splice(at..at, repair_command);
@@ -156,7 +156,7 @@ impl Session {
         }
     }
 
-    /// Says why the format of a source was recognised, with `--verbose`.
+    /// With `--verbose`, prints how the format of a source was recognised.
     pub fn print_evidence(&self, source: &Source) {
         let path = words::harmless(&source.path);
         for evidence in source.evidence.iter().filter(|_| self.flags.messages.verbose) {

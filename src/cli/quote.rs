@@ -10,8 +10,7 @@ use crate::vfs::os::OsFs;
 pub use crate::store::{quoted, quoted_path};
 
 /// The quoted path for a file that a suggested command creates: `path` with `suffix` at its end. If
-/// there is such a file already, the path also gets a number. Otherwise the command would fail or
-/// overwrite that file.
+/// that file exists, a number is added so that the command neither fails nor overwrites it.
 pub fn new_path(path: &Path, suffix: &str) -> String {
     quoted_path(&unused_name(&OsFs, path, suffix))
 }
@@ -25,7 +24,7 @@ pub fn group_flag(group: Option<&GroupId>) -> String {
     }
 }
 
-/// The flags that say where the log is in a redb file.
+/// The flags that locate the log in a redb file.
 pub const REDB_FLAGS: [&str; 6] = [
     "--redb-schema",
     "--redb-logs-table",

@@ -1,5 +1,5 @@
-//! `recover`: plans how a cluster goes on after it lost a majority of its voters, and writes the
-//! `peers.json` that tells the remaining server the new members of the cluster.
+//! `recover`: plans the recovery of a cluster that lost a majority of its voters, and writes the
+//! `peers.json` that gives the surviving server its new membership.
 
 use std::path::Path;
 

@@ -89,7 +89,7 @@ pub fn schema(session: &Session, command: &str) -> Result<Exit> {
     session.print_text(&text)
 }
 
-// Completions and manual pages are files of the repository. A test checks that they match the
+// Completions and manual pages are checked into the repository. A test checks that they match the
 // command tree.
 
 pub fn completions(session: &Session, shell: Shell) -> Result<Exit> {
@@ -132,7 +132,7 @@ pub fn man(session: &Session, dir: &Path) -> Result<Exit> {
     session.print_text(&names)
 }
 
-/// New files are private, but a manual is for everybody.
+/// raftlog creates files for their owner only, but manual pages must be world-readable.
 fn make_readable(session: &Session, path: &Path, mode: u32) -> io::Result<()> {
     let modified_unix_ns = session.fs.metadata(path)?.modified_unix_ns;
     session.fs.set_attributes(path, mode, modified_unix_ns)

@@ -55,7 +55,7 @@ fn repair(session: &Session, arguments: &Arguments, answer: &mut Answer<Repair>)
         failure
     })?;
     // `repair::run` sees only the log. Add the errors that its data directory shows, for example
-    // that no server looks for a log at this place.
+    // that the log is not where its server expects it.
     for fault in &description.faults {
         if fault.severity == Severity::Error && !repair.beside.contains(fault) {
             repair.beside.push(fault.clone());
@@ -138,9 +138,9 @@ fn command_for_lost_entries(
     ))
 }
 
-/// Commands that check the result. If the result is whole, they first put it in the place of the
-/// source. They also do this if the result needs the snapshots beside the source, because `verify`
-/// would not see these snapshots elsewhere.
+/// The commands to run after a repair, usually ending with `verify`. They first replace the source
+/// with the result if the result is complete, or if it depends on snapshots or a database beside
+/// the source, which `verify` would not find elsewhere.
 fn next_steps(
     session: &Session,
     arguments: &Arguments,
@@ -206,7 +206,8 @@ fn next_steps(
     next
 }
 
-/// Says which files beside the log were not copied, because `repair` copies the log alone.
+/// The report line about files beside the log that were not copied, because `repair` copies the log
+/// alone.
 fn files_beside(
     session: &Session,
     description: &Description,

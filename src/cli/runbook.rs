@@ -38,7 +38,7 @@ pub fn run(session: &Session, arguments: &Runbook) -> Result<Exit> {
     session.print_text(&runbook::render(arguments.name, &arguments.nodes, render, &command))
 }
 
-/// Prints the strays: files that lie where a node keeps its log, but do not belong to the node. A
+/// Prints the strays: files that are at the path of a node's log, but do not belong to the node. A
 /// script reads one path per line.
 fn list_strays(session: &Session, arguments: &Runbook, places: Places<'_>) -> Result<Exit> {
     let session = session.with_flags(&StoreArgs {

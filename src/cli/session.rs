@@ -42,7 +42,7 @@ pub struct Session {
     started: Duration,
 }
 
-/// What a command has found, if it prints one result and not a stream of lines. The command fills
+/// The output of a command that prints one result rather than a stream of lines. The command fills
 /// it in as it goes, so that the JSON of a command that fails still names its sources.
 pub struct Answer<R> {
     pub sources: Sources,
@@ -95,7 +95,7 @@ impl Session {
         Session { flags: flags.clone(), ..self.clone() }
     }
 
-    /// The same session for a command that reads a fastlog and its archive as one log.
+    /// As [`Session::with_flags`], for a command that reads a fastlog and its archive as one log.
     pub fn with_archives(&self, flags: &StoreArgs) -> Session {
         Session { with_archives: true, ..self.with_flags(flags) }
     }
@@ -112,7 +112,7 @@ impl Session {
         OpenOptions { reading: given.reading, alone: given.alone, ..self.open_options() }
     }
 
-    /// The data for hints about `path`.
+    /// The context for building hints about `path`.
     pub fn context(&self, path: &Path) -> Context {
         Context {
             arguments: self.arguments.clone(),
@@ -141,7 +141,7 @@ impl Session {
     }
 
     /// Repeats `attempt` while it fails because of a lock. Ends early after a signal, or when the
-    /// time of `--lock-timeout` is over. Each attempt gets the time that it may wait.
+    /// time of `--lock-timeout` is over. `attempt` receives how long it may wait for the lock.
     pub fn retry_while_locked<T, E>(
         &self,
         is_locked: impl Fn(&E) -> bool,
@@ -173,8 +173,8 @@ impl Session {
         stdin().read_line(&mut answer).is_ok() && matches!(answer.trim(), "y" | "Y" | "yes")
     }
 
-    /// Runs a command that prints one result, not a stream of lines, and returns how the program
-    /// ends. `job` fills in the answer.
+    /// Runs a command that prints one result, not a stream of lines, and returns the exit code.
+    /// `job` fills in the answer.
     pub fn run<R: Serialize>(
         &self,
         command: &'static str,
@@ -183,8 +183,8 @@ impl Session {
         self.flags.output.refuse_stream(command)?;
         let mut answer = Answer::new(Sources::None);
         if let Err(failure) = job(&mut answer) {
-            // A mistake on the command line is reported on standard error only. These three
-            // commands have always printed it in their JSON too, and scripts may read it there.
+            // A usage error is reported on standard error only, except that these three commands
+            // also put it into their JSON, where existing scripts may read it.
             let is_in_json = matches!(command, "backup" | "bench" | "recover");
             if failure.kind == Kind::Usage && !is_in_json {
                 return Err(failure);
@@ -195,12 +195,12 @@ impl Session {
         Ok(self.print(command, answer))
     }
 
-    /// Prints a text that is all that the command has to say.
+    /// Prints `text` as the command's entire output.
     pub fn print_text(&self, text: &str) -> Result<Exit> {
         Ok(self.exit_after(write_out(text), Exit::Ok))
     }
 
-    /// Turns an error of the system into a failure. `action` is what was tried with `path`.
+    /// Turns an I/O error into a failure. `action` is what was tried with `path`.
     pub fn failed(
         &self,
         action: &'static str,
@@ -209,7 +209,7 @@ impl Session {
         move |error| advice::for_io(&IoError::new(action, path, error), &self.context(path))
     }
 
-    /// Prints a failure on standard error alone, and returns how the program ends.
+    /// Prints a failure on standard error only, and returns its exit code.
     pub fn print_failure(&self, failure: &Failure) -> Exit {
         tell(&failure.text(self.err));
         failure.kind.exit()
@@ -257,7 +257,7 @@ impl Session {
         self.exit_after(written, exit)
     }
 
-    /// Says how long the command took, with `--verbose`.
+    /// With `--verbose`, prints how long the command took.
     pub fn print_duration(&self) {
         if self.flags.messages.verbose {
             tell(&format!("took {}\n", words::duration(self.elapsed_ms())));
@@ -283,17 +283,17 @@ impl Session {
         document(&envelope)
     }
 
-    /// The command with which root gives `target` to the owner of `source`. `None` if `target`
-    /// already has this owner.
+    /// The `chown` command that gives `target` the owner of `source`. `None` if `target` already
+    /// has this owner.
     pub fn chown_hint(&self, source: &Path, target: &Path) -> Option<String> {
-        // If an owner cannot be read, there is no command. The target is complete, so this is no
+        // If an owner cannot be read, there is no command. The target is complete, so this is not a
         // failure.
         let owner = missing_owner(self.fs.as_ref(), source, target).ok()??;
         Some(chown_command(owner, target))
     }
 
-    /// How the program ends after writing to standard output: with `exit`, unless writing failed or
-    /// the reader left early, as `head` does.
+    /// The exit code after writing to standard output: `exit`, unless writing failed or the reader
+    /// left early, as `head` does.
     pub fn exit_after(&self, written: Result<(), Stopped>, exit: Exit) -> Exit {
         match written {
             Ok(()) => exit,
@@ -366,7 +366,7 @@ impl OutputArgs {
         self.json || self.format == Some(Shape::Json)
     }
 
-    /// Refuses the shapes of a stream, for a command that prints one result.
+    /// Refuses `--output jsonl` and `csv` for a command that prints one result.
     pub fn refuse_stream(self, command: &str) -> Result<()> {
         if !matches!(self.format, Some(Shape::Jsonl | Shape::Csv)) {
             return Ok(());

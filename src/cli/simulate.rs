@@ -51,7 +51,7 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
     });
     let ((outcome, text), source) = match done {
         Ok(done) => done,
-        // Mistakes on the command line are reported on standard error only, never as JSON.
+        // Usage errors are reported on standard error only, never as JSON.
         Err(failure) if !is_json || failure.kind == Kind::Usage => return Err(failure),
         Err(failure) => {
             let exit = session.print_failure(&failure);
@@ -59,8 +59,8 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
             return Ok(session.exit_after(write_out(&document(&failed)), exit));
         }
     };
-    // A signal decides the exit code first, then broken promises, which are errors. Hazards are
-    // warnings, and count only with `--strict`.
+    // A signal takes precedence over broken promises, which are errors. Hazards (losses that a
+    // level allows but that are dangerous) are warnings, and matter only with `--strict`.
     let worst = outcome.findings.iter().map(|finding| finding.severity).max();
     let exit = match (session.interruption.exit(), worst) {
         (Some(exit), _) => exit,

@@ -1,4 +1,4 @@
-//! `verify`: judges stores and archives, and suggests the next step for the worst one.
+//! `verify`: checks stores and archives, and suggests the next step for the worst one.
 
 use std::cmp::Reverse;
 use std::io::{IsTerminal, stdin};
@@ -116,11 +116,11 @@ fn next_step(context: &Context, format: Option<&str>, judged: &Judged) -> Option
     if salvage.is_some() || !is_store || judged.exit == Exit::Ok {
         return salvage;
     }
-    let first = findings.kept().max_by_key(|fault| fault.severity)?;
+    let worst = findings.kept().max_by_key(|fault| fault.severity)?;
     // R114 is an incomplete write at the end of the log.
     let is_torn = findings.errors() == 0 && findings.count(Code::R114) > 0;
     let is_cured = |format: &Format| {
-        format.is_cured_by_copy(first.code) || is_torn && format.is_cured_by_copy(Code::R114)
+        format.is_cured_by_copy(worst.code) || is_torn && format.is_cured_by_copy(Code::R114)
     };
     let format = Format::ALL.into_iter().find(|one| Some(one.as_str()) == format);
     if let Some(format) = format.filter(is_cured) {
@@ -137,21 +137,21 @@ fn next_step(context: &Context, format: Option<&str>, judged: &Judged) -> Option
         let (log, new) = (quoted_path(&place.file), new_path(&place.file, ".new"));
         return Some(format!("raftlog migrate {log} {new} --to boltdb {flag}"));
     }
-    let view_flags = match (first.code, first.index) {
+    let view_flags = match (worst.code, worst.index) {
         // Faults of terms, vote, commit index and other values of the state.
         (Code::R105 | Code::R106 | Code::R113 | Code::R118 | Code::R125, _) => "--state".to_owned(),
         // Damaged or incomplete parts of files.
         (Code::R114 | Code::R115 | Code::R116 | Code::R119 | Code::R123, _) => {
             "--records".to_owned()
         }
-        // Leftover files (R117) and faults without an index are in no view.
+        // Leftover files (R117) and faults without an index do not appear in any view of `inspect`.
         (Code::R117, _) | (_, None) => return None,
         (_, Some(index)) => {
             let first = index.0.saturating_sub(1);
             format!("--entries --index {first}..{}", index.0.saturating_add(1))
         }
     };
-    let group = first.group.as_ref().filter(|group| group.name().is_some());
+    let group = worst.group.as_ref().filter(|group| group.name().is_some());
     let flags = context.redb_flags();
     if group.is_some_and(|group| !judged.groups.contains(group)) {
         return Some(format!("raftlog inspect {}{flags}", quoted_path(path)));
@@ -268,7 +268,7 @@ fn judge_tree(
     (path, source): (&Path, &mut Source),
 ) -> Result<Judged> {
     if is_stream(path) {
-        // The log in an archive has to be read in many places, but a stream can be read only once.
+        // Unpacking needs a second pass over the archive, but a stream can be read only once.
         let message = format!(
             "standard input holds {}; raftlog can check the log in it only if it is a file",
             foreign.words()

@@ -1,4 +1,4 @@
-//! Times as people type them.
+//! Parses the absolute and relative times that `--since` and `--until` accept.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ pub enum When {
     DateAndTime(DateTime),
     /// A date alone.
     Day(Date),
-    /// A time without a date: the latest moment at which a clock showed it.
+    /// A time without a date: its most recent occurrence, today or yesterday.
     Clock(Time),
     /// A time span, counted back from now.
     Ago(Span),
@@ -60,8 +60,8 @@ impl When {
         }
     }
 
-    /// The typed moment. For a day without a time, the moment at which the day begins. `now` is the
-    /// current time since 1970. `None` if the result is outside the years that a log can have.
+    /// Resolves to a timestamp; a day without a time resolves to its start. `now` is the current
+    /// time since 1970. `None` if the result is outside the years that a log can have.
     pub fn at(self, now: Duration) -> Option<Timestamp> {
         let seconds = i64::try_from(now.as_secs()).ok()?;
         let now = Timestamp::new(seconds, now.subsec_nanos().cast_signed()).ok()?;

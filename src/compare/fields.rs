@@ -1,5 +1,5 @@
-//! Decides which fields are compared: those that both formats can hold, without the ones that the
-//! operator ignores.
+//! Decides which fields `diff` compares: those that both formats can hold, without the ones that
+//! the operator ignores.
 
 use crate::compare::Error;
 use crate::model::{EntryFields, Field, StateDifference, StateFields};
@@ -14,7 +14,7 @@ pub(super) struct ComparedFields {
     /// out.
     ignored: Vec<String>,
     /// Whether both formats can hold values under any key in the state (the stable keys of
-    /// hashicorp/raft). Other formats hold only the values that they know.
+    /// hashicorp/raft). Other formats hold only a fixed set of keys.
     both_hold_any_key: bool,
     /// Fields that one of the formats cannot hold.
     not_comparable: Vec<&'static str>,

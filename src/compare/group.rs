@@ -22,9 +22,10 @@ pub(super) type Log<'scope> = Peekable<Ahead<'scope>>;
 pub(super) struct Side<'s> {
     pub(super) store: &'s dyn Store,
     pub(super) findings: Findings,
-    /// Whether a part of the store could not be read. Then the stores are not called identical.
+    /// Whether a part of the store could not be read. If so, the stores are never reported
+    /// identical.
     pub(super) unreadable: bool,
-    /// Whether the only log of the store, which has no name, is compared with a group of any name.
+    /// Whether the store's single unnamed log stands in for a group of any name.
     ignores_group_name: bool,
 }
 

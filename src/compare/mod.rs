@@ -34,7 +34,7 @@ impl Default for Options {
     }
 }
 
-/// What a comparison found.
+/// The result of [`diff`].
 #[derive(Clone, Debug)]
 pub struct Outcome {
     /// What `diff` prints in JSON as `result`.
@@ -52,7 +52,7 @@ pub struct Difference {
     pub identical: bool,
     /// The first field that differs.
     pub first_difference: Option<FirstDifference>,
-    /// What was counted in each group of either store.
+    /// The counts for each group of either store.
     pub groups: Vec<GroupDifference>,
     /// Fields that one of the formats cannot hold.
     pub not_comparable: Vec<String>,
@@ -75,7 +75,7 @@ pub struct FirstDifference {
     pub b: Option<String>,
 }
 
-/// What was counted in one group.
+/// The counts of common, missing and differing entries in one group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct GroupDifference {
     /// The group.

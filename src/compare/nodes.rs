@@ -1,8 +1,8 @@
 //! Compares the logs of the stopped nodes of a cluster: how far they agree, where they differ,
 //! which nodes could lead, and what may be committed.
 //!
-//! Each node is read twice. The first reading gives its members and its state, which show whether
-//! it belongs to the same cluster as the others. The second one compares the entries: all logs are
+//! Each node is read twice. The first pass reads its membership and state, which show whether it
+//! belongs to the same cluster as the others. The second pass compares the entries: all logs are
 //! read side by side in index order, each by its own thread, so memory does not grow with the
 //! length of the logs.
 //!
@@ -49,7 +49,7 @@ impl<'s> Node<'s> {
     }
 }
 
-/// A node that the operator gave: opened, or the reason why it cannot be read.
+/// A node named by the operator, with its opened store or the reason why it cannot be read.
 #[derive(Clone, Copy)]
 pub struct Given<'s> {
     /// Its path, as the operator gave it.
@@ -63,7 +63,7 @@ pub struct Given<'s> {
     pub is_clone: bool,
 }
 
-/// What a comparison of nodes found.
+/// The result of comparing nodes.
 #[derive(Clone, Debug)]
 pub struct Outcome {
     /// What `compare` prints in JSON as `result`.
@@ -84,7 +84,7 @@ pub struct Cluster {
     pub groups: Vec<GroupVerdict>,
     /// `majority_through` of the only group. Null if there are several groups.
     pub majority_through: Option<LogIndex>,
-    /// The worst conflict of all groups.
+    /// The first `impossible` conflict of any group, or else the first conflict.
     pub conflict: Option<Conflict>,
     /// Fields of entries that were not compared, because the format of some node cannot hold them.
     pub not_comparable: Vec<String>,
@@ -120,8 +120,8 @@ pub struct NodeView {
     /// The first index at which this log and another one both have an entry. Below it, nothing
     /// could be compared.
     pub compared_from: Option<LogIndex>,
-    /// The first index with another entry than on most nodes. If two entries are on equally many
-    /// nodes, the one with the higher term counts.
+    /// The first index at which its entry differs from that of most nodes. A tie goes to the entry
+    /// with the higher term.
     pub differs_from: Option<LogIndex>,
     /// Term of its own entry there.
     pub differs_term: Option<Term>,
@@ -147,7 +147,7 @@ pub struct NodeView {
     pub recovery: Option<String>,
     /// Entries that may be committed and that it lacks.
     pub lacks: Vec<IndexRange>,
-    /// If the node has no vote: entries at its end that no given voter has. Otherwise null.
+    /// For a non-voter: entries at the end of its log that no given voter has. Otherwise null.
     pub alone: Option<IndexRange>,
     /// Why it was not judged; null if it was.
     pub left_out: Option<LeftOut>,
@@ -159,23 +159,23 @@ pub struct NodeView {
 /// Why a node cannot lead.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct WhyNot {
-    /// The reason as a word.
+    /// The category of the reason.
     pub kind: WhyNotKind,
     /// The reason as a sentence.
     pub reason: String,
 }
 
-/// Why a node cannot lead, as a word.
+/// The kinds of reasons why a node cannot lead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum WhyNotKind {
     /// Its server does not start on its files, or cannot append to its log.
     Fault,
-    /// A `peers.json` gives it other members than the other nodes have.
+    /// A `peers.json` gives it a different membership from the other nodes.
     OtherMembers,
     /// It does not vote.
     NoVote,
-    /// Nothing says which member it is, and it could be one without a vote.
+    /// Its identity is unknown, and it could be a non-voter.
     UnknownMember,
     /// Its log is empty. If it had entries, it forgot what it had acknowledged.
     Empty,
@@ -190,25 +190,25 @@ pub enum WhyNotKind {
 /// Why a node was not judged.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct LeftOut {
-    /// The reason as a word.
+    /// The category of the reason.
     pub kind: LeftOutKind,
     /// The reason as a sentence.
     pub reason: String,
 }
 
-/// Why a node was not judged, as a word.
+/// The kinds of reasons why a node was not judged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum LeftOutKind {
     /// It cannot be read.
     Unreadable,
-    /// It belongs to another cluster than most of the nodes.
+    /// It belongs to a different cluster from most of the nodes.
     OtherCluster,
     /// It is a copy of a node that was judged, or an older state of it.
     Copy,
 }
 
-/// What the nodes together say about one group.
+/// The conclusions about one group, drawn from all nodes.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 pub struct GroupVerdict {
     /// The group.

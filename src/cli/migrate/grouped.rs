@@ -87,8 +87,8 @@ pub(super) fn migrate(
     Ok(())
 }
 
-/// The stores and the target that the command line names. `--group-of` takes all words that follow
-/// it. The last of these words is the target, unless the target is given elsewhere.
+/// The stores and the target that the command line names. `--group-of` consumes all arguments that
+/// follow it. The last of them is the target, unless the target is given elsewhere.
 fn inputs(arguments: &Migrate) -> Result<(Vec<Input>, PathBuf)> {
     let wrong = |message: String| {
         let hint = "raftlog migrate --to fastlog --group-of a=PATH b=PATH DST";
@@ -175,8 +175,8 @@ fn path_of_error<'m>(error: &migrate::Error, inputs: &'m [Input]) -> &'m Path {
         migrate::Error::Store(StoreError::Fault(fault)) => fault.group.as_ref(),
         _ => None,
     };
-    // If a store has several groups, the target calls them `name/group`, with the name of the
-    // store.
+    // If a store has several groups, the target calls them `NAME/group`, where NAME comes from
+    // `--group-of`.
     let has_group = |(name, _): &&Input| {
         let rest = name.name().and_then(|name| group?.name()?.strip_prefix(name));
         rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
@@ -218,7 +218,7 @@ fn note_same_members(stores: &[(GroupId, Box<dyn Store>)], notes: &mut Notes) {
     }
 }
 
-/// Whether two logs have the same entries at the end of the range that both have. Entries without
+/// Whether two logs have the same entries at the end of their common index range. Entries without
 /// payload prove nothing, because clusters that were started alike have the same ones.
 fn is_copy(one: &dyn Store, other: &dyn Store) -> Result<bool, StoreError> {
     /// Number of entries that are compared.

@@ -63,11 +63,11 @@ const ALL: [TargetJob; 10] = [
         // The id of the log, "simulated crash.", in hexadecimal.
         target: "/made/73696d756c617465642063726173682e/00000001.seg",
         prepare: compact,
-        run: |fs| open_purged(fs)?.purge().map(drop).map_err(message),
+        run: |fs| open_purged(fs)?.purge().map(drop).map_err(error_text),
     },
 ];
 
-/// Reads a word of `--jobs`: the name of a job, or `none`.
+/// Parses a value of `--jobs`: the name of a job, or `none`.
 pub fn job_or_none(text: &str) -> Result<Option<TargetJob>, String> {
     let found = ALL.into_iter().find(|job| job.name == text);
     if found.is_none() && text != "none" {
@@ -85,7 +85,7 @@ const fn migration(name: &'static str, run: fn(&SimFs) -> Result<(), String>) ->
     TargetJob { name, source: LOG, target: TARGET, prepare: |_| Ok(()), run }
 }
 
-fn message(error: impl Display) -> String {
+fn error_text(error: impl Display) -> String {
     error.to_string()
 }
 
@@ -95,9 +95,9 @@ fn shared(fs: &SimFs) -> Arc<dyn Fs> {
 
 fn migrate(fs: &SimFs, source: &str, to: Format, target: &str) -> Result<(), String> {
     let (fs, clock, path) = (shared(fs), SimClock::new(), Path::new(source));
-    let opened = open(&fs, &clock, path, &OpenOptions::default()).map_err(message)?;
+    let opened = open(&fs, &clock, path, &OpenOptions::default()).map_err(error_text)?;
     let target =
-        Target::check(Arc::clone(&fs), Path::new(target), REPLACE_PARTIAL).map_err(message)?;
+        Target::check(Arc::clone(&fs), Path::new(target), REPLACE_PARTIAL).map_err(error_text)?;
     let options = migrate::Options {
         allow_loss: LossName::ALL.to_vec(),
         accept: ACCEPTABLE.to_vec(),
@@ -106,7 +106,7 @@ fn migrate(fs: &SimFs, source: &str, to: Format, target: &str) -> Result<(), Str
     let source = migrate::Source { store: opened.store.as_ref(), path, snapshots: None };
     let targets = RealTargets { fs: &fs, clock: &clock };
     let done = migrate::run(source, target, &options, &targets, &clock, &mut Unobserved);
-    done.map(drop).map_err(message)
+    done.map(drop).map_err(error_text)
 }
 
 fn back_up(fs: &SimFs, archive: &str) -> Result<(), String> {
@@ -116,8 +116,8 @@ fn back_up(fs: &SimFs, archive: &str) -> Result<(), String> {
         created_unix_s: 1,
         replace_partial: REPLACE_PARTIAL,
     };
-    // `backup` asks for a verdict on the log. This one skips the checks, because they write
-    // nothing.
+    // `backup` asks for a verdict on the log. Skip the checks: they write nothing, so they do not
+    // matter for power cuts.
     let mut judge = |_: &Opened, _: &mut dyn Observer| {
         ControlFlow::Continue(Verdict::of(Level::Full, &Findings::default()))
     };
@@ -125,54 +125,54 @@ fn back_up(fs: &SimFs, archive: &str) -> Result<(), String> {
     let (fs, clock, path) = (shared(fs), SimClock::new(), Path::new(LOG));
     let done =
         backup::backup(&fs, &clock, path, destination, &options, &mut judge, &mut Unobserved);
-    done.map(drop).map_err(message)
+    done.map(drop).map_err(error_text)
 }
 
 fn restore(fs: &SimFs) -> Result<(), String> {
     let (source, options) = (backup::Source::File(BACKUP.into()), RestoreOptions::default());
     let target = Path::new(TARGET);
     let done = backup::restore(&shared(fs), source, target, options, &mut Unobserved);
-    done.map(drop).map_err(message)
+    done.map(drop).map_err(error_text)
 }
 
 /// Copies the log to a redb file, and changes a byte of an entry there.
 fn break_redb(fs: &SimFs) -> Result<(), String> {
     migrate(fs, LOG, Format::Redb, REDB)?;
-    let file = fs.open(Path::new(REDB), OpenMode::ReadWrite).map_err(message)?;
-    let mut bytes = vec![0; usize::try_from(file.size().map_err(message)?).map_err(message)?];
-    read_exact_at(file.as_ref(), 0, &mut bytes).map_err(message)?;
+    let file = fs.open(Path::new(REDB), OpenMode::ReadWrite).map_err(error_text)?;
+    let mut bytes = vec![0; usize::try_from(file.size().map_err(error_text)?).map_err(error_text)?];
+    read_exact_at(file.as_ref(), 0, &mut bytes).map_err(error_text)?;
     // The workload fills each payload with one byte from this range. Nothing else in a small file
     // repeats such a byte eight times.
     let is_payload = |part: &[u8]| {
         part.first().is_some_and(|byte| (0xd1..0xf0).contains(byte) && part == [*byte; 8])
     };
     let at = bytes.windows(8).position(is_payload).ok_or("the file has no entry")?;
-    file.write_at(at as u64 + 3, &[0]).and_then(|()| file.sync()).map_err(message)
+    file.write_at(at as u64 + 3, &[0]).and_then(|()| file.sync()).map_err(error_text)
 }
 
 /// Copies the log, appends to the copy until it begins another segment, and compacts it.
 fn compact(fs: &SimFs) -> Result<(), String> {
-    keep(&fs.disk(), Path::new(LOG), fs, Path::new(PURGED)).map_err(message)?;
+    keep(&fs.disk(), Path::new(LOG), fs, Path::new(PURGED)).map_err(error_text)?;
     let (log, group) = (open_purged(fs)?, GroupNo(1));
     let mut index = log.state(group).and_then(|state| state.bounds).ok_or("no entries")?.last();
-    let term = log.read(group, index).map_err(message)?.ok_or("no entry")?.term;
+    let term = log.read(group, index).map_err(error_text)?.ok_or("no entry")?.term;
     // Segments have 16 KiB, so three entries of 9 KiB need more than one.
     for _ in 0..3 {
         index = index.next().ok_or("no index")?;
         let mut batch = Batch::new();
-        batch.append(group, &[Entry::command(index, term, &[0; 9 << 10])]).map_err(message)?;
-        log.write(batch).map_err(message)?;
+        batch.append(group, &[Entry::command(index, term, &[0; 9 << 10])]).map_err(error_text)?;
+        log.write(batch).map_err(error_text)?;
     }
     let mut batch = Batch::new();
     batch.compact(group, LogId { index, term }, AppliedAndSynced::through(index));
-    log.write(batch).and_then(|()| log.close()).map_err(message)
+    log.write(batch).and_then(|()| log.close()).map_err(error_text)
 }
 
 fn open_purged(fs: &SimFs) -> Result<FastLog, String> {
     let (segment_bytes, stepping) = (Some(16 << 10), Stepping::Caller);
     let options = fastlog::Options { segment_bytes, stepping, ..fastlog::Options::default() };
     let options = options.with_archive(Arc::new(ArchiveDir::on(shared(fs), "/made")));
-    options.open(shared(fs), Arc::new(SimClock::new()), Path::new(PURGED)).map_err(message)
+    options.open(shared(fs), Arc::new(SimClock::new()), Path::new(PURGED)).map_err(error_text)
 }
 
 fn repair(fs: &SimFs) -> Result<(), String> {
@@ -180,9 +180,9 @@ fn repair(fs: &SimFs) -> Result<(), String> {
     let source = Path::new(REDB);
     let Damaged { salvage, snapshots, .. } =
         open_damaged(&fs, &clock, source, &OpenOptions::default(), &mut unwatched)
-            .map_err(message)?;
+            .map_err(error_text)?;
     let target =
-        Target::check(Arc::clone(&fs), Path::new(TARGET), REPLACE_PARTIAL).map_err(message)?;
+        Target::check(Arc::clone(&fs), Path::new(TARGET), REPLACE_PARTIAL).map_err(error_text)?;
     let job = repair::Job {
         salvage: salvage.as_ref(),
         snapshots: snapshots.as_ref(),
@@ -192,5 +192,5 @@ fn repair(fs: &SimFs) -> Result<(), String> {
         fs: &fs,
         clock: &clock,
     };
-    repair::run(job, source, &mut Unobserved).map(drop).map_err(message)
+    repair::run(job, source, &mut Unobserved).map(drop).map_err(error_text)
 }

@@ -45,7 +45,7 @@ pub(super) fn run(
     let (mut done, mut complete) = (0, true);
     let mut watch = session.watch();
     let started = Event::Started { phase, total_bytes: None, total_entries: Some(count) };
-    // Whether to stop is asked again after each child.
+    // A request to stop can be ignored here, because the observer is asked again after each child.
     let _asked_again = watch.on(&started);
     while done < count {
         let round = rounds.next_round();
@@ -98,7 +98,7 @@ enum Ended {
     ByItself(String),
 }
 
-/// Starts a child, and kills it after the time that `round` gives it.
+/// Starts a child, and kills it after `round.after`.
 fn start_and_kill(session: &Session, round: &Round, dir: &Path) -> Result<Ended, IoError> {
     let program = std::env::current_exe().map_err(|error| IoError::new("find", dir, error))?;
     let failed = |action: &'static str| {

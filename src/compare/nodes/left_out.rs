@@ -10,9 +10,9 @@ use crate::node::{Evidence, Identity, Log, Membership, Node};
 use crate::store::{Product, Whose};
 
 /// For each node, the reason why it is left out of the comparison; `None` if it is compared. A node
-/// is left out if it belongs to another cluster than most nodes, or if it is a copy of another
-/// node, because a copy must not count for a majority. Most logs do not say which node they belong
-/// to. Such a log counts as a copy if it has the same bytes as another log and lists the members.
+/// is left out if it belongs to a different cluster from most nodes, or if it is a copy of another
+/// node, because a copy must not count for a majority. Most logs do not record their node's id.
+/// Such a log counts as a copy if it contains a membership and has the same bytes as another log.
 pub(super) fn left_out(nodes: &[Option<Node>], given: &[Given<'_>]) -> Vec<Option<LeftOut>> {
     let mut clusters: Vec<Vec<usize>> = Vec::new();
     for (at, node) in nodes.iter().enumerate() {
@@ -83,14 +83,14 @@ fn last_state(node: &Node) -> (Option<Term>, Option<(Term, LogIndex)>) {
     node.logs.iter().map(|log| (log.state.hard.term, log.recency())).max().unwrap_or_default()
 }
 
-/// The id of a node, if its files or the name of its directory say it.
+/// The id of a node, if its files or the name of its directory reveal it.
 fn member_id(node: &Node) -> Option<&str> {
     let identity = node.identity.as_ref()?;
     (identity.evidence != Evidence::OnlyMember).then_some(&identity.id)
 }
 
-/// The sentence that says why `node` is left out: it is the same node as `known`, which is at
-/// `path`. `why` says how raftlog knows that, and `is_equal` whether both logs have the same bytes.
+/// The message for a `node` that is left out as a copy of `known`, which is at `path`. `why` is the
+/// evidence, and `is_equal` is set if both logs have the same bytes.
 fn copy_reason((node, is_equal): (&Node, bool), known: &Node, path: &str, why: &str) -> String {
     if is_equal {
         return format!("a copy of node {path}");
@@ -108,8 +108,8 @@ fn copy_reason((node, is_equal): (&Node, bool), known: &Node, path: &str, why: &
     )
 }
 
-/// How raftlog knows that `a` and `b` are the same node: by their ids, or by the paths of their
-/// logs. `None` if nothing shows that they are.
+/// Describes the evidence, if any, that `a` and `b` are the same node: their ids, or the paths of
+/// their logs.
 fn same_node_evidence([(a, given_a), (b, given_b)]: [(&Node, &Given<'_>); 2]) -> Option<String> {
     if let Some((id, _)) = member_id(a).zip(member_id(b)).filter(|(a, b)| a == b) {
         let is_proven = a.identity.as_ref().is_some_and(Identity::is_proven);
@@ -141,7 +141,8 @@ fn are_of_different_clusters(a: &Node, b: &Node) -> bool {
 
 /// Whether the members in two logs show that they belong to different clusters.
 fn have_other_members(a: &Log, b: &Log) -> bool {
-    // The first entry names the first members, and is the same on all nodes of a cluster.
+    // The first entry lists the initial members (the founders), and is the same on all nodes of a
+    // cluster.
     if let (Some(a), Some(b)) = (&a.founders, &b.founders) {
         return a.since.index == b.since.index && !a.means_same(b);
     }
@@ -208,9 +209,10 @@ fn other_cluster_reason(node: &Node, chosen: &Node, chosen_path: &str) -> String
 /// Two stores that cannot be two nodes of one cluster, by their positions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unfit {
-    /// Both are logs of the same member, whose id comes last. A copy must not count for a majority.
+    /// Both are logs of the same member, whose id is the third field. A copy must not count for a
+    /// majority.
     OneMember(usize, usize, u64),
-    /// They are members of different clusters, whose ids come last.
+    /// They are members of different clusters, whose ids are the third field.
     OtherClusters(usize, usize, [u64; 2]),
 }
 

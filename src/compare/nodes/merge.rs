@@ -106,7 +106,7 @@ impl<'n> Lane<'n> {
         }
     }
 
-    /// Notes that the log agrees through `index`, unless an earlier entry differs or is unproven.
+    /// Records that the log agrees through `index`, unless an earlier entry differs or is unproven.
     fn extend_agreement(&mut self, index: LogIndex) {
         if self.agrees && !self.is_unproven {
             self.agrees_through = Some(index);
@@ -125,8 +125,8 @@ pub(super) struct LogMerge<'n> {
     diverged_pairs: Vec<Vec<bool>>,
     has_conflict: bool,
     pub(super) diverged: Option<Conflict>,
-    /// The first place where most nodes have an older entry than another node: the newer term, and
-    /// which nodes have the older entry.
+    /// At the first index where the most common entry has a lower term than another node's entry:
+    /// that higher term, and which nodes have the common entry.
     pub(super) outvoted: Option<(Term, Vec<bool>)>,
     pub(super) impossible: Option<Conflict>,
     /// How the payload of a membership entry is encoded.
@@ -282,9 +282,9 @@ impl<'n> LogMerge<'n> {
         self.previous = Some(index);
     }
 
-    /// Returns the entry that most nodes have, and marks these nodes in `has_common_entry`. If
-    /// several entries are on equally many nodes, the one with the highest term counts. If a
-    /// snapshot says which term was committed at this index, only entries of that term count.
+    /// Returns the entry that most nodes have, and marks these nodes in `has_common_entry`. A tie
+    /// goes to the highest term. If a snapshot ends at this index, only entries of its term are
+    /// candidates.
     fn find_common_entry<'r>(
         &mut self,
         index: LogIndex,
@@ -324,8 +324,8 @@ impl<'n> LogMerge<'n> {
         of_lanes.filter(|_| self.fields.terms)
     }
 
-    /// Compares the entries of every two nodes. If the snapshot of a node ends at this index, also
-    /// compares its term with the entries of the other nodes.
+    /// Compares the entries of each pair of nodes. If the snapshot of a node ends at this index,
+    /// also compares its term with the entries of the other nodes.
     fn compare_pairs(&mut self, index: LogIndex, row: &[Option<Entry>]) {
         for (a, entry_a) in row.iter().enumerate() {
             let Some(entry_a) = entry_a else { continue };
