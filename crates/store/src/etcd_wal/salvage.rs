@@ -1,4 +1,4 @@
-//! Copies the sound part of a damaged etcd log, byte for byte.
+//! Repairs a damaged etcd log by copying its sound (undamaged) part, byte for byte.
 //!
 //! The checksum of each record is computed over all records before it, so records after the first
 //! damage are not copied. An interrupted write at the end is cut off, as etcd itself would do.
@@ -43,7 +43,7 @@ const COPY_BYTES: usize = 1 << 20;
 /// A damaged log, opened to copy its sound part.
 pub struct EtcdWalSalvage {
     files: Vec<StoreFile>,
-    /// The sound part, opened as a separate log; `None` if nothing is left.
+    /// The undamaged part, opened as a separate log; `None` if nothing is left.
     sound: Option<EtcdWalStore>,
     salvaged: Salvaged,
     /// Segments that are not copied, because a snapshot covers them or because they belong to
@@ -53,9 +53,9 @@ pub struct EtcdWalSalvage {
     mended: Vec<Place>,
     /// Names of `.snap` files that are newer than the copy.
     set_aside: Vec<String>,
-    /// The key-value store, if it has applied entries after the last one of the copy.
+    /// Set if etcd's key-value store has applied entries beyond the end of the copy.
     outrun: Option<Outrun>,
-    /// The lock. While it is held, no server can write.
+    /// Keeps the server from writing while the log is read.
     _lock: Option<Box<dyn Held>>,
 }
 
@@ -125,9 +125,9 @@ impl EtcdWalSalvage {
             salvaged.open_begin = misses_first_entries(fs.as_ref(), dir, sound, applied)?;
             let ahead = database.and_then(|database| sound.fault_of_database(&database));
             let own = sound.opening_faults().iter().filter(|fault| !is_damage(fault)).cloned();
-            // These errors are no damage. The copy has them too.
-            let odd = ahead.into_iter().chain(own);
-            salvaged.odd.extend(odd.filter(|fault| fault.severity == Severity::Error));
+            // These errors are not caused by damage, so the copy has them too.
+            let inherited = ahead.into_iter().chain(own);
+            salvaged.odd.extend(inherited.filter(|fault| fault.severity == Severity::Error));
         }
         let last_entry = sound.as_ref().and_then(EtcdWalStore::bounds).map(IndexRange::last);
         if damaged.is_some() || may_lose_end || outrun.is_some() {
@@ -189,7 +189,7 @@ struct Damage {
 struct AfterSnapshot {
     /// Last index that the snapshot covers.
     start: LogIndex,
-    /// Position of the first copied segment.
+    /// Position of the first copied segment in the list of segments.
     first_segment: usize,
     /// The next damage, where the copied part ends.
     damaged: Option<Spot>,
@@ -197,8 +197,8 @@ struct AfterSnapshot {
 }
 
 impl AfterSnapshot {
-    /// Creates the note about the segments before the copy. Damage in them loses nothing, so it
-    /// becomes a warning in `salvaged`.
+    /// Returns a note about the leading segments that are not copied. Damage in them loses nothing,
+    /// so its faults in `salvaged` are lowered to warnings.
     fn describe_uncopied(&self, files: &[StoreFile], salvaged: &mut Salvaged) -> Option<Fault> {
         let covered = files.get(..self.first_segment)?;
         for fault in &mut salvaged.dropped {
@@ -223,8 +223,8 @@ impl AfterSnapshot {
     }
 }
 
-/// The number of segments in the part of the log up to `cut`. A segment of which only the checksum
-/// would remain is not counted, because etcd never leaves one like that.
+/// The number of segments in the part of the log up to `cut`. A segment that would keep only its
+/// leading checksum record is not counted, because etcd never leaves such a segment behind.
 fn segments_up_to(cut: Spot) -> usize {
     cut.file + usize::from(cut.offset_bytes > CHECKSUM_FRAME_BYTES)
 }
@@ -238,7 +238,7 @@ struct Reader<'r, 'w> {
 }
 
 impl Reader<'_, '_> {
-    /// Records the faults of the whole log.
+    /// Adds the faults of the whole log to `salvaged`, and summarises the damage.
     fn find_damage(&mut self, whole: &EtcdWalStore) -> Damage {
         let end = whole.end();
         // Warnings about the end of the log mean that later records may be lost. They do not prove
@@ -254,8 +254,8 @@ impl Reader<'_, '_> {
             .filter(|fault| is_interrupted_write(fault) || is_damage(fault) || warns_of_loss(fault))
             .collect();
         let missing_next_segment = whole.missing_next_segment();
-        // etcd syncs the first records of a segment before it gives the file its name. So an empty
-        // segment has lost them.
+        // etcd syncs the first records of a segment before it gives the file its name. An empty
+        // segment must therefore have lost records.
         let newest_is_empty = end.offset_bytes <= CHECKSUM_FRAME_BYTES;
         let may_lose_end =
             newest_is_empty || missing_next_segment.is_some() || faults.iter().any(warns_of_loss);
@@ -323,7 +323,7 @@ impl Reader<'_, '_> {
             let marker = store.log().markers().find(|marker| marker.index == start.0);
             store.first_damage() < marker.map(|marker| marker.spot)
         };
-        let useless = starts.first().filter(is_damaged_before_marker);
+        let unusable = starts.first().filter(is_damaged_before_marker);
         drop(store);
         for (start, first_segment) in first_segments {
             if let Some(part) = self.part_after(first_segment, start, end)? {
@@ -331,7 +331,7 @@ impl Reader<'_, '_> {
                 return Ok(Some(part));
             }
         }
-        if let Some(start) = useless {
+        if let Some(start) = unusable {
             let found = format!(
                 "the snapshot up to {start} does not help: etcd only starts from a snapshot that \
                  the log names, and the log is damaged before the record that names this one"
@@ -367,9 +367,9 @@ impl Reader<'_, '_> {
         Ok(store.map(|store| AfterSnapshot { start, first_segment, damaged: Some(cut), store }))
     }
 
-    /// Removes the newest entries if no state record names their term. Either their write was
-    /// interrupted, or the end of that write is damaged. `sound` begins with the segment at
-    /// position `first_segment`.
+    /// Drops the newest entries if their term is above that of the last state record. Either their
+    /// write was interrupted, or the end of that write is damaged. `sound` begins with the segment
+    /// at position `first_segment`.
     fn without_unfinished(
         &mut self,
         sound: Option<EtcdWalStore>,
@@ -412,8 +412,9 @@ impl Reader<'_, '_> {
     }
 
     /// The names of the `.snap` files that are too new for the copy, because they cover entries
-    /// after the end of the log. If the key-value store has `applied` fewer entries, and the log
-    /// holds the next ones, snapshots that cover entries after the applied ones are too new too.
+    /// after the end of the log. `applied` is the applied index of the key-value store. If it is
+    /// lower and the log holds the entries after it, then snapshots beyond `applied` are too new as
+    /// well.
     fn snapshots_beyond(
         &self,
         log: &EtcdWalStore,
@@ -429,11 +430,11 @@ impl Reader<'_, '_> {
     }
 }
 
-/// The key-value store of the etcd member in `path`, for a member without a log. `path` is the data
+/// Describes the key-value store of an etcd member that has lost its log. `path` is the data
 /// directory, `member`, or the missing `member/wal`.
 ///
 /// # Errors
-/// When the system refuses to read it.
+/// When the key-value store cannot be read.
 pub fn store_without_log(fs: &dyn Fs, path: &Path) -> Result<Option<Outrun>, StoreError> {
     let member = match path.ends_with("wal") {
         true => parent_of(path).to_owned(),
@@ -460,9 +461,10 @@ fn describe_outrun(database: &Database, salvaged: &mut Salvaged) -> Result<Outru
 }
 
 /// Whether entries before the first one of `log` are lost, because no snapshot covers them. A
-/// marker is a record that names a snapshot. Since 3.7, a `.snap` file is not necessary: the
-/// key-value store is enough if it has `applied` the index of a marker, or the copy of the store
-/// that a leader sent. If there is no directory for snapshots, the marker alone is enough.
+/// marker is a record that names a snapshot. Since 3.7, a `.snap` file is not necessary: it is
+/// enough that the key-value store has applied the marker's index (`applied` is its applied index),
+/// or that a leader sent a copy of its store for that index. If there is no directory for
+/// snapshots, the marker alone is enough.
 fn misses_first_entries(
     fs: &dyn Fs,
     dir: &Path,

@@ -1,8 +1,8 @@
 //! Lists every record of an etcd log in file order, and what follows the records of each segment.
 //!
-//! An entry is only live if no later record replaced it. The list of live entries consists of
-//! pieces (`crate::pieces`), so this module compares the piece in which an entry was written with
-//! the piece in which the log finds its index.
+//! An entry is only live if no later record replaced it. The index of live entries stores runs of
+//! consecutive entries, called pieces (`crate::pieces`). An entry is live if the piece in which it
+//! was written is the one that a lookup of its index returns.
 
 use std::ops::ControlFlow;
 
@@ -27,8 +27,9 @@ pub fn scan(
 ) -> Result<(), StoreError> {
     let mut checksum = None;
     let mut written = log.replay.written.iter().map(|(_, piece)| piece).peekable();
-    // The start of the current piece. A joined piece also contains replaced entries. For such a
-    // piece, `unreplaced` lists the offsets of the entries that were not replaced.
+    // `piece` is the start of the current piece. A joined piece, which the replay merged from
+    // several small ones, also contains replaced entries. For such a piece, `unreplaced` lists the
+    // offsets of the entries that were not replaced.
     let (mut piece, mut unreplaced) = (None, None);
     for (file, (segment, end)) in log.segments.iter().zip(&log.replay.ends).enumerate() {
         let source = &segment.source;

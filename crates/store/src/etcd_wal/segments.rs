@@ -80,8 +80,8 @@ fn owner_of(source: &Source) -> Result<Option<Metadata>, StoreError> {
     Ok(Metadata::read(data).ok().filter(|owner| is_sound && owner.node != 0 && owner.cluster != 0))
 }
 
-/// Chooses the member whose log lies in `dir` from the `owners` that its segments name: one that
-/// the key-value store beside the log knows, or else the one with most segments. `None` if all
+/// Decides which of the `owners` named in the segments owns the log in `dir`: a member listed in
+/// the key-value store beside the log, or else the one with the most segments. `None` if all
 /// segments name the same member.
 fn owner_of_log(
     fs: &Arc<dyn Fs>,
@@ -105,12 +105,12 @@ fn owner_of_log(
 }
 
 fn foreign_segment_fault(segment: &Segment, owner: Metadata, own: Metadata) -> Fault {
-    let whose = match owner.cluster == own.cluster {
+    let origin = match owner.cluster == own.cluster {
         true => "another member",
         false => "another cluster",
     };
     let message = format!(
-        "{} belongs to {whose} and was left out. etcd does not start while it is there: move it \
+        "{} belongs to {origin} and was left out. etcd does not start while it is there: move it \
          away, or the other segments if they are the wrong ones",
         segment.source.path.display()
     );
@@ -149,7 +149,7 @@ pub fn number_faults(segments: &[Segment], ends: &[SegmentEnd]) -> Vec<Fault> {
     faults
 }
 
-/// Reports segments whose names contain a wrong first index (R121). The first index follows from
+/// Reports segments origin names contain a wrong first index (R121). The first index follows from
 /// the end of the previous segment. etcd uses the names to find the segment to start with, and the
 /// segments that it may remove.
 pub fn index_faults(segments: &[Segment], ends: &[SegmentEnd]) -> Vec<Fault> {
@@ -160,8 +160,8 @@ pub fn index_faults(segments: &[Segment], ends: &[SegmentEnd]) -> Vec<Fault> {
         };
         let named = segment.name.index;
         let first = reached.saturating_add(1);
-        // After damage, it is not known which index the log has reached. After a restart, etcd only
-        // knows the last entry and not a newer snapshot.
+        // After damage, it is not known which index the log has reached. After a restart, etcd
+        // derives the name from its last entry and ignores a newer snapshot.
         if end.rest == Rest::Damaged || named == first || named == entry.saturating_add(1) {
             continue;
         }
@@ -195,7 +195,7 @@ pub fn leftovers(fs: &dyn Fs, dir: &Path, snap: Option<&Path>) -> Result<Vec<Fau
     Ok(faults)
 }
 
-/// Reports the files in `dir` that `describe` calls a leftover.
+/// Reports the files in `dir` for which `describe` returns a description.
 fn leftovers_in(
     fs: &dyn Fs,
     dir: &Path,
@@ -217,8 +217,8 @@ fn leftovers_in(
     Ok(faults)
 }
 
-/// Says what a file beside the segments is, from its name. `None` if etcd needs the file, or if its
-/// name says nothing.
+/// Describes a file beside the segments, judging by its name. `None` if etcd needs the file, or if
+/// the name is not recognised.
 fn describe_beside_segments(name: &str) -> Option<(String, Severity)> {
     let (words, severity) = if name.ends_with(".wal.broken") {
         ("the copy that etcd's repair made before it cut the segment", Severity::Warning)

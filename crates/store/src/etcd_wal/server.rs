@@ -27,7 +27,7 @@ const STATE_TOO_OLD: &str = "failed to recover v3 backend from snapshot";
 /// Maximum number of files that a message lists by name.
 const NAMES_MAX: usize = 8;
 
-/// The files around a log, and the resulting start of the log.
+/// The key-value store and the snapshots beside a log, and where they make the log start.
 pub struct MemberFiles {
     pub database: Option<Database>,
     pub start: Start,
@@ -77,8 +77,8 @@ impl MemberFiles {
         let from_marker =
             database.is_some() && uses_markers && member.has_state(member.newest_marker())?;
         let mut start = start::find_start(fs, snap, log, from_marker)?;
-        // Other programs use etcd's packages too, but have no such key-value store. etcd 2 had none
-        // either, and wrote no padding.
+        // Only an etcd 3 server needs a key-value store. Other programs that use etcd's packages
+        // have none. Neither had etcd 2, whose logs are recognised by their lack of padding.
         let is_in_member = parent_of(dir).ends_with("member");
         let is_from_server =
             (start.is_from_server || is_in_member) && log.replay.counts.padding_bytes > 0;
@@ -100,8 +100,8 @@ pub fn reads_snap_files(fs: &dyn Fs, snap: &Path) -> Result<bool, StoreError> {
     Ok(database.is_none_or(|database| refuses(database.release, Trouble::NoSnapFile)))
 }
 
-/// Whether a release through 3.6 wrote a segment. Only these releases write the type of an entry if
-/// it is zero.
+/// Whether a release through 3.6 wrote a segment. Only these releases encode the type of an entry
+/// even when it is zero.
 fn is_from_before_3_7(segment: &Segment) -> Result<bool, StoreError> {
     let mut frames = Frames::new(&segment.source, 0);
     while let Ok(frame) = frames.step()? {
@@ -115,7 +115,7 @@ fn is_from_before_3_7(segment: &Segment) -> Result<bool, StoreError> {
     Ok(false)
 }
 
-/// Whether a release of etcd does not start with `trouble`.
+/// Whether `trouble` keeps this release of etcd from starting.
 fn refuses(release: Release, trouble: Trouble) -> bool {
     let refusal = Product::Etcd.server().refusal(trouble);
     refusal.is_some_and(|refusal| refusal.releases.has(release))
@@ -127,7 +127,7 @@ pub fn refused_record(newest: &Segment, at: u64) -> Result<Option<Fault>, StoreE
     let trouble = match Frames::new(&newest.source, at).step()? {
         Err(Stop::PastEnd { .. }) => Trouble::RecordPastEnd,
         Err(Stop::NoRecord { length, .. }) => {
-            // `has_zero_sector` only uses the place of the frame.
+            // `has_zero_sector` only uses the offset and the length of the frame.
             let frame = Frame { at, length, kind: 0, crc: 0, data: at..at };
             if has_zero_sector(&newest.source, &frame)? {
                 return Ok(None);
@@ -154,7 +154,7 @@ struct Member<'m> {
     /// The directory for snapshots and the key-value store. It may be missing.
     snap: &'m Path,
     database: Option<&'m Database>,
-    /// Whether the key-value store is there, but too damaged to say what it has applied.
+    /// Whether the key-value store exists, but is so damaged that its applied index is unreadable.
     is_damaged: bool,
     log: &'m Log,
     /// Whether the release that wrote the directory starts after the newest marker.
@@ -187,18 +187,18 @@ impl Member<'_> {
         named.max(self.log.entries.complete_after())
     }
 
-    /// Whether the log has all entries from 1 on. A snapshot from a leader may have replaced them.
-    /// etcd through 3.6 starts with the old entries nevertheless if they reach the end of that
-    /// snapshot, but a damaged key-value store must not be built again from them.
+    /// Whether the log has all entries from 1 on. A snapshot from a leader may have superseded
+    /// them. etcd through 3.6 still starts from the superseded entries if they reach the end of
+    /// that snapshot, but a damaged key-value store must not be rebuilt from them.
     fn has_all_entries(&self, can_start_from_marker: bool) -> Result<bool, StoreError> {
         let replaced = self.log.replaced_up_to()?;
         let last = self.log.entries.bounds().map_or(0, |bounds| bounds.last().0);
-        let are_old_ones_used = !can_start_from_marker && !self.is_damaged && replaced <= last;
-        Ok(self.complete_after() == 0 && (replaced == 0 || are_old_ones_used))
+        let uses_superseded = !can_start_from_marker && !self.is_damaged && replaced <= last;
+        Ok(self.complete_after() == 0 && (replaced == 0 || uses_superseded))
     }
 
-    /// Why some release does not start. This is an error if the release that wrote the directory is
-    /// affected.
+    /// The fault for a directory with which some release does not start. It has the severity
+    /// `Error` if the release that wrote the directory is affected.
     fn refusal(&self, start: &Start) -> Result<Option<Fault>, StoreError> {
         let (all_releases, no_advice) = ("", "");
         let can_start_from_marker = self.has_state(self.newest_marker())?;
@@ -209,19 +209,19 @@ impl Member<'_> {
         };
         Ok(match (can_start_from_marker, can_start_from_file) {
             (from_marker, true) if self.is_damaged && (from_marker || !self.uses_markers) => {
-                Some(self.fault_of_damage())
+                Some(self.rebuildable_store_fault())
             }
             (true, true) => None,
-            (true, false) => self.fault_of_snap_file(start)?,
-            (false, true) if !self.uses_markers => {
-                Some(self.fault_of_state(" from 3.7 on", no_advice)?.as_severity(Severity::Info))
-            }
-            (false, _) => Some(self.fault_of_state(all_releases, &self.advice(start)?)?),
+            (true, false) => self.snap_file_fault(start)?,
+            (false, true) if !self.uses_markers => Some(
+                self.outdated_store_fault(" from 3.7 on", no_advice)?.as_severity(Severity::Info),
+            ),
+            (false, _) => Some(self.outdated_store_fault(all_releases, &self.advice(start)?)?),
         })
     }
 
-    /// The fault for a damaged key-value store that etcd can build again from the log (R118).
-    fn fault_of_damage(&self) -> Fault {
+    /// The fault for a damaged key-value store that etcd can rebuild from the log (R118).
+    fn rebuildable_store_fault(&self) -> Fault {
         let path = self.snap.join(db::NAME);
         let message = format!(
             "the key-value store {} is damaged. The log holds all entries from 1 on: move this \
@@ -233,8 +233,9 @@ impl Member<'_> {
     }
 
     /// The fault for a key-value store that lacks entries from before the beginning of the log
-    /// (R118). `releases` says which releases do not start with such a store; empty for all.
-    fn fault_of_state(&self, releases: &str, advice: &str) -> Result<Fault, StoreError> {
+    /// (R118). `releases` is a phrase such as " from 3.7 on" for the affected releases; empty if
+    /// all are affected.
+    fn outdated_store_fault(&self, releases: &str, advice: &str) -> Result<Fault, StoreError> {
         let path = self.snap.join(db::NAME);
         let (what, found) = match self.applied() {
             0 if self.is_damaged => {
@@ -275,7 +276,7 @@ impl Member<'_> {
         if newer.is_empty() || newer.len() > NAMES_MAX || complete_after > start_index {
             return Ok(format!(
                 "; restore the key-value store from a backup of the same time as this log{}",
-                self.other_advice(start)
+                self.advice_without_backup(start)
             ));
         }
         let names: Vec<&str> = newer.iter().map(|file| file.name.as_str()).collect();
@@ -291,7 +292,7 @@ impl Member<'_> {
 
     /// Describes what to do if the lost file is not in any backup. If there are other members, this
     /// one can join them again.
-    fn other_advice(&self, start: &Start) -> String {
+    fn advice_without_backup(&self, start: &Start) -> String {
         let snapshot = start.snapshot.as_ref();
         let is_alone = snapshot.is_some_and(|snapshot| etcd::members(&snapshot.note).len() == 1);
         match self.database {
@@ -309,9 +310,9 @@ impl Member<'_> {
     }
 
     /// The fault for a log that begins after a marker whose `.snap` file is missing or damaged
-    /// (R109). `None` if there is no marker, or if the fault says no more than the check of the
-    /// snapshots, which reports damage too.
-    fn fault_of_snap_file(&self, start: &Start) -> Result<Option<Fault>, StoreError> {
+    /// (R109). `None` if there is no marker, or if the fault would only repeat the damage that the
+    /// check of the snapshots reports.
+    fn snap_file_fault(&self, start: &Start) -> Result<Option<Fault>, StoreError> {
         let Some(newest) = self.log.markers().next_back() else { return Ok(None) };
         let (marker, term) = (newest.index, newest.term);
         let path = self.snap.join(format!("{term:016x}-{marker:016x}.snap"));
@@ -324,7 +325,7 @@ impl Member<'_> {
                 (words.to_owned(), Severity::Info)
             }
             false => {
-                // Only then does etcd find no segment with which to begin.
+                // etcd prints this error only if its first segments were purged.
                 let is_purged = self.log.segments.first().is_some_and(|first| first.name.index > 0);
                 let error = match is_purged {
                     true => " (\"wal: file not found which matches the snapshot index '0'\")",
@@ -333,7 +334,7 @@ impl Member<'_> {
                 let words = format!(
                     "etcd through 3.6 does not start without it{error}, but newer releases do; \
                      restore the file from a backup{}",
-                    self.other_advice(start)
+                    self.advice_without_backup(start)
                 );
                 (words, Severity::Error)
             }
@@ -344,7 +345,7 @@ impl Member<'_> {
         );
         let fault = note(Code::R109, found).at_index(LogIndex(marker)).as_severity(severity);
         Ok(Some(match damaged {
-            // With this place, the damage is not reported a second time.
+            // The snapshot check reports the same byte range, so the damage is listed only once.
             Some(file) => fault.at(Place {
                 file: Arc::from(path),
                 offset_bytes: 0,

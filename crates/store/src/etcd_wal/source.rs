@@ -1,4 +1,4 @@
-//! Provides the entries of an opened etcd log.
+//! Opens the write-ahead log of etcd and implements [`Store`] for it.
 
 use std::io::ErrorKind;
 use std::ops::ControlFlow;
@@ -29,16 +29,16 @@ use raftlog_model::{
 use raftlog_vfs::{Fs, Held};
 
 /// How many times raftlog tries to open a log that changes while it is being opened.
-const OPENINGS_MAX: u32 = 3;
+const OPEN_ATTEMPTS_MAX: u32 = 3;
 
-/// Smaller segments never count as full. No server is configured with them.
+/// A smaller segment is never considered full, because no server uses so small a segment size.
 const SEGMENT_BYTES_MIN: u64 = 64 << 10;
 
 /// Which files are read besides the segments.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum OtherFiles {
     Nothing,
-    /// Snapshots. They never change after a marker names them.
+    /// Snapshots. A snapshot file never changes once a record in the log (a marker) names it.
     Snapshots,
     /// Snapshots, the key-value store and leftovers.
     All,
@@ -55,7 +55,7 @@ pub struct EtcdWalStore {
     /// to them by position.
     faults: Vec<Fault>,
     files: Vec<StoreFile>,
-    /// The lock. While it is held, no server can write.
+    /// Keeps the server from writing while the log is read.
     _lock: Option<Box<dyn Held>>,
 }
 
@@ -89,10 +89,10 @@ impl EtcdWalStore {
         watch: &mut OpeningWatch<'_>,
     ) -> Result<EtcdWalStore, StoreError> {
         let other_files = if alone { OtherFiles::Nothing } else { OtherFiles::Snapshots };
-        let mut openings = 0;
+        let mut attempts = 0;
         loop {
             let opened = EtcdWalStore::open_reporting_foreign(fs, dir, other_files, None, watch);
-            openings += 1;
+            attempts += 1;
             let has_changed = match &opened {
                 // If etcd writes two pages during a read, the read may see the second page but not
                 // the first. This looks like damage.
@@ -100,7 +100,7 @@ impl EtcdWalStore {
                 Err(StoreError::Io(error)) => error.source.kind() == ErrorKind::NotFound,
                 Err(_) => false,
             };
-            if openings == OPENINGS_MAX || !has_changed {
+            if attempts == OPEN_ATTEMPTS_MAX || !has_changed {
                 return opened;
             }
         }
@@ -220,7 +220,7 @@ impl EtcdWalStore {
     pub(super) fn first_damage(&self) -> Option<Spot> {
         let holes = self.log.holes(None);
         let damage = self.faults.iter().chain(&holes).filter(|fault| is_damage(fault));
-        // If there are very many faults, only the first ones are kept. So this list has the first.
+        // The list of faults is capped, but it keeps the earliest ones and so includes the first.
         damage.filter_map(|fault| self.spot_of(fault)).min()
     }
 
@@ -246,7 +246,7 @@ impl EtcdWalStore {
         let size_bytes = newest.source.size_bytes;
         // The log does not store the size at which etcd begins another segment. etcd ends a segment
         // with the first record that reaches this size, so the shortest older segment is slightly
-        // longer. A 64th is subtracted for that record.
+        // longer than it. Subtracting 1/64 allows for that record.
         let shortest = others.iter().map(|other| other.source.size_bytes).min();
         let full_bytes =
             shortest.map_or(SEGMENT_BYTES, |bytes| (bytes - bytes / 64).min(SEGMENT_BYTES));
@@ -273,9 +273,10 @@ impl EtcdWalStore {
         Some(Spot { file, offset_bytes: place.offset_bytes })
     }
 
-    /// The fault for an interrupted write at the end of the log (R114). Its place is the first
-    /// entry of this write. etcd writes entries before the state record with their term. If that
-    /// record is missing, the write was not completed, and the entries were never acknowledged.
+    /// The fault for an interrupted write at the end of the log (R114). It points to the first
+    /// entry of this write. etcd writes entries before the state record that saves their term. If
+    /// that record is missing, the write was not completed, and the entries were never
+    /// acknowledged.
     pub(super) fn unfinished_write_fault(&self) -> Result<Option<Fault>, StoreError> {
         let term = self.log.replay.state.map_or(0, |state| state.term);
         let last = self.last();
@@ -374,8 +375,8 @@ impl LogSource for EtcdWalStore {
             let vote = candidate.map(|id| Vote { term: Some(Term(term)), candidate: Some(id) });
             HardState { term: Some(Term(term)), vote, commit: Some(LogIndex(commit)) }
         });
-        // If the snapshot is lost and no entry follows it, the rules of Raft notice the loss only
-        // if nothing says that entries were compacted.
+        // If the snapshot is lost and no entry follows it, leave out `compacted`. Otherwise the
+        // format-independent checks would not notice the loss.
         let is_empty_after_loss = self.start.is_state_lost && self.bounds().is_none();
         Ok(LogState {
             hard: hard.unwrap_or_default(),
@@ -446,7 +447,7 @@ impl Store for EtcdWalStore {
             let read = database.check(&mut faults, &mut reached)?;
             checked_bytes = checked_bytes.saturating_add(read.unwrap_or_default());
         }
-        let _asked_to_stop_at_the_end = progress(checked_bytes);
+        let _too_late_to_stop = progress(checked_bytes);
         Ok(Checked {
             faults,
             checked_bytes,

@@ -4,7 +4,7 @@
 //! above the commit index. Releases through 3.6 also need the `.snap` file with the same index and
 //! term, undamaged; without any such file they begin at index 1. raftlog does the same, unless a
 //! marker is the only explanation for missing entries. Newer releases start from the newest marker.
-//! The module `server` finds out whether a server starts at all.
+//! The module `server` determines whether a server starts at all.
 
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -18,7 +18,7 @@ use raftlog_vfs::{FileKind, Fs, parent_of};
 
 /// How many snapshots are tried as the start of a damaged log. etcd keeps five.
 const SNAPSHOTS_MAX: usize = 8;
-/// The directory for snapshots, beside that of the log.
+/// Name of the snapshot directory, a sibling of the log directory.
 pub const SNAP_DIR: &str = "snap";
 
 #[derive(Clone, Debug, Default)]
@@ -71,7 +71,7 @@ pub fn snap_dir(fs: &dyn Fs, dir: &Path) -> Option<PathBuf> {
 }
 
 /// Determines where `log` begins. With `from_marker`, the server starts from the newest marker,
-/// whichever `.snap` files exist. Damaged `.snap` files are ignored.
+/// regardless of which `.snap` files exist. Damaged `.snap` files are ignored.
 pub fn find_start(
     fs: &dyn Fs,
     snap: Option<&Path>,

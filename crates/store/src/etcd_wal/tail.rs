@@ -21,7 +21,7 @@ use raftlog_model::{Code, Fault, FaultKind, Severity};
 
 /// How many bytes are searched for records at once.
 const SEARCH_BYTES: usize = 64 << 10;
-/// Maximum number of bytes whose checksum is computed during a search. Then the search ends.
+/// A search gives up after it has computed checksums over this many bytes.
 const CHECKED_BYTES_MAX: u64 = 256 << 20;
 /// The length of a record can be computed from this many bytes at its beginning.
 const HEAD_BYTES: usize = 32;
@@ -30,17 +30,17 @@ const ALIGNMENT: usize = 8;
 
 const ETCD_CUTS: &str = "etcd would remove the log from here on, and report nothing";
 
-/// Gets the offset that the reader has reached. `Break` stops the reader.
+/// A callback for the offset that the reader has reached. `Break` stops the reader.
 type Progress<'p> = dyn FnMut(u64) -> ControlFlow<()> + 'p;
 
 pub fn report_progress(at: u64, progress: &mut Progress<'_>) -> Result<(), StoreError> {
     if progress(at).is_break() { Err(StoreError::Stopped) } else { Ok(()) }
 }
 
-/// Examines a record with a wrong checksum: it is an interrupted write (R114) or damage (R115).
-/// `found` is the checksum of the stored data. This also returns the checksum that the next record
-/// continues. If the next record continues `found`, the data are right and only the checksum in the
-/// record is wrong.
+/// Classifies a record with a wrong checksum as an interrupted write (R114) or as damage (R115).
+/// `found` is the checksum computed from the stored data. Also returns the checksum that the next
+/// record continues. If the next record continues `found`, the data are right and only the checksum
+/// in the record is wrong.
 pub fn examine_mismatch(
     frames: &mut Frames<'_>,
     frame: &Frame,
@@ -251,12 +251,12 @@ fn record_words(kind: u64, data: &[u8]) -> String {
     }
 }
 
-/// Whether a record begins at an offset, and at which one.
+/// The result of searching for a record, with the offset of the record.
 enum Candidate {
-    /// Yes: the next record continues the checksum of this one, or this one continues the checksum
-    /// of the log.
+    /// The next record continues the checksum of this one, or this one continues the checksum of
+    /// the log.
     Confirmed(u64),
-    /// Probably: the bytes have the form of a record, but nothing confirms its checksum.
+    /// The bytes have the form of a record, but nothing confirms its checksum.
     Likely(u64),
     No,
 }

@@ -397,7 +397,7 @@ fn an_entry_mistaken_for_a_state_is_recognised_by_its_term() {
 #[test]
 fn a_state_mistaken_for_an_entry_is_reported_and_replaces_no_entry() {
     // Covers states at the end and in the middle of the log, with and without a vote. Member ids
-    // can be small, as users of etcd's library choose them, or large, as etcd chooses them.
+    // are small if a user of etcd's library chooses them, and large if etcd does.
     let terms = [1, 2, 3, 9];
     let votes = [0, 1, 3, 0xe2fb_e5f5_2d78_2657];
     for (term, vote, more_follows) in terms.iter().flat_map(|term| {
@@ -438,8 +438,8 @@ fn a_changed_type_of_an_empty_record_is_only_a_warning() {
         wal.entries(1..=4, 1);
         wal.state(1, 4);
         let whole = wal.bytes().clone();
-        // Where the type is stored: in the checksum record at the start, and in the marker of the
-        // log's beginning, which follows the metadata.
+        // The offsets of two type fields: that of the checksum record at the start, and that of the
+        // marker for index 0, which follows the metadata.
         for at in [9, 16 + 24 + 9] {
             *wal.bytes() = whole.clone();
             assert!(wal.bytes()[at - 1] == 8 && [4, 5].contains(&wal.bytes()[at]));
@@ -547,7 +547,7 @@ fn entries_written_below_the_start_do_not_remove_later_ones() {
     wal.entries(1..=10, 1);
     wal.marker(8, 1);
     wal.state(1, 8);
-    // This entry lies below the snapshot, so a reader that starts from the snapshot ignores it.
+    // The snapshot covers this index, so a reader that starts from the snapshot ignores it.
     wal.entry(5, 1, b"");
     assert_eq!(log(&wal.open()), expected(&[(1..=5, 1)]));
     wal.snap(8, 1);

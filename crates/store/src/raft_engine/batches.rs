@@ -1,7 +1,7 @@
 //! Reads the batches of a raft-engine file and verifies each of them.
 //!
-//! raft-engine writes one batch at a time. A batch consists of a head, a block with Raft entries,
-//! and a footer with items, which say what the batch changes. `format` describes the bytes.
+//! raft-engine writes one batch at a time. A batch consists of a header, a block with Raft entries,
+//! and a footer with items: the operations that the batch applies. `format` describes the bytes.
 
 use std::ops::Range;
 
@@ -49,7 +49,7 @@ pub struct Batch {
     pub at: u64,
     pub head: BatchHead,
     footer: SharedBytes,
-    /// The unpacked entries, or the reason why they are damaged.
+    /// The decompressed entries, or the reason why they are damaged.
     pub block: Result<SharedBytes, FaultKind>,
 }
 
@@ -117,13 +117,13 @@ impl<'s> Batches<'s> {
         self.at = at;
     }
 
-    /// The bytes of the head of a batch at `at`, which may be damaged.
+    /// The raw, possibly damaged header of the batch at `at`.
     pub fn head_bytes(&mut self, at: u64) -> Result<[u8; 16], StoreError> {
         let bytes = self.window.at(at, 16)?;
         Ok(bytes.first_chunk().copied().unwrap_or_default())
     }
 
-    /// Whether a batch with this head, at `at`, ends inside the file.
+    /// Whether a batch with this header, at `at`, ends inside the file.
     pub fn is_inside(&self, at: u64, head: BatchHead) -> bool {
         head.len_bytes <= self.file.source.size_bytes.saturating_sub(at)
     }
@@ -170,7 +170,7 @@ impl<'s> Batches<'s> {
         self.read_as(at, head)
     }
 
-    /// Reads the batch at the offset `at` with the given head instead of the stored one.
+    /// Reads the batch at the offset `at` with the given header instead of the stored one.
     pub fn read_as(
         &mut self,
         at: u64,
@@ -200,7 +200,7 @@ impl<'s> Batches<'s> {
         Ok(Ok(Batch { at, head, footer, block }))
     }
 
-    /// The unpacked entries of the batch at `at`, or the reason why they are damaged.
+    /// The decompressed entries of the batch at `at`, or the reason why they are damaged.
     pub fn block(
         &mut self,
         at: u64,
@@ -221,8 +221,8 @@ impl<'s> Batches<'s> {
     /// The offset of the next undamaged batch after `at`.
     pub fn next_sound(&mut self, mut at: u64) -> Result<Option<u64>, StoreError> {
         let size_bytes = self.file.source.size_bytes;
-        // Few bytes look like the head of a batch by chance. This limit ends the search in a file
-        // that was built to contain many such heads.
+        // Random bytes rarely look like a batch header. This limit ends the search in a file that
+        // was crafted to contain many false headers.
         let mut search_bytes = size_bytes.saturating_mul(4);
         let mut window = Window::new(&self.file.source);
         loop {

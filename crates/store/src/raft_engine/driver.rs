@@ -100,7 +100,7 @@ impl Driver for RaftEngineDriver {
         is_of_tikv.then_some(Layout { product: Product::Tikv, node: None })
     }
 
-    /// The data of TiKV's regions lies beside the log and belongs to it.
+    /// The data of TiKV's regions is stored beside the log and belongs to it.
     fn owns(&self, store: &Path, path: &Path) -> bool {
         let is_data = ["db", "tablets"].into_iter().any(|name| path.ends_with(name));
         is_data && self.has_usual_name(store) && path.parent() == store.parent()

@@ -1,8 +1,8 @@
 //! Reads the entries of a TiKV region by index.
 //!
 //! raft-engine writes the entries of many regions in one batch, which may be compressed. For each
-//! entry, memory only holds a [`Slot`], which says where the entry lies in its batch. The contents
-//! stay in the files.
+//! entry, memory only holds a [`Slot`], which locates the entry in its batch. The contents stay in
+//! the files.
 
 use std::collections::BTreeMap;
 use std::iter::from_fn;
@@ -24,9 +24,9 @@ use raftlog_model::{
     Place, SharedBytes, Term,
 };
 
-/// Size limit for unpacked entries that are kept for other regions.
+/// Size limit of the [`BatchCache`].
 const CACHE_BYTES_MAX: usize = 64 << 20;
-/// Memory for each kept [`ReadBatch`], in addition to its entries.
+/// Memory for each cached [`ReadBatch`], in addition to its entries.
 const CACHE_OVERHEAD_BYTES: usize = 160;
 
 /// Identifies a batch by its file and its offset.
@@ -39,7 +39,7 @@ type BytesOrFault = Result<SharedBytes, FaultKind>;
 struct ReadBatch {
     batch: BatchAt,
     place: Place,
-    /// Start of `entries` in the unpacked entries of the batch.
+    /// Start of `entries` in the decompressed entries of the batch.
     start: usize,
     entries: BytesOrFault,
 }
@@ -57,18 +57,20 @@ impl ReadBatch {
         let Range { start, end } = slot.range();
         let range = start.checked_sub(self.start)?..end.checked_sub(self.start)?;
         let entry = entries.slice(range)?;
-        // If the caller keeps this entry, it must not keep a large batch in memory.
+        // Copy a small entry, so that a caller who keeps it does not keep the whole batch in
+        // memory.
         Some(Ok(if entry.len() < entries.len() / 2 { entry.detached() } else { entry }))
     }
 }
 
-/// Entries that were unpacked together with those of another region. The key consists of the rank
-/// of their region (its position in the list of groups), their batch, and their start in the batch.
+/// A cache of entries that were decompressed together with those of another region. The key
+/// consists of the rank of their region (its position in the list of groups), their batch, and
+/// their start in the batch.
 ///
 /// A compressed batch holds entries of many regions. A caller that reads the regions one after
-/// another, such as a migration, would otherwise unpack the batch again for each of them. If too
-/// many entries are kept, those of the regions with the highest ranks are dropped, because a caller
-/// reads these regions last.
+/// another, such as a migration, would otherwise decompress the batch again for each of them. When
+/// the cache is full, the regions with the highest ranks are evicted first, because a caller reads
+/// these regions last.
 #[derive(Default)]
 struct BatchCache {
     entries: BTreeMap<(u32, BatchAt, usize), ReadBatch>,
@@ -145,7 +147,8 @@ impl<'s> Reader<'s> {
         self.log.files.get(usize::try_from(slot.file).ok()?)
     }
 
-    /// Where an entry lies. For a compressed or damaged entry, this is the head of its batch.
+    /// The byte range of an entry. For a compressed or damaged entry, this is the header of its
+    /// batch.
     fn place(&self, slot: &Slot) -> Option<Place> {
         let source = &self.file(slot)?.source;
         Some(match slot.is_plain() {
@@ -154,7 +157,7 @@ impl<'s> Reader<'s> {
         })
     }
 
-    /// Reads the batch of an entry. Also keeps the batch's entries for regions that come later.
+    /// Reads the batch of an entry. Also caches the batch's entries for regions that come later.
     fn read_batch(&self, slot: &Slot) -> Result<Option<ReadBatch>, StoreError> {
         let Some((file, Ok(header))) = self.file(slot).map(|file| (file, &file.header)) else {
             return Ok(None);

@@ -17,7 +17,7 @@
 //! length (u32, little-endian) and a raw LZ4 block. The checksums are little-endian. In version 2,
 //! the checksum of the footer is xored with the low half of the file's number.
 //!
-//! An item says what the batch changes. It consists of the number of its group, its kind, and the
+//! An item is one operation of the batch. It consists of the number of its group, its kind, and the
 //! fields listed at [`Item`]. All numbers are varints.
 
 use std::ops::Range;
@@ -26,7 +26,7 @@ use raftlog_model::FaultKind;
 use raftlog_model::bytes::{split_varint, varint_len_bytes};
 
 pub const MAGIC: &[u8] = b"RAFT-LOG-FILE-HEADER-9986AB3E47F320B394C8E84916EB0ED5";
-/// How faults name the version in the header of a file.
+/// The field name that faults use for the version in the file header.
 pub const VERSION: &str = "version of the file";
 /// Bytes of a batch before its entries.
 pub const HEAD_BYTES: u64 = 16;
@@ -39,7 +39,7 @@ pub const BLOCK_BYTES_MAX: u64 = (1 << 31) - 1;
 const LZ4_RATIO_MAX: u64 = 255;
 /// Number of digits in a file name.
 const DIGITS: usize = 16;
-/// Prefix of the keys that raft-engine stores for itself.
+/// Prefix of raft-engine's internal keys.
 const OWN_KEY_PREFIX: &[u8] = b"__";
 /// The key that assigns a batch to a set. A set is only valid if all of its batches exist.
 const BATCH_SET_KEY: &[u8] = b"__\x01";
@@ -145,7 +145,7 @@ pub struct BatchHead {
 }
 
 impl BatchHead {
-    /// Parses the head of a batch; `None` if the bytes cannot be one.
+    /// Parses the header of a batch; `None` if the bytes cannot be one.
     pub fn read(bytes: &[u8]) -> Option<BatchHead> {
         let (word, rest) = bytes.split_first_chunk::<8>()?;
         let word = u64::from_be_bytes(*word);
@@ -172,8 +172,8 @@ impl BatchHead {
 /// An operation on a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Item<'b> {
-    /// Adds entries: kind 1, their count, the first index, and the end of each in the unpacked
-    /// entries.
+    /// Adds entries: kind 1, their count, the first index, and the end offset of each in the
+    /// decompressed block.
     Entries(EntryRanges<'b>),
     /// Removes the group: kind 2, operation 1.
     Forget,
@@ -185,7 +185,7 @@ pub enum Item<'b> {
     Delete(&'b [u8]),
 }
 
-/// Positions of an item's entries in the unpacked entries of their batch.
+/// Positions of an item's entries in the decompressed block of their batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EntryRanges<'b> {
     pub first: u64,
@@ -228,7 +228,8 @@ impl<'b> Items<'b> {
     /// The items of a footer without its checksum. Iteration ends at the first item that cannot be
     /// parsed.
     pub fn of(footer: &'b [u8]) -> Items<'b> {
-        // Without a readable count, one item remains that cannot be parsed.
+        // If the count is unreadable, pretend that one unparsable item follows, so that
+        // `are_complete` fails.
         let (remaining, rest) = split_varint(footer).unwrap_or((1, &[]));
         Items { rest, remaining, end: 0 }
     }
@@ -312,13 +313,13 @@ fn skip_varints(bytes: &[u8], count: u64) -> Option<&[u8]> {
     bytes.get(last + 1..)
 }
 
-/// Splits off a byte string that follows its length.
+/// Splits off a length-prefixed byte string.
 fn split_sized(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let (len, rest) = split_varint(bytes)?;
     rest.split_at_checked(usize::try_from(len).ok()?)
 }
 
-/// Whether raft-engine stored a key for itself.
+/// Whether a key is one of raft-engine's internal keys.
 pub fn is_own_key(key: &[u8]) -> bool {
     key.len() > OWN_KEY_PREFIX.len() && key.starts_with(OWN_KEY_PREFIX)
 }
@@ -356,7 +357,8 @@ pub fn unpack(stored: &[u8]) -> Result<Vec<u8>, FaultKind> {
     }
 }
 
-/// Length of an encoded entry that has these numbers and contents but no other fields.
+/// Length of an encoded entry that has this type code, term, index and payload length, but no other
+/// fields.
 pub fn encoded_entry_bytes((code, term, index): (u64, u64, u64), payload: Option<usize>) -> usize {
     let number = |value: u64| if value == 0 { 0 } else { 1 + varint_len_bytes(value) };
     let contents = payload.map_or(0, |len| 1 + varint_len_bytes(len as u64) + len);

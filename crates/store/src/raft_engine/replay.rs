@@ -29,10 +29,10 @@ const GREPTIMEDB_KEY: &[u8] = b"__sys_namespace_";
 /// A region: consecutive entries, and keys with their values.
 #[derive(Clone, Debug, Default)]
 pub struct Region {
-    /// Where each entry lies.
+    /// The location of each entry.
     pub slots: Slots,
     pub keys: BTreeMap<Vec<u8>, SharedBytes>,
-    /// What is uncertain because of damage.
+    /// Uncertainties that damage has caused.
     pub doubts: Doubts,
     /// Position of its group in the sorted list of groups.
     pub rank: u32,
@@ -42,10 +42,11 @@ pub struct Region {
 /// continues after damage.
 #[derive(Clone, Debug, Default)]
 pub struct Doubts {
-    /// The value of [`Replay::losses`] at the newest write to the region. Batches that were lost
-    /// after this write may also have changed the region.
+    /// The value of [`Replay::losses`] when entries were last written to the region. Batches that
+    /// were lost after this write may also have changed the region.
     pub losses_before_last_write: u32,
-    /// Missing entries, and the entries before a hole, which raft-engine cannot store.
+    /// Missing entries. They include all entries before a hole, because raft-engine cannot store a
+    /// log with holes.
     pub missing: Vec<IndexRange>,
     /// Number of entries that a lost batch may have replaced.
     pub unchecked: u64,
@@ -112,7 +113,7 @@ impl Region {
     }
 }
 
-/// What was replayed.
+/// Statistics of a replay.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
     pub batches: u64,
@@ -137,14 +138,14 @@ pub struct Replay {
     pub regions: BTreeMap<u64, Region>,
     pub stops: Vec<Stop>,
     pub counts: Counts,
-    /// Number of places where batches are lost before readable ones. Only counted if the replay
-    /// continues after damage.
+    /// Number of damaged ranges with lost batches, except at the end of a queue. Only counted if
+    /// the replay continues after damage.
     pub losses: u32,
     /// Whether the files are logs of GreptimeDB, which are not Raft logs.
     pub is_greptimedb: bool,
 }
 
-/// What to do after a damaged place in a file.
+/// How the replay handles damage in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AfterDamage {
     /// End the queue there, because it is unknown what the lost batches changed.

@@ -1,6 +1,6 @@
-//! Recovers from a damaged directory of raft-engine everything that can still be proven. First,
-//! single wrong bytes are corrected with the help of the checksums. Then all undamaged batches are
-//! read, including those after damage.
+//! Recovers the provably correct data from a damaged directory of raft-engine. First, single wrong
+//! bytes are corrected with the help of the checksums. Then all undamaged batches are read,
+//! including those after damage.
 //!
 //! A region is one Raft log of TiKV. raft-engine cannot store a log with missing indexes. So if
 //! indexes are missing in a region, only the consecutive entries around the commit index are kept:
@@ -24,18 +24,18 @@ use raftlog_model::bytes::crc32_wrong_byte;
 use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, LogState, Place, Severity};
 use raftlog_vfs::{Fs, Held};
 
-/// Maximum length of a batch whose head is corrected. Without a limit, the search for the wrong bit
-/// would read too much.
+/// Maximum length of a batch whose header is corrected. Without a limit, the search for the wrong
+/// bit would read too much.
 const BATCH_BYTES_MAX: u64 = 1 << 20;
 
-/// A damaged directory of raft-engine, opened to recover everything that can still be proven.
+/// A damaged directory of raft-engine, opened for repair.
 pub struct RaftEngineSalvage {
     store: RaftEngineStore,
     /// For each group: the entries that are kept, and a description of what is missing.
     groups: BTreeMap<GroupId, (Option<IndexRange>, Salvaged)>,
     /// Places of wrong bytes that were corrected. The source itself does not change.
     mended: Vec<Place>,
-    /// Damage that does not belong to a single region.
+    /// Faults for missing files and missing regions. If no region is left, also all other faults.
     dropped: Vec<Fault>,
     /// Keeps the server out while the directory is read.
     _lock: Option<Box<dyn Held>>,
@@ -43,7 +43,7 @@ pub struct RaftEngineSalvage {
 
 impl RaftEngineSalvage {
     /// Opens the directory `dir`. `lock` is the lock of this directory; `None` if the file system
-    /// has no locks. TiKV's database `db` tells which entries existed.
+    /// has no locks. `db` is TiKV's database, which records how far each region's log had reached.
     pub fn open(
         fs: &Arc<dyn Fs>,
         dir: &Path,
@@ -80,8 +80,8 @@ impl RaftEngineSalvage {
                 None => dropped.push(fault.clone()),
             }
         }
-        // R118 says that TiKV does not start with a region. Such a region has lost entries, even if
-        // no file is damaged.
+        // R118 means that TiKV does not start with a region. Such a region has lost entries, even
+        // if no file is damaged.
         let refusals = store.applied_states(mended.fs(), db)?.faults.into_iter();
         for fault in refusals.filter(|fault| fault.code == Code::R118) {
             let group = fault.group.as_ref().and_then(|group| groups.get_mut(group));
@@ -90,7 +90,7 @@ impl RaftEngineSalvage {
                 None => dropped.push(fault),
             }
         }
-        // R114 at the first byte says that nothing in the newest file can be read. This file may
+        // R114 at the first byte means that nothing in the newest file can be read. This file may
         // have held entries and votes of any region.
         let is_unread_file = |fault: &Fault| {
             let place = fault.place.as_ref();
@@ -105,8 +105,8 @@ impl RaftEngineSalvage {
         // files (R116) and missing regions (R118) stay in `dropped`.
         if let Some((_, first)) = groups.values_mut().next() {
             let is_lost = |fault: &Fault| matches!(fault.code, Code::R116 | Code::R118);
-            let pieces = dropped.iter().filter(|fault| !is_lost(fault));
-            pieces.for_each(|fault| first.add_dropped(fault.clone()));
+            let damage = dropped.iter().filter(|fault| !is_lost(fault));
+            damage.for_each(|fault| first.add_dropped(fault.clone()));
             dropped.retain(is_lost);
         }
         dropped.truncate(DROPPED_MAX);
@@ -116,7 +116,7 @@ impl RaftEngineSalvage {
 }
 
 /// Selects the entries of a region that are kept, and lists what is missing. `losses` is the number
-/// of places in all files where batches are lost.
+/// of damaged ranges with lost batches, in all files.
 fn select_entries(region: &Region, losses: u32) -> (Option<IndexRange>, Salvaged) {
     let Doubts { losses_before_last_write, missing, unchecked, is_begin_open } =
         region.doubts.clone();
@@ -233,7 +233,7 @@ fn find_wrong_byte(
             return Ok(Some(wrong));
         }
     }
-    // No checksum covers the head of the batch. So flip each of its bits, and see whether the batch
+    // No checksum covers the batch header, so flip each of its bits and see whether the batch
     // becomes valid.
     for (byte, bits) in (0..16).flat_map(|byte| (0..8).map(move |bit| (byte, 1u8 << bit))) {
         let mut bytes = bytes;

@@ -1,8 +1,8 @@
 //! Writes a directory that raft-engine can open. It has a single file, which holds the entries and
 //! then the keys of each group. raft-engine creates all other files.
 //!
-//! The file consists of batches. A batch contains encoded entries, and items that say what to do
-//! with a group: add these entries, or set a key. `format` describes the bytes.
+//! The file consists of batches. A batch contains encoded entries, and items, which are operations
+//! on a group: add these entries, or set a key. `format` describes the bytes.
 
 use std::path::PathBuf;
 
@@ -168,9 +168,8 @@ impl Group {
         if !self.state.stable.contains_key(LOCAL_STATE) && !local.is_empty() {
             keys.push((LOCAL_STATE.to_vec(), local));
         }
-        // TiKV's own keys cannot hold all data. What they cannot hold is stored under a key of
-        // raftlog. An empty group also gets this key, because a group without entries and keys
-        // would not exist.
+        // State that TiKV's own keys cannot hold is stored under the key `RAFTLOG_STATE`. An empty
+        // group also gets this key, because a group without entries and keys would not exist.
         let as_read = keys.iter().map(|(key, value)| (key.clone(), SharedBytes::from(&value[..])));
         let as_read = state_of(&as_read.collect(), last);
         let extra = ExtraState::of(&self.state, self.id == GroupId::Unnamed);

@@ -1,6 +1,5 @@
 //! An index of the entries of a region, which is one Raft log of TiKV. For each entry, a [`Slot`]
-//! says where it lies, its term, its type and its size. An entry lies in a batch, which may be
-//! compressed.
+//! holds its location, term, type and size. An entry is stored in a batch, which may be compressed.
 //!
 //! A store may have millions of entries, so [`Slots`] only stores how each slot differs from the
 //! previous one. An entry that follows another one of the same size in the same batch takes 1 byte.
@@ -18,8 +17,8 @@ use raftlog_model::{EntryKind, IndexRange, LogIndex};
 
 /// Maximum number of entries in a chunk. To find an entry, half a chunk is decoded on average.
 const CHUNK_ENTRIES: u64 = 64;
-/// Memory that a new chunk gets. This is enough if its entries are alike. A full chunk gives back
-/// what it does not need.
+/// Initial capacity of a chunk, which is enough if its entries are alike. A full chunk is shrunk to
+/// fit.
 const CHUNK_BYTES: usize = 96;
 
 /// Whether an entry is readable and has a payload.
@@ -32,7 +31,7 @@ pub enum Content {
     Unreadable,
 }
 
-/// What is known of an entry without reading it again.
+/// The location and metadata of an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Slot {
     /// Offset of the batch in the file.
@@ -54,7 +53,8 @@ pub struct Slot {
 }
 
 impl Slot {
-    /// The entry `index`, which lies in `range` of the uncompressed entries of `batch`.
+    /// The slot of the entry `index`, which occupies `range` in the uncompressed entries of
+    /// `batch`.
     pub fn new(file: u32, batch: &Batch, range: Range<u64>, index: u64) -> Slot {
         let number = |value: u64| u32::try_from(value).unwrap_or(u32::MAX);
         let mut slot = Slot {
@@ -128,7 +128,7 @@ impl Slot {
 struct Numbers([u64; 8]);
 
 impl Numbers {
-    /// Moves forward by `entries` entries, if all have the same size and lie in the same batch.
+    /// Moves forward by `entries` entries, if all have the same size and are in the same batch.
     fn advance(&mut self, entries: u64) {
         let Numbers([_, at, len, ..]) = self;
         *at = at.wrapping_add(len.wrapping_mul(entries));
@@ -156,8 +156,8 @@ impl Numbers {
 }
 
 /// Slots of entries with consecutive indexes. [`Numbers::advance`] predicts each slot from the
-/// previous one. A slot is stored as a byte whose bits say which numbers differ from the
-/// prediction, and these differences as varints, with the sign in the lowest bit.
+/// previous one. A slot is stored as a one-byte mask of the numbers that differ from the
+/// prediction, followed by the differences as zigzag varints.
 #[derive(Clone, Debug)]
 struct Chunk {
     /// Index of the first entry that was not removed.
@@ -318,7 +318,7 @@ impl Slots {
         self.shrink();
     }
 
-    /// Gives unused memory of the last chunk back.
+    /// Frees the unused capacity of the last chunk.
     fn shrink(&mut self) {
         self.chunks.back_mut().into_iter().for_each(|chunk| chunk.bytes.shrink_to_fit());
     }

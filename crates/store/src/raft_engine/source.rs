@@ -1,4 +1,4 @@
-//! An opened directory of raft-engine, the log of TiKV.
+//! Opens a directory of raft-engine, the log of TiKV, and implements [`Store`] for it.
 //!
 //! A region is one Raft log of TiKV. The files form two queues: new entries go to append files, and
 //! old entries that are still needed are moved to rewrite files.
@@ -33,8 +33,7 @@ use raftlog_vfs::{Fs, Held, parent_of};
 /// When a store is opened, unreadable entries are reported up to this number of faults. Reading the
 /// entries reports all of them.
 const FAULTS_MAX: usize = 1_000;
-/// Suffix of spare files. raft-engine keeps old files to use them again, so they contain old
-/// batches.
+/// Suffix of spare files. raft-engine recycles old files, so they contain old batches.
 const SPARE_SUFFIX: &str = ".raftlog.reserved";
 
 /// A directory of raft-engine, opened read-only.
@@ -45,7 +44,7 @@ pub struct RaftEngineStore {
     groups: BTreeMap<GroupId, u64>,
     /// Ids of the cluster and the store, if known.
     ident: Option<(u64, u64)>,
-    /// What TiKV applied, by the number of the region.
+    /// TiKV's apply state and members, by region number.
     applied: BTreeMap<u64, Applied>,
     faults: Vec<Fault>,
     all_files: Vec<StoreFile>,
@@ -96,7 +95,7 @@ fn select_valid(all_files: &[StoreFile]) -> (Vec<(FileName, PathBuf)>, Vec<Fault
 }
 
 impl RaftEngineStore {
-    /// Opens the directory `dir` and reads all of it. `watch` gets the progress.
+    /// Opens the directory `dir` and reads all of it. `watch` is called with the progress.
     ///
     /// # Errors
     /// `NotFound` if the directory contains no file of a queue; `Unsupported` if TiKV encrypted the
@@ -129,8 +128,8 @@ impl RaftEngineStore {
         Ok(store)
     }
 
-    /// What TiKV applied, from the log and from its database `db`. The faults name every region
-    /// with which TiKV would not start (R118).
+    /// Reads TiKV's apply states from the log and from its database `db`. The faults name every
+    /// region with which TiKV would not start (R118).
     pub(super) fn applied_states(
         &self,
         fs: &Arc<dyn Fs>,
@@ -182,7 +181,7 @@ impl RaftEngineStore {
         Ok((files.collect::<Result<_, _>>()?, faults, all_files))
     }
 
-    /// As [`RaftEngineStore::open`]. `after_damage` says how to continue after damage.
+    /// As [`RaftEngineStore::open`]. `after_damage` decides whether reading continues after damage.
     pub(super) fn open_after_damage(
         fs: &Arc<dyn Fs>,
         dir: &Path,
@@ -191,7 +190,7 @@ impl RaftEngineStore {
         watch: &mut OpeningWatch<'_>,
     ) -> Result<RaftEngineStore, StoreError> {
         let (files, mut faults, all_files) = RaftEngineStore::log_files(fs, dir)?;
-        refuse_other_files(fs.as_ref(), dir, &files)?;
+        refuse_unsupported_files(fs.as_ref(), dir, &files)?;
         let replay = replay(&files, after_damage, watch)?;
         let mut log = Log::new(files, replay);
         if log.replay.is_greptimedb {
@@ -278,7 +277,7 @@ impl RaftEngineStore {
         self.all_files.iter().filter(is_spare).count() as u64
     }
 
-    /// Number of places in the files where batches are lost.
+    /// Number of damaged ranges with lost batches.
     pub(super) fn losses(&self) -> u32 {
         self.log.replay.losses
     }
@@ -308,17 +307,17 @@ fn last_index(region: &Region) -> Option<u64> {
     region.slots.bounds().map(|own| own.last().0)
 }
 
-/// Whether a file or directory of this name lies beside `dir`.
+/// Whether a file or directory of this name exists beside `dir`.
 fn is_beside(fs: &dyn Fs, dir: &Path, name: &str) -> bool {
     fs.symlink_metadata(&parent_of(dir).join(name)).is_ok()
 }
 
-/// Whether `dir` lies where TiKV stores its log.
+/// Whether `dir` is the log directory inside a TiKV data directory.
 fn is_in_tikv(fs: &dyn Fs, dir: &Path) -> bool {
     dir.ends_with(DIRECTORY) && is_beside(fs, dir, "last_tikv.toml")
 }
 
-/// Whether the data of a TiKV lies beside its log.
+/// Whether TiKV's database exists beside its log.
 fn has_data(fs: &dyn Fs, dir: &Path) -> bool {
     is_beside(fs, dir, "db") || is_beside(fs, dir, "tablets")
 }
@@ -339,7 +338,7 @@ pub(super) fn missing_data(fs: &dyn Fs, dir: &Path) -> Option<Fault> {
     (is_in_tikv(fs, dir) && !has_data(fs, dir)).then(fault)
 }
 
-/// The fault for a TiKV whose log should be in `dir`.
+/// The fault for a TiKV whose log is missing from `dir` (R118).
 pub(crate) fn missing_log(dir: &Path) -> Fault {
     let message = "the log of this TiKV is not here, and TiKV does not start without it (\"Cannot \
                    find raft data set\"). If the log is on a disk of its own, mount it. Also look \
@@ -350,7 +349,7 @@ pub(crate) fn missing_log(dir: &Path) -> Fault {
 }
 
 /// The version of the files if raftlog is too old to read it. At least two files must exist, and
-/// all must have this version. Otherwise the version number counts as damaged.
+/// all must have this version. Otherwise the version field is treated as damaged.
 fn newer_version(files: &[LogFile]) -> Option<&str> {
     fn newer(file: &LogFile) -> Option<&str> {
         match &file.header {
@@ -370,7 +369,7 @@ fn unsupported(path: &Path, what: &str, way_out: &str) -> StoreError {
 /// Refuses a directory without log files, with files of a newer version, or with encrypted files.
 /// Encrypted files have no readable header, and TiKV keeps `file.dict` and `key.dict` in its data
 /// directory.
-fn refuse_other_files(fs: &dyn Fs, dir: &Path, files: &[LogFile]) -> Result<(), StoreError> {
+fn refuse_unsupported_files(fs: &dyn Fs, dir: &Path, files: &[LogFile]) -> Result<(), StoreError> {
     if files.is_empty() {
         return Err(match is_log_of_tikv(fs, dir) {
             true => missing_log(dir).into(),
@@ -534,7 +533,7 @@ impl Store for RaftEngineStore {
     ) -> Result<Checked, StoreError> {
         let counts = self.log.replay.counts;
         let live: u64 = self.log.replay.regions.values().map(|region| region.slots.count()).sum();
-        let _asked_to_stop_at_the_end = progress(counts.bytes);
+        let _too_late_to_stop = progress(counts.bytes);
         let torn = self.faults.iter().filter(|fault| fault.code == Code::R114);
         let torn = torn.filter_map(|fault| fault.place.as_ref()).map(|place| place.len_bytes);
         Ok(Checked {

@@ -32,13 +32,13 @@ const DATA: &str = "default";
 const STORE_IDENT: &[u8] = &[1, 1];
 /// First byte of TiKV's own keys.
 const OWN_KEY_PREFIX: &[u8] = &[1];
-/// No key of TiKV's own is as high as this one.
+/// Exclusive upper bound of TiKV's own keys.
 const OWN_KEYS_END: &[u8] = &[2];
 /// TiKV creates a region as if an entry with this index and this term had been compacted. The first
 /// real entry has the next index.
 const INITIAL: u64 = 5;
 
-/// What TiKV applied of a region's log, and the members of the region.
+/// How far TiKV has applied a region's log, and the members of the region.
 #[derive(Clone, Debug, Default)]
 pub struct Applied {
     /// The last applied index, and the last entry that TiKV no longer needs.
@@ -73,7 +73,7 @@ impl TikvDatabase {
     /// Reads the database in `dir`. The result is empty if there is no database.
     ///
     /// # Errors
-    /// When the system refuses to read it. Damage is not an error but listed in
+    /// When its files cannot be read. Damage is not an error but listed in
     /// [`TikvDatabase::faults`].
     pub fn read(fs: &Arc<dyn Fs>, dir: &Path) -> Result<TikvDatabase, StoreError> {
         let mut database = TikvDatabase::default();
@@ -190,8 +190,8 @@ pub fn refusal(
     Ok(Some(fault.in_group(group).at_index(LogIndex(index))))
 }
 
-/// The index at which a check in TiKV's `EntryStorage::new` fails, and the reason with TiKV's own
-/// message.
+/// Repeats the checks of TiKV's `EntryStorage::new`. Returns the index at which one fails, and the
+/// reason with TiKV's own message.
 fn failed_check(
     local: &LocalState,
     apply: &ApplyState,

@@ -187,7 +187,7 @@ impl RegionState {
     }
 }
 
-/// The value of the key that begins with `kind` and contains the highest index.
+/// Among the keys that begin with `kind`, the value of the one with the highest index.
 fn newest(keys: &BTreeMap<Vec<u8>, SharedBytes>, kind: u8) -> Option<&SharedBytes> {
     let is_of_kind = |key: &Vec<u8>| key.first() == Some(&kind) && key.len() == 9;
     keys.iter().rfind(|(key, _)| is_of_kind(key)).map(|(_, value)| value)
@@ -288,8 +288,8 @@ impl ExtraState {
 }
 
 /// The snapshot that replaces the entries that TiKV no longer needs; `None` if TiKV needs all. The
-/// replaced entries may still be in the files, because raft-engine forgets some compactions when it
-/// removes old files.
+/// replaced entries may still be in the files, because the records of some compactions are lost
+/// when raft-engine removes old files.
 pub fn snapshot_of(apply: &ApplyState) -> Option<SnapshotNote> {
     let LogId { index, term } = apply.truncated;
     let note = SharedBytes::default();
@@ -339,7 +339,7 @@ mod tests {
         assert_eq!(local.write(), bytes);
         let fresh = LocalState::read(&[]).unwrap();
         assert_eq!((fresh.write(), fresh), (vec![], LocalState::default()));
-        // The HardState is shorter than its length says.
+        // The HardState is shorter than its length prefix.
         assert_eq!(LocalState::read(&[0x0a, 9, 8]), None);
     }
 

@@ -24,7 +24,7 @@ pub fn may_be_torn(file: &LogFile, batch: &Batch) -> Result<bool, StoreError> {
 
 /// The fault for the position at which reading stopped: an interrupted write (R114) or damage
 /// (R115). `is_newest` says whether the file is the newest of its queue. A damaged last batch of
-/// the newest file cannot be distinguished from an interrupted write, and counts as one.
+/// the newest file cannot be distinguished from an interrupted write, and is treated as one.
 pub fn end_fault(file: &LogFile, stop: &Stop, is_newest: bool) -> Result<Fault, StoreError> {
     let source = &file.source;
     let place = source.rest(stop.at);
@@ -87,9 +87,10 @@ fn first_after_purge(files: &[LogFile]) -> Option<&LogFile> {
     appended.min_by_key(|file| file.name.number).filter(|file| file.name.number > 1)
 }
 
-/// Reports that all moved entries are missing (R116): there is no rewrite file, or the only one
-/// ends after its header. A crash cannot cause this, because the server syncs the moved entries
-/// before it removes the append files. `is_of_tikv` says whether TiKV wrote the log.
+/// Reports that all entries that were moved to rewrite files are missing (R116): there is no
+/// rewrite file, or the only one ends after its header. A crash cannot cause this, because the
+/// server syncs the moved entries before it removes the append files. `is_of_tikv` says whether
+/// TiKV wrote the log.
 pub fn missing_rewrite_files(files: &[LogFile], is_of_tikv: bool) -> Option<Fault> {
     let first = first_after_purge(files)?;
     let mut rewritten = files.iter().filter(|file| file.name.queue == Queue::Rewrite);
@@ -113,7 +114,7 @@ pub fn missing_rewrite_files(files: &[LogFile], is_of_tikv: bool) -> Option<Faul
 }
 
 /// Reports that moved entries may be lost, because a rewrite file cannot be read to its end (R116).
-/// `end` is what [`end_fault`] returns for this end. `is_of_tikv` says whether TiKV wrote the log.
+/// `end` is the result of [`end_fault`] for `file`. `is_of_tikv` says whether TiKV wrote the log.
 pub fn lost_moved_entries(
     files: &[LogFile],
     file: &LogFile,

@@ -17,7 +17,7 @@ use raftlog_model::{Code, GroupId, IndexRange, LogIndex, Severity};
 use raftlog_vfs::Fs;
 use raftlog_vfs::os::OsFs;
 
-/// Builds a batch: encoded entries, and items that say what to do with a region.
+/// Builds a batch: encoded entries, and items, which are operations on a region.
 #[derive(Clone, Default)]
 struct BatchBuilder {
     /// The encoded entries.
@@ -30,7 +30,7 @@ struct BatchBuilder {
 }
 
 impl BatchBuilder {
-    /// Adds an item without the region number, with which each item begins.
+    /// Adds an item. `item` holds its bytes after the region number.
     fn item(mut self, region: u64, item: &[u8]) -> BatchBuilder {
         put_varint(&mut self.items, region);
         self.items.extend_from_slice(item);

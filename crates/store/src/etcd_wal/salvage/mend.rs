@@ -21,8 +21,8 @@ const RECORD_BYTES_MAX: usize = 64 << 10;
 /// data length.
 const HEAD_BYTES: usize = 8 + 2 + 6 + 6;
 
-/// Corrects every record with a single wrong byte in the log in `dir`. Only the view `mended`
-/// changes, not the files.
+/// Corrects every record with a single wrong byte in the log in `dir`. The corrections go to the
+/// in-memory overlay `mended`; the files do not change.
 pub fn mend_records(mended: &mut Mended, dir: &Path) -> Result<(), StoreError> {
     // The checksum up to the previous record; `None` before the first one.
     let mut checksum: Option<u32> = None;
@@ -38,7 +38,7 @@ pub fn mend_records(mended: &mut Mended, dir: &Path) -> Result<(), StoreError> {
                     known == frame.crc || known == 0
                 }
                 (Ok(frame), None) if frame.kind == CHECKSUM => {
-                    // The next records prove with which checksum the log begins.
+                    // The initial checksum can only be verified by the next records.
                     let first = first_checksum(source, frame)?;
                     checksum = Some(first);
                     first == frame.crc
@@ -53,7 +53,7 @@ pub fn mend_records(mended: &mut Mended, dir: &Path) -> Result<(), StoreError> {
                 && let Some((offset, bytes)) = correction(source, at, known, frame.as_ref().ok())?
             {
                 mended.put(&source.path, offset, &bytes)?;
-                // The old reader still has the wrong bytes in memory.
+                // Start a new reader, because the old one has buffered the wrong bytes.
                 frames = Frames::new(source, at);
                 continue;
             }
@@ -66,8 +66,8 @@ pub fn mend_records(mended: &mut Mended, dir: &Path) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// The checksum with which a log begins. `begin` is the checksum record at its start. The stored
-/// checksum is right, unless the next two records prove another.
+/// The initial checksum of a log. `begin` is the checksum record at its start. The stored value is
+/// used unless the next two records prove that it is wrong.
 fn first_checksum(source: &Source, begin: &Frame) -> Result<u32, StoreError> {
     let mut frames = Frames::new(source, begin.end());
     let Ok(next) = frames.step()? else { return Ok(begin.crc) };
@@ -116,7 +116,7 @@ fn correction(
 /// the right byte.
 fn wrong_byte_in_head(bytes: &[u8], checksum: u32) -> Option<(usize, u8)> {
     let mut attempt = bytes.to_vec();
-    // Most attempts have their data at the same place, so its checksum is computed only once.
+    // Most attempts leave the data range unchanged, so cache the checksum of each range.
     let mut checksums: BTreeMap<(usize, usize), u32> = BTreeMap::new();
     let mut is_right = |attempt: &[u8]| {
         let Some((crc, Range { start, end })) = canonical_frame(attempt) else { return false };

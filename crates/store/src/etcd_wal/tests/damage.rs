@@ -61,10 +61,10 @@ fn a_segment_name_with_a_wrong_index_is_reported() {
     // With a snapshot through 3, etcd would begin to read in the second segment and miss entries.
     let low = build(2).open();
     assert_eq!(faults(&low), [misnamed]);
-    let said = low.opening_faults()[0].kind.to_string();
+    let text = low.opening_faults()[0].kind.to_string();
     assert!(
-        said.contains("says that it begins with 2") && said.contains("before it say 7"),
-        "{said}"
+        text.contains("says that it begins with 2") && text.contains("before it say 7"),
+        "{text}"
     );
     assert_eq!(faults(&build(255).open()), [misnamed]);
     // Rewritten entries before a segment change the index that its name must have.
@@ -138,7 +138,8 @@ fn two_votes_in_a_term_and_a_falling_commit_index_are_reported() {
 
 #[test]
 fn an_empty_newest_segment_is_reported_as_a_loss() {
-    // The bytes that are left of the segment, and its length. The first 16 bytes are a checksum.
+    // How many bytes of the segment are kept, and the length to which it is padded with zeros. The
+    // first 16 bytes are a checksum.
     for (left, len) in [(0, 0), (0, 64 << 10), (16, 16), (16, 64 << 10)] {
         let mut wal = WalBuilder::new();
         wal.entries(1..=3, 1);
