@@ -1,4 +1,4 @@
-//! What raftlog does with files of tidwall/raft-fastlog: the [`Driver`] of this format.
+//! The [`Driver`] that recognises, opens, repairs and writes files of tidwall/raft-fastlog.
 
 use std::path::Path;
 
@@ -55,7 +55,7 @@ impl Driver for RaftFastlogDriver {
     }
 
     /// A copy has no interrupted write at its end (R114). It also has no ghosts (R104), which are
-    /// deleted entries that a server has again after a restart.
+    /// deleted entries that reappear when the server restarts.
     fn is_cured_by_copy(&self, code: Code) -> bool {
         matches!(code, Code::R104 | Code::R114)
     }

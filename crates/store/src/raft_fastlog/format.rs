@@ -18,11 +18,12 @@
 //!
 //! tidwall/raft-fastlog has written this format from the beginning; the latest version is 0.1.0. An
 //! entry replaces an older one with the same index, and entries may come in any order. When a range
-//! is deleted, the running server also deletes its last index, but the loader does not. So after
-//! the next start, that entry exists again; it is called a ghost. The loader refuses a file that
-//! ends inside a record or with zeros. When the file exceeds 64 MiB, and later each time it has
-//! doubled, the server rewrites it as `<name>.shrink`: first the keys, then every entry in its own
-//! record and in no particular order, then everything that was appended in the meantime.
+//! is deleted, the running server also deletes its last index, but the loader, which reads the file
+//! at startup, does not. So after the next start, that entry exists again; it is called a ghost.
+//! The loader refuses a file that ends inside a record or with zeros. When the file exceeds 64 MiB,
+//! and later each time it has doubled, the server rewrites it as `<name>.shrink`: first the keys,
+//! then every entry in its own record and in no particular order, then everything that was appended
+//! in the meantime.
 //!
 //! raftlog reads a file differently from the loader in three ways. It leaves out an interrupted
 //! write and zeros at the end, and reports them. It leaves out ghosts and reports them, unless the
@@ -49,7 +50,7 @@ pub const MARKERS: [u8; 4] = [SET, DELETE_KEY, ENTRIES, DELETE_RANGE];
 pub const NUMBER_BYTES: u64 = 8;
 /// Length of an entry without its data.
 pub const ENTRY_HEAD_BYTES: u64 = 25;
-/// Length of a record of entries before the first entry.
+/// Length of the header of a record with entries: the marker and the count.
 pub const ENTRIES_HEAD_BYTES: u64 = 9;
 /// Length of a record that deletes a range.
 pub const DELETE_RANGE_BYTES: u64 = 17;
@@ -64,7 +65,7 @@ const TERM_AT: usize = 8;
 const KIND_AT: usize = 16;
 const DATA_LEN_AT: usize = 17;
 
-/// Parses everything before the data of an entry. `bytes` begin with the entry, which lies at
+/// Parses everything before the data of an entry. `bytes` begin with the entry, which is at
 /// `offset_bytes` in the file. `None` if `bytes` are too short.
 pub fn read_entry(bytes: &[u8], offset_bytes: u64) -> Option<StoredEntry> {
     let (code, data_bytes) = (*bytes.get(KIND_AT)?, u64_at(bytes, DATA_LEN_AT)?);

@@ -48,7 +48,7 @@ pub fn faults(
     }
     let unreported = ghosts.entry_count().saturating_sub(faults.len() as u64);
     if unreported > 0 {
-        // Ghosts are sorted by index, and those with high indexes do harm. So this is an error,
+        // The unreported ghosts have the highest indexes and may be harmful, so this is an error
         // even if all reported ghosts are harmless.
         let found =
             format!("{unreported} more deleted entries that a server has again after a restart");
@@ -62,7 +62,7 @@ pub fn faults(
     Ok(faults)
 }
 
-/// Says what the ghost with this index and term does to a server that opens the file. `meant`
+/// Describes what the ghost with this index and term does to a server that opens the file. `meant`
 /// contains the indexes of the log without ghosts.
 fn consequence(
     index: LogIndex,

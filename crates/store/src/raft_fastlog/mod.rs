@@ -32,7 +32,7 @@ const ORDER: ByteOrder = ByteOrder::Little;
 /// Whether a raft-fastlog file is read with its ghosts. Other formats have no ghosts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Reading {
-    /// As the writing process meant it: deleted entries stay deleted.
+    /// As the writing process had the log in memory: deleted entries stay deleted.
     #[default]
     Meant,
     /// As the loader reads it after a restart, including ghosts.

@@ -13,7 +13,7 @@ pub(super) const KEY_BYTES_MAX: u64 = 1 << 10;
 /// Indexes and terms that a server writes are lower than this.
 pub(super) const NUMBERS_END: u64 = 1 << 40;
 
-/// Says in one line why `source` is a file of tidwall/raft-fastlog; `None` if it is not.
+/// One line of evidence that `source` is a file of tidwall/raft-fastlog; `None` if it is not one.
 ///
 /// The start of the file must contain something that hardly occurs by chance: an entry, a key with
 /// its value, or a record with no entries, which raftlog writes for an empty log. The rest may be

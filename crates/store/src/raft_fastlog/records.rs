@@ -20,9 +20,9 @@ const ENTRIES_MAX: u64 = 1 << 32;
 /// one of these entries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Item {
-    /// A record that sets a key, with the places of key and value.
+    /// A record that sets a key, with the file offsets of key and value.
     Set { key: Range<u64>, value: Range<u64> },
-    /// A record that deletes a key, with the place of the key.
+    /// A record that deletes a key, with the file offsets of the key.
     DeleteKey { key: Range<u64> },
     /// The start of a record with `count` entries, which are the next items.
     Entries { count: u64 },
@@ -47,7 +47,7 @@ pub enum Stop {
     NoRecord { byte: u8 },
 }
 
-/// What was read, or why nothing could be read. The outer error means that the disk failed.
+/// The value that was read, or why reading stops. The outer error is an I/O error.
 type Step<T> = Result<Result<T, Stop>, StoreError>;
 
 /// A reading position in a file.
@@ -61,7 +61,7 @@ pub struct Records<'s> {
     record_at: u64,
     /// Number of entries of the current record that were not read yet.
     entries_left: u64,
-    /// Offset of a byte that is not zero, found by the last search for zeros.
+    /// The non-zero byte that [`Records::only_zeros_follow`] found last, as an offset.
     not_zero_at: Option<u64>,
 }
 

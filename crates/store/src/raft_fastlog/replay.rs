@@ -1,6 +1,6 @@
 //! Applies all records of a raft-fastlog file in order. The result contains the valid entries, the
-//! ghosts, and the stable keys such as the current term. A ghost is a deleted entry that a server
-//! has again after a restart, because the loader of raft-fastlog restores it.
+//! ghosts, and the stable keys such as the current term. A ghost is a deleted entry that reappears
+//! after a restart, because the loader of raft-fastlog restores it.
 
 use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
@@ -29,7 +29,7 @@ pub struct StoredKey {
     pub value: SharedBytes,
 }
 
-/// What the complete records of a file contain, including replaced and deleted data.
+/// Statistics of the complete records of a file, including replaced and deleted data.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
     pub records: u64,
@@ -86,8 +86,8 @@ pub struct Replay {
     entries: Builder,
 }
 
-/// Reads all records of a file. `progress` gets the number of bytes read so far and can stop the
-/// reading.
+/// Reads all records of a file. `progress` is called with the number of bytes read so far and can
+/// stop the reading.
 pub fn replay(
     source: &Source,
     progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
@@ -97,8 +97,8 @@ pub fn replay(
     let has_entries =
         incomplete.and_then(|record| record.entries).is_some_and(|(complete, _)| complete > 0);
     if let Some(incomplete) = incomplete.filter(|_| has_entries) {
-        // The first reading added the complete entries of the incomplete record, but they are
-        // invalid. So read the file again up to this record.
+        // The first pass added the complete entries of the incomplete record. They are not part of
+        // the log, so read the file again up to this record.
         found = Replay::default();
         found.read(source, incomplete.record_at, progress)?;
     }

@@ -1,14 +1,15 @@
-//! Recovers everything in a damaged tidwall/raft-fastlog file that is still in order.
+//! Recovers the records and entries of a damaged tidwall/raft-fastlog file that are still
+//! plausible.
 //!
 //! The file is a sequence of records. Some records contain entries, others set or delete stable
 //! keys or delete entries. The format has no checksums, so damage only shows where a record or
 //! entry cannot follow the previous one. The previous one may be damaged too, so it is left out as
 //! well. Reading continues at the next record or entry that can be recognised.
 //!
-//! Of an incomplete last record, the whole entries are kept.
+//! If the last record is incomplete, its complete entries are kept.
 //!
-//! The damaged bytes are replaced by records without any effect. This happens in a view of the
-//! file, not in the file itself. So the usual reader can read the rest from the view.
+//! The damaged bytes are overwritten with no-op records in an in-memory overlay of the file (the
+//! view), so that the ordinary reader can read the rest. The file itself does not change.
 
 use std::ops::{ControlFlow, Range};
 use std::path::Path;
@@ -35,11 +36,11 @@ use raftlog_model::{
 };
 use raftlog_vfs::{Fs, OpenMode, Writers};
 
-/// A damaged raft-fastlog file, opened to recover everything that is still in order.
+/// A damaged raft-fastlog file, opened for repair.
 pub struct RaftFastlogSalvage {
     store: RaftFastlogStore,
     salvaged: Salvaged,
-    /// Places of wrong numbers that were corrected. The source itself does not change.
+    /// Places of wrong entry counts that were corrected. The source itself does not change.
     mended: Vec<Place>,
     /// Reports the deleted entries that a server would see in the source, but not in the result.
     renewed: Vec<Fault>,
@@ -89,7 +90,7 @@ impl RaftFastlogSalvage {
             salvaged.add_dropped(note(Code::R115, found).at(place).in_group(&GroupId::Unnamed));
         }
         for fault in &store.faults {
-            // An impossible value of a stable key is copied.
+            // A stable key with an impossible value is copied unchanged.
             if fault.code == Code::R125 {
                 salvaged.odd.push(fault.clone());
                 continue;
@@ -113,12 +114,12 @@ struct EntriesRecord {
     at: u64,
     /// How many of its entries were read and are kept.
     kept: u64,
-    /// Whether the number of entries at its start is wrong.
+    /// Whether the entry count in its header is wrong.
     has_wrong_count: bool,
 }
 
-/// Replaces damage in the view, so that the rest can be read. Returns what is lost, in ascending
-/// order.
+/// Replaces damage in the view, so that the rest can be read. Returns the lost byte ranges, in
+/// ascending order.
 fn replace_damage(
     mended: &mut Mended,
     source: &Source,
@@ -138,7 +139,7 @@ fn replace_damage(
         }
         let head = at..size_bytes.min(at + RECOGNITION_BYTES as u64);
         if records.entries_left() > 0 && begins_record(records.read(&head)?, size_bytes - at) {
-            // A record begins here, so the current one has fewer entries than its start says.
+            // A record begins here, so the current one has fewer entries than its header claims.
             if let Some(record) = &mut record {
                 record.has_wrong_count = true;
             }
@@ -154,7 +155,7 @@ fn replace_damage(
                 continue;
             }
             Ok(item) if is_usual_record(item) => {
-                end_record(mended, path, record.take())?;
+                correct_entry_count(mended, path, record.take())?;
                 let has_entries = matches!(item, Item::Entries { .. });
                 record =
                     has_entries.then_some(EntriesRecord { at, kept: 0, has_wrong_count: false });
@@ -164,14 +165,15 @@ fn replace_damage(
             Err(Stop::End) => return Ok(lost),
             _ => {}
         }
-        // The previous record or entry may be damaged too, so the search begins inside it. The two
-        // offsets are those from which a record and an entry are searched.
+        // The previous record or entry may be damaged too, so the search begins inside it. The
+        // search for a record starts at the first offset, and the search for an entry at the
+        // second.
         let search_from = (previous_at + ENTRIES_HEAD_BYTES, previous_at + ENTRY_HEAD_BYTES);
         let next = find_next(source, search_from, progress)?;
         let may_be_torn = matches!(found, Err(Stop::Short { .. } | Stop::Zeros { .. }));
         let has_wrong_count = record.as_ref().is_some_and(|record| record.has_wrong_count);
         if next.is_none() && may_be_torn && !has_wrong_count {
-            // An interrupted write is no damage. `keep_whole_entries` reads what it holds.
+            // An interrupted write is not damage. `keep_whole_entries` recovers its entries.
             return Ok(lost);
         }
         let (end, is_entry) = next.map_or((size_bytes, false), |next| (next.at, next.is_entry));
@@ -183,12 +185,12 @@ fn replace_damage(
             record.has_wrong_count = true;
         }
         if is_lost || !is_entry {
-            end_record(mended, path, record.take())?;
+            correct_entry_count(mended, path, record.take())?;
         }
         if is_lost {
             // If entries follow the damage, they get a record of their own.
             let covered_end = if is_entry { end - ENTRIES_HEAD_BYTES } else { end };
-            cover(mended, path, previous_at..covered_end)?;
+            fill_with_no_ops(mended, path, previous_at..covered_end)?;
             record = is_entry.then_some(EntriesRecord {
                 at: covered_end,
                 kept: 0,
@@ -202,14 +204,14 @@ fn replace_damage(
         if next.is_none() {
             return Ok(lost);
         }
-        // How many entries follow is not known. The next record ends them.
+        // The number of following entries is unknown, so read entries until a record begins.
         records.continue_at(end, if is_entry { u64::MAX } else { 0 });
         (previous_at, previous) = (end, None);
     }
 }
 
-/// Ends the view after the whole entries of an incomplete last record. Returns the fault for the
-/// rest of the record; `None` if there are no such entries.
+/// Truncates the view after the complete entries of an incomplete last record. Returns the fault
+/// for the rest of the record; `None` if there are no such entries.
 fn keep_whole_entries(
     mended: &mut Mended,
     store: &RaftFastlogStore,
@@ -234,7 +236,7 @@ fn keep_whole_entries(
     }
     let path = &source.path;
     let record = EntriesRecord { at: incomplete.record_at, kept, has_wrong_count: true };
-    end_record(mended, path, Some(record))?;
+    correct_entry_count(mended, path, Some(record))?;
     let file = mended.view().open(path, OpenMode::ReadWrite).map_err(io_error("open", path))?;
     file.set_size(end).map_err(io_error("write", path))?;
     let count = incomplete.entries.map_or(kept, |(_, count)| count);
@@ -246,8 +248,8 @@ fn keep_whole_entries(
     Ok(Some(note(Code::R114, found).at(source.rest(end)).in_group(&GroupId::Unnamed)))
 }
 
-/// Corrects the number of entries at the start of a record, if it is wrong.
-fn end_record(
+/// Rewrites the header of a record if its entry count is wrong.
+fn correct_entry_count(
     mended: &mut Mended,
     path: &Path,
     record: Option<EntriesRecord>,
@@ -275,8 +277,9 @@ fn is_usual_record(item: &Item) -> bool {
     }
 }
 
-/// Covers a range of the view with records that delete keys. No key has such a name.
-fn cover(mended: &mut Mended, path: &Path, range: Range<u64>) -> Result<(), StoreError> {
+/// Turns a range of the view into "delete key" records whose keys are the damaged bytes. No real
+/// key has such a name, so the records have no effect.
+fn fill_with_no_ops(mended: &mut Mended, path: &Path, range: Range<u64>) -> Result<(), StoreError> {
     let mut at = range.start;
     while at < range.end {
         let left = range.end - at;

@@ -1,4 +1,4 @@
-//! Lists every record of a file in order, including an incomplete one.
+//! Lists every record of a raft-fastlog file in order, including an incomplete one.
 
 use std::collections::BTreeSet;
 use std::ops::{ControlFlow, Range};
@@ -13,7 +13,7 @@ use crate::{Record, RecordStatus, StoreError, indexes};
 const KEY_BYTES_SHOWN: u64 = 64;
 
 /// Calls `visit` for each record until `visit` breaks. `live` contains the valid entries. They
-/// include ghosts (deleted entries that a restarted server has again) if the user asked for them.
+/// include ghosts (deleted entries that reappear after a restart) if the user asked for them.
 /// `tail_status` is the status of the data after the complete records.
 pub fn scan(
     source: &Source,
@@ -60,7 +60,7 @@ pub fn scan(
     Ok(())
 }
 
-/// The key at this place as text, shortened if it is long.
+/// The key in this byte range as text, shortened if it is long.
 fn key_text(records: &mut Records<'_>, key: &Range<u64>) -> Result<String, StoreError> {
     let shown = key.start..key.end.min(key.start.saturating_add(KEY_BYTES_SHOWN));
     let text = records.read(&shown)?.escape_ascii().to_string();

@@ -22,7 +22,7 @@ const TERM_END: u64 = 1 << 32;
 /// The stable keys that every Raft node sets, the term first.
 pub const KEYS: [&[u8]; 3] = [b"CurrentTerm", b"LastVoteTerm", b"LastVoteCand"];
 
-/// The place at which reading can continue.
+/// The offset at which reading can continue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Next {
     pub at: u64,
@@ -31,8 +31,8 @@ pub struct Next {
 }
 
 /// Finds the first record that begins at `records_from` or later, or the first entry that begins at
-/// `entries_from` or later, whichever comes first. `progress` gets the offset that the search has
-/// reached and can stop it.
+/// `entries_from` or later, whichever comes first. `progress` is called with the offset that the
+/// search has reached, and can stop it.
 pub fn find_next(
     source: &Source,
     (records_from, entries_from): (u64, u64),

@@ -126,8 +126,8 @@ impl LogSink for RaftFastlogSink {
 
     fn seal(mut self: Box<Self>) -> Result<Sealed, StoreError> {
         if self.at == 0 && self.bytes.is_empty() {
-            // raftlog could not recognise an empty file. It recognises a record with no entries,
-            // and the loader of raft-fastlog accepts such a record.
+            // An empty file could not be recognised as raft-fastlog, so write a record with no
+            // entries. The loader of raft-fastlog accepts such a record.
             put_entries_head(&mut self.bytes, 0);
         }
         self.flush()?;

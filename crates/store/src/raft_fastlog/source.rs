@@ -1,5 +1,5 @@
-//! An opened raft-fastlog file, whose entries are read with or without ghosts. A ghost is a deleted
-//! entry that a server has again after a restart.
+//! Opens a raft-fastlog file and implements [`Store`] for it. The entries are read with or without
+//! ghosts, which are deleted entries that reappear when the server restarts.
 
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -55,7 +55,7 @@ impl RaftFastlogStore {
         RaftFastlogStore::open_watched(fs, path, reading, writers, &mut unwatched)
     }
 
-    /// As [`RaftFastlogStore::open`]. `watch` gets the progress.
+    /// As [`RaftFastlogStore::open`]. `watch` is called with the progress.
     ///
     /// # Errors
     /// As [`RaftFastlogStore::open`], and `Stopped` by `watch`.
@@ -221,7 +221,7 @@ impl Store for RaftFastlogStore {
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Checked, StoreError> {
         let counts = self.replay.counts;
-        let _asked_to_stop_at_the_end = progress(self.source.size_bytes);
+        let _too_late_to_stop = progress(self.source.size_bytes);
         let live = self.entries.entry_count();
         let superseded = counts.entries.saturating_sub(live)
             + counts.keys.saturating_sub(self.stable.len() as u64)

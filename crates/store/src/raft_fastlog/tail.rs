@@ -1,7 +1,8 @@
-//! Examines the data after the last complete record: an interrupted write, zeros, or damage.
+//! Classifies the data after the last complete record of a raft-fastlog file: an interrupted write,
+//! zeros, or damage.
 //!
-//! The format has no checksums, so the file proves little. An interrupted write leaves the start of
-//! a record, or zeros where the system had not written yet. Anything else is damage: an invalid
+//! The format has no checksums, so this is a heuristic. An interrupted write leaves the start of a
+//! record, or zeros where the system had not written yet. Anything else is damage: an invalid
 //! marker, an impossible length, or complete records or entries after the incomplete one.
 
 use std::ops::ControlFlow;
@@ -17,8 +18,8 @@ use raftlog_model::{Code, Fault, FaultKind, GroupId};
 const REFUSED: &str = "the server refuses such a file and does not start";
 
 /// The fault for the data after the last complete record: an interrupted write (R114) or damage
-/// (R115). `None` if the file ends with a complete record. `progress` gets the number of bytes read
-/// so far and can stop the search for records.
+/// (R115). `None` if the file ends with a complete record. `progress` is called with the number of
+/// bytes read so far and can stop the search for records.
 pub fn tail_fault(
     source: &Source,
     replay: &Replay,
@@ -27,7 +28,7 @@ pub fn tail_fault(
     let Some(incomplete) = &replay.incomplete else {
         return Ok(None);
     };
-    // The offsets from which a record and an entry are searched.
+    // Where the search for a record starts, and where the search for an entry starts.
     let search_from = (incomplete.record_at + 1, incomplete.part_at + ENTRY_HEAD_BYTES);
     let fault = match incomplete.stop {
         Stop::End => return Ok(None),
@@ -70,7 +71,7 @@ fn zeros_fault(incomplete: &Incomplete, zero_bytes: u64) -> Fault {
     note(Code::R114, format!("the file ends in {zero_bytes} zero bytes: {what}; {REFUSED}"))
 }
 
-/// What happens to the incomplete record.
+/// The part of a message that says what happens to the incomplete record.
 fn left_out(incomplete: &Incomplete) -> &'static str {
     match incomplete.whole_entry_count() {
         0 => "the record is left out",

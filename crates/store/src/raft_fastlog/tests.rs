@@ -132,7 +132,7 @@ fn a_sink_refuses_entries_that_the_format_cannot_hold() {
     assert_eq!(fs.list(Path::new("/")).expect("list"), Vec::<std::path::PathBuf>::new());
 }
 
-/// A server deletes a whole range. After a restart it has the last entry of the range again.
+/// A server deletes a whole range. After a restart, the last entry of the range reappears.
 #[test]
 fn only_the_last_entry_of_a_deleted_range_is_restored_by_the_loader() {
     let five: Vec<_> = (1..=5).map(|index| (index, 1, 1)).collect();

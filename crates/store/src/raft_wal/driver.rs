@@ -1,4 +1,4 @@
-//! What raftlog does with directories of hashicorp/raft-wal: the [`Driver`] of this format.
+//! The [`Driver`] that recognises, opens, repairs and writes directories of hashicorp/raft-wal.
 
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};

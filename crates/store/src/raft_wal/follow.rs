@@ -1,8 +1,9 @@
 //! Reads new entries of a hashicorp/raft-wal directory while a server still writes to it.
 //!
-//! The entries lie in several files, the segments. The file `wal-meta.db` contains the list of
-//! segments. This list shows which segments are complete (sealed), which are new, and which entries
-//! were deleted. The transaction number of `wal-meta.db` shows whether the list has changed.
+//! The entries are stored in several files, the segments. The file `wal-meta.db` contains the list
+//! of segments. This list shows which segments are complete (sealed), which are new, and which
+//! entries were deleted. The transaction number of `wal-meta.db` shows whether the list has
+//! changed.
 //!
 //! raft-wal never overwrites an entry. To replace entries, it begins a new segment with the index
 //! of the first replaced entry. A segment consists of batches. A batch is complete when its
@@ -32,7 +33,7 @@ use crate::{StoreError, indexes, io_error};
 use raftlog_model::{Fault, GroupId, IndexRange, Place};
 use raftlog_vfs::{Fs, OpenMode, VfsFile};
 
-/// How often the list is read again if it changes while it is being read.
+/// Maximum number of attempts to read a list that changes while it is being read.
 pub const LIST_READS_MAX: u32 = 5;
 
 /// A reading position in a directory that a writer still extends.
@@ -133,7 +134,7 @@ impl RaftWalFollower {
             (self.infos, self.transaction) = (infos, transaction);
             return Ok(true);
         }
-        // The list changes too often to be read now. The next look tries again.
+        // The list changes too often to be read now. The next call of `look` tries again.
         Ok(true)
     }
 
@@ -206,9 +207,9 @@ impl RaftWalFollower {
     }
 
     /// Handles a batch with a wrong checksum. At first the server may still be writing the batch,
-    /// so reading stops before it. If the checksum is still wrong after [`LOOKS_BEFORE_DAMAGE`]
-    /// reads, the batch is damaged: it is reported and skipped. Returns `None` if reading can
-    /// continue.
+    /// so reading stops before it. If the segment is sealed and the checksum is still wrong after
+    /// [`LOOKS_BEFORE_DAMAGE`] reads, the batch is damaged: it is reported and skipped. Returns
+    /// `None` if reading can continue.
     fn damaged_batch(
         &mut self,
         segment: &Segment,

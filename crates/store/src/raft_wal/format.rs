@@ -27,7 +27,7 @@ use raftlog_model::bytes::u64_at;
 
 /// Bytes of a segment's header.
 pub const HEADER_BYTES: u64 = 32;
-/// Length of a frame without its payload.
+/// Length of a frame header.
 pub const FRAME_HEAD_BYTES: u64 = 8;
 /// Length of an entry's offset in the index frame.
 pub const OFFSET_BYTES: u64 = 4;

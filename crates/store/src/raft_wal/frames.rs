@@ -17,8 +17,8 @@ pub struct EntryFrame {
     pub ordinal: u64,
     pub payload_at: u64,
     pub payload_bytes: u32,
-    /// Start of the batch. The window must keep the bytes from there on, because the checksum of
-    /// the batch is computed after its entries were read.
+    /// Start of the batch. The read buffer must keep the bytes from there on, because the checksum
+    /// of the batch is computed after its entries were read.
     pub keep_from: u64,
 }
 
@@ -59,7 +59,7 @@ pub struct Batch {
     pub index: Option<IndexFrame>,
     /// The checksum in the commit.
     pub stored: u32,
-    /// The checksum of the bytes.
+    /// The checksum computed from the bytes.
     pub found: u32,
 }
 
@@ -116,8 +116,8 @@ pub struct End {
     pub commit_end: u64,
     /// End of the last complete frame.
     pub at: u64,
-    /// End of the head of the last complete frame. If the length in this head is wrong, the next
-    /// frame may begin here.
+    /// End of the header of the last complete frame. If the length in this header is wrong, the
+    /// next frame may begin here.
     pub head_end: u64,
     pub stop: Stop,
     /// Number of entries after the last commit, including an incomplete one.
@@ -143,9 +143,9 @@ impl<'s> Frames<'s> {
         self.next = position;
     }
 
-    /// Reads the next batch and computes its checksum. `visit` gets the frame of each entry.
-    /// Returns [`End`] if no complete batch follows. The batch stays in memory, unless it is very
-    /// large.
+    /// Reads the next batch and computes its checksum. `visit` is called with the frame of each
+    /// entry. Returns [`End`] if no complete batch follows. The batch stays in memory, unless it is
+    /// very large.
     pub fn next(
         &mut self,
         mut visit: impl FnMut(&mut Window<'s>, EntryFrame) -> Result<(), StoreError>,
@@ -191,7 +191,7 @@ impl<'s> Frames<'s> {
         Ok(Err(End { commit_end: start, at, head_end, stop, entries, has_index }))
     }
 
-    /// The head of the frame at `at`; `None` if the file ends before it. The bytes from `keep` on
+    /// The header of the frame at `at`; `None` if the file ends before it. The bytes from `keep` on
     /// stay in memory, unless there are too many.
     #[inline]
     pub fn head(&mut self, keep: u64, at: u64) -> Result<Option<FrameHead>, StoreError> {

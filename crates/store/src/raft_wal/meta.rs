@@ -124,7 +124,7 @@ impl MetaDb {
         }
     }
 
-    /// The beginning of the file.
+    /// An empty range at the start of the file, for faults about the file as a whole.
     pub fn place(&self) -> Place {
         Place { file: Arc::clone(&self.path), offset_bytes: 0, len_bytes: 0 }
     }
@@ -224,8 +224,8 @@ impl MetaDb {
             if at > 0 || info.min_index > info.base_index && !may_be_deleted {
                 correct("the first index", &mut info.min_index, info.base_index);
             }
-            // Three fields say whether the segment is sealed. If one is wrong, the other two
-            // decide.
+            // Three fields each show whether the segment is sealed. If they disagree, the majority
+            // decides.
             let signs = [info.is_sealed(), info.max_index > 0, info.index_start > 0];
             let is_sealed = signs.into_iter().filter(|is_set| *is_set).count() > 1;
             match bases.get(at + 1).and_then(|next| next.checked_sub(1)) {

@@ -1,5 +1,6 @@
-//! A directory of hashicorp/raft-wal, which Consul, Nomad and Vault use: `wal-meta.db`, a BoltDB
-//! file with the list of segments, and the segments.
+//! Reads and writes directories of hashicorp/raft-wal, which Consul, Nomad and Vault use. A
+//! directory holds the segments (the files with the entries) and `wal-meta.db`, a BoltDB file that
+//! lists them.
 //!
 //! `format` describes the bytes of a segment, and `frames` reads them. A segment consists of
 //! batches. Every batch ends with a commit, which contains a checksum. raft-wal verifies only the

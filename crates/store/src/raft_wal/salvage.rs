@@ -1,11 +1,11 @@
-//! Recovers from a damaged hashicorp/raft-wal directory everything that can still be proven. An
+//! Recovers the provably correct entries from a damaged hashicorp/raft-wal directory. An
 //! interrupted write at the end is cut off, as raft-wal itself would do. The result is one run of
 //! entries without a hole, because the format cannot store holes.
 //!
 //! If damage leaves several runs, the one that continues the node's newest snapshot is used, or the
-//! first one if there is no snapshot. The reason is what happens after the repair: the server
-//! appends the entry after its newest snapshot, and raft-wal refuses an entry that does not follow
-//! the last one. So a log that ended before the snapshot would never accept an entry again.
+//! first one if there is no snapshot. After the repair, the server appends the entry after its
+//! newest snapshot, and raft-wal refuses an entry that does not follow the last one. So a log that
+//! ended before the snapshot would never accept an entry again.
 
 mod mend;
 
@@ -28,7 +28,7 @@ use raftlog_vfs::{Fs, Held};
 const LOSS_CODES: [Code; 6] =
     [Code::R114, Code::R115, Code::R116, Code::R119, Code::R120, Code::R122];
 
-/// A damaged directory of raft-wal, opened to recover everything that can still be proven.
+/// A damaged directory of raft-wal, opened for repair.
 pub struct RaftWalSalvage {
     store: RaftWalStore,
     state: LogState,
@@ -37,7 +37,7 @@ pub struct RaftWalSalvage {
     recovered: Option<IndexRange>,
     /// Places of wrong bytes that were corrected. The source itself does not change.
     mended: Vec<Place>,
-    /// The lock. While it is held, no server can write.
+    /// Keeps the server from writing while the log is read.
     _lock: Option<Box<dyn Held>>,
 }
 
@@ -46,7 +46,7 @@ impl RaftWalSalvage {
     /// the file system supports it.
     ///
     /// # Errors
-    /// `Io` when the system refused.
+    /// `Io` if a file cannot be read.
     pub fn open(
         fs: &Arc<dyn Fs>,
         dir: &Path,

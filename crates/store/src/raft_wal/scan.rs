@@ -2,7 +2,7 @@
 //! frame by frame. The tail is the last segment, to which raft-wal still writes.
 //!
 //! A survey is the result of reading a whole segment once: the end of its last valid batch, and its
-//! gaps, which are damaged places with readable batches after them.
+//! gaps, which are damaged ranges with readable batches after them.
 
 use std::ops::ControlFlow::{self, Break, Continue};
 

@@ -19,7 +19,7 @@ use crate::{StoreError, indexes, note};
 use raftlog_model::{Code, Fault, FaultKind, IndexRange, LogIndex, Place, Severity, Term};
 
 /// The list records when a segment was created and sealed. If the file was last written at most one
-/// minute after such a step, the write counts as a part of the step.
+/// minute after such a step, the write is attributed to that step.
 const SAME_STEP_NS: i128 = 60_000_000_000;
 
 /// A segment in the list.
@@ -30,7 +30,7 @@ pub struct Segment {
     /// Last index that is not deleted; `None` for the tail.
     pub max: Option<u64>,
     /// A sealed segment ends with the offsets of all its entries. This is where they begin,
-    /// according to the list; 0 if it names no place.
+    /// according to the list; 0 if the list has no such offset.
     pub index_start: u64,
     /// Size of its file, according to the list. raft-wal allocates the whole size at once.
     pub recorded_bytes: u64,
@@ -41,7 +41,7 @@ pub struct Segment {
     /// first segment of a log that no node has used yet.
     pub is_unused: bool,
     /// Nanoseconds from the sealing of the segment to the last write to its file, if known. For the
-    /// tail, they count from its creation.
+    /// tail, the time is measured from its creation.
     pub written_after_ns: Option<i128>,
     /// The result of reading the segment completely; empty until then.
     pub survey: OnceLock<Survey>,
@@ -58,7 +58,8 @@ pub enum HeaderState {
     Valid,
     /// Nothing was written here yet.
     Unwritten,
-    /// It is damaged. The batches after it have their own checksums.
+    /// The header is damaged. The batches after it can still be read, as they have their own
+    /// checksums.
     Damaged(Box<Fault>),
     OtherSegment(Box<Fault>),
 }
@@ -133,15 +134,15 @@ impl Segment {
         fault.at(self.place(0, 0)).at_index(LogIndex(first))
     }
 
-    /// Whether this empty tail had entries.
+    /// Whether the file times show that this tail, which is empty now, once had entries.
     ///
     /// raft-wal creates the file of a tail when the `previous` segment is sealed, and next writes
     /// to it when an entry arrives. So a later write means that there was an entry. This holds
     /// under two conditions:
-    /// - The file times are original. In a copy of the log, the previous segment too was written
-    ///   long after it was sealed.
+    /// - The file times are original. A copy of the log is recognised because the previous segment
+    ///   was also written long after it was sealed.
     /// - The previous segment was sealed because it was full, and not because entries at its end
-    ///   were deleted. The index of a full segment ends with the last live entry.
+    ///   were deleted. The index frame of a full segment ends with the last live entry.
     fn had_entries(&self, previous: &Segment) -> Result<bool, StoreError> {
         let is_original =
             previous.written_after_ns.is_some_and(|after| after.abs() <= SAME_STEP_NS);

@@ -38,7 +38,7 @@ pub struct RaftWalSink {
     /// Stable keys and their values, sorted.
     stable: Vec<(Vec<u8>, Vec<u8>)>,
     last: Option<LogIndex>,
-    /// What `wal-meta.db` will say of the sealed segments.
+    /// The items of the sealed segments for the list in `wal-meta.db`.
     sealed: Vec<SegmentInfo>,
     open: Option<OpenSegment>,
     /// Total size of the sealed segments.
@@ -49,7 +49,7 @@ pub struct RaftWalSink {
 struct OpenSegment {
     file: Box<dyn VfsFile>,
     path: PathBuf,
-    /// What will be written about this segment in `wal-meta.db`.
+    /// The item of this segment for the list in `wal-meta.db`.
     info: SegmentInfo,
     /// Bytes that are not written yet. They belong at offset `at`.
     buffer: Vec<u8>,
@@ -96,7 +96,7 @@ impl OpenSegment {
         Ok(())
     }
 
-    /// Writes the waiting bytes, which must end with a commit.
+    /// Writes the buffered bytes, which must end with a commit.
     fn write(&mut self) -> Result<(), StoreError> {
         let failed = |source| IoError::new("write", &self.path, source).at(self.at);
         self.file.write_at(self.at, &self.buffer).map_err(failed)?;
@@ -197,7 +197,7 @@ impl RaftWalSink {
         if let Some(mut open) = self.open.take() {
             open.add_newest()?;
             let contents = entry.payload_bytes().len() + entry.extensions_bytes().len();
-            // Two frame heads, for the entry and the commit, and at most 64 bytes for the other
+            // Two frame headers, for the entry and the commit, and at most 64 bytes for the other
             // fields of the entry.
             let frame_bytes_max = (contents as u64).saturating_add(2 * FRAME_HEAD_BYTES + 64);
             let index_bytes = index_frame_bytes(open.offsets.len() as u64 + 1);

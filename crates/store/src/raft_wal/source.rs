@@ -1,4 +1,4 @@
-//! Provides the entries of an opened hashicorp/raft-wal directory.
+//! Opens a hashicorp/raft-wal directory and implements [`Store`] for it.
 //!
 //! `wal-meta.db` in this directory lists the segments, which are the files with the entries. All
 //! segments but the last one are sealed, so they no longer change. The last one is called the tail.
@@ -29,7 +29,8 @@ use raftlog_model::{
 };
 use raftlog_vfs::{FileKind, Fs, Held, Metadata};
 
-/// A directory of raft-wal, opened read-only. No other process writes to it at the same time.
+/// A directory of raft-wal, opened read-only. Unless it was opened with
+/// [`RaftWalStore::open_live`], no other process writes to it at the same time.
 pub struct RaftWalStore {
     fs: Arc<dyn Fs>,
     pub(super) meta: MetaDb,
@@ -37,9 +38,9 @@ pub struct RaftWalStore {
     /// Faults of the list of segments and of the tail.
     faults: Vec<Fault>,
     files: Vec<StoreFile>,
-    /// Identity of `wal-meta.db`; `None` if the file was replaced while it was read.
+    /// Device and inode of `wal-meta.db`; `None` if the file was replaced while it was read.
     pub(super) identity: Option<(u64, u64)>,
-    /// The lock. While it is held, no server can write.
+    /// Keeps the server from writing while the log is read.
     _lock: Option<Box<dyn Held>>,
 }
 
@@ -49,7 +50,7 @@ impl RaftWalStore {
     ///
     /// # Errors
     /// `Fault` (R119) if the list of segments is damaged, or is empty although there are entries,
-    /// `Unsupported` for entries in an application's own codec, `Io` when the system refused.
+    /// `Unsupported` for entries in an application's own codec, `Io` if a file cannot be read.
     /// Damaged segments are not an error: [`Store::opening_faults`] and [`Store::check`] report
     /// them.
     pub fn open(
@@ -64,10 +65,10 @@ impl RaftWalStore {
         }
     }
 
-    /// Opens the remains of a damaged directory. If the list of segments is unreadable or does not
-    /// lead to the entries, a list is built from the file names, and [`MetaDb::list_fault`] reports
-    /// this. `snapshot` is the last index of the newest snapshot, or 0 without one; `None` if it
-    /// is not known where the snapshots are.
+    /// Opens the remains of a damaged directory. If the list of segments is unreadable, or is empty
+    /// although there are entries, a list is built from the file names, and [`MetaDb::list_fault`]
+    /// reports this. `snapshot` is the last index of the newest snapshot, or 0 without one; `None`
+    /// if it is not known where the snapshots are.
     pub(super) fn open_damaged(
         fs: &Arc<dyn Fs>,
         dir: &Path,
@@ -92,7 +93,7 @@ impl RaftWalStore {
         RaftWalStore::open_listed(fs, dir, None, (meta, identity))
     }
 
-    /// Opens the segments that `meta` lists. `identity` is the identity of `wal-meta.db`.
+    /// Opens the segments that `meta` lists. `identity` is the device and inode of `wal-meta.db`.
     fn open_listed(
         fs: &Arc<dyn Fs>,
         dir: &Path,
@@ -157,8 +158,8 @@ impl RaftWalStore {
             if let Ok(store) = &mut opened
                 && let Some(tail) = store.tail().map(|tail| Arc::clone(&tail.path))
             {
-                // The other process may just have created the tail. So it is no fault if the tail
-                // is missing or empty (R116).
+                // The other process may just be creating the tail, so a missing or empty tail
+                // (R116) is not a fault.
                 let is_of_tail = |place: &Place| place.file == tail;
                 store.faults.retain(|fault| {
                     fault.code != Code::R116 || !fault.place.as_ref().is_some_and(is_of_tail)
@@ -217,7 +218,8 @@ fn is_missing(fs: &dyn Fs, path: &Path) -> bool {
     fs.symlink_metadata(path).is_err_and(|error| error.kind() == std::io::ErrorKind::NotFound)
 }
 
-/// Reads `wal-meta.db`. Also returns its identity, unless the file was replaced while it was read.
+/// Reads `wal-meta.db`. Also returns its device and inode, unless the file was replaced while it
+/// was read.
 fn read_meta_with_identity(
     fs: &dyn Fs,
     dir: &Path,
@@ -256,7 +258,8 @@ pub(super) fn open_segment(
     (previous, next): (Option<&Segment>, Option<&SegmentInfo>),
 ) -> Result<Segment, StoreError> {
     let path: Arc<Path> = Arc::from(dir.join(info.name().file_name()));
-    // raft-wal allocates the whole file at once, so an empty one was cut off.
+    // raft-wal allocates the whole file at once, so an empty file was truncated and is treated as
+    // missing.
     let is_written = |found: &Metadata| found.kind == FileKind::File && found.size_bytes > 0;
     let found = metadata(fs, &path)?.filter(is_written);
     let file = found.as_ref().map(|found| open.source(Arc::clone(&path), found.size_bytes));
@@ -289,7 +292,7 @@ fn tail_faults(segments: &[Segment], meta: &MetaDb) -> Result<Vec<Fault>, StoreE
 }
 
 /// Finds contradictions in the list of segments (R116), and lists that raft-wal refuses or reads
-/// wrongly (R121). The list lies at `place`.
+/// wrongly (R121). `place` is the location of the list.
 fn list_faults(state: &State, place: Option<&Place>) -> Vec<Fault> {
     let infos = state.segments.as_deref().unwrap_or_default();
     let name = |info: &SegmentInfo| info.name().file_name();
@@ -449,7 +452,7 @@ impl Store for RaftWalStore {
         &self.faults
     }
 
-    /// Only reading a segment completely finds all damage, so both levels do the same.
+    /// Both levels read every segment completely, because no shorter check finds all damage.
     fn check(
         &self,
         _level: Level,

@@ -1,5 +1,5 @@
 //! Reads a segment of a hashicorp/raft-wal log once from beginning to end. It verifies every batch,
-//! decodes the head of every entry, and keeps only what is needed later.
+//! decodes the metadata of every entry, and keeps a summary: the [`Survey`].
 
 use std::ops::{ControlFlow, Range};
 
@@ -13,10 +13,10 @@ use crate::{HeadPiece, LocatedHead, StoreError, broken, indexes, note};
 use raftlog_model::bytes::crc32c_resumed;
 use raftlog_model::{Code, EntryHead, Fault, FaultKind, HeadRun, IndexRange, LogIndex};
 
-/// The position of a batch is kept if at least this many entries lie between it and the last kept
-/// position.
+/// The position of a batch is added to the sparse index `marks` if it is at least this many entries
+/// after the previous mark.
 const MARK_ENTRIES: u64 = 256;
-/// The position of a batch is also kept if at least this many bytes lie between them.
+/// A batch also gets a mark if it is at least this many bytes after the previous mark.
 const MARK_BYTES: u64 = 256 << 10;
 /// Maximum number of pieces that are kept for a segment. A segment with more pieces is read again
 /// whenever its entries are needed.
@@ -28,7 +28,7 @@ const GAPS_MAX: usize = 1 << 10;
 /// The search for batches after damage ends when it has read this many times the size of the file.
 const SEARCH_READS_MAX: u64 = 4;
 
-/// Entries, or the fault in their place.
+/// The metadata of one entry or of a run of entries, or the fault that makes them unreadable.
 pub type Piece = Result<HeadPiece, Box<Fault>>;
 
 /// Damage that hides where the next batch begins, although later batches can be read.
@@ -52,7 +52,7 @@ pub struct Survey {
     pub live_entries: u64,
     /// Total size of the encoded payloads of undamaged live entries.
     pub live_bytes: u64,
-    /// Where some of the batches begin.
+    /// A sparse index: the positions of some of the batches, in ascending order.
     marks: Vec<Position>,
     /// The live entries, and the damage between them; `None` if there are more than [`PIECES_MAX`]
     /// pieces.
@@ -71,7 +71,7 @@ impl Survey {
         base.checked_add(self.entries)?.checked_sub(1).filter(|last| *last >= base)
     }
 
-    /// The last kept position of a batch that begins at or before the entry with this ordinal.
+    /// The last mark at or before the entry with this ordinal.
     pub fn batch_before(&self, ordinal: u64) -> Position {
         let count = self.marks.partition_point(|mark| mark.ordinal <= ordinal);
         self.marks.get(..count).and_then(<[_]>::last).copied().unwrap_or_default()
@@ -98,8 +98,8 @@ fn push(pieces: &mut Option<Vec<Piece>>, piece: Piece) {
     }
 }
 
-/// Reads all of `segment`. `progress` gets the number of bytes read so far. Returns `None` if
-/// `progress` asks to stop.
+/// Reads all of `segment`. `progress` is called with the number of bytes read so far. Returns
+/// `None` if `progress` asks to stop.
 pub fn survey(
     segment: &Segment,
     progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
@@ -152,7 +152,8 @@ struct Surveyor<'s> {
     segment: &'s Segment,
     file: &'s Source,
     found: Survey,
-    /// The checksum of all entry offsets. The index of the segment must contain the same offsets.
+    /// The checksum of all entry offsets. The index frame of the segment must contain the same
+    /// offsets.
     offsets_checksum: u32,
     /// How many bytes may still be read to find batches after damage.
     budget: u64,
@@ -170,8 +171,8 @@ struct ReadBatch {
 }
 
 impl Surveyor<'_> {
-    /// Reads all batches, and accepts all but the last one. Returns the last batch, and why
-    /// no further batch can be read (no [`End`] if the index ends the segment). `None` if
+    /// Reads all batches, and accepts all but the last one. Returns the last batch, and why no
+    /// further batch can be read (no [`End`] if the index frame ends the segment). `None` if
     /// `progress` asks to stop.
     #[allow(clippy::type_complexity)]
     fn read_batches(
@@ -184,7 +185,7 @@ impl Surveyor<'_> {
         loop {
             let (mut pieces, mut live_entries, mut live_bytes) = (Some(Vec::new()), 0, 0u64);
             let read = frames.next(|window, frame| {
-                // If an offset does not fit into the index, the check of the index will fail.
+                // If an offset does not fit into 32 bits, `check_index` will report it.
                 let offset = frame.payload_at.saturating_sub(FRAME_HEAD_BYTES);
                 let offset = u32::try_from(offset).unwrap_or(u32::MAX);
                 self.offsets_checksum =
@@ -211,7 +212,7 @@ impl Surveyor<'_> {
                 self.check_index(frames, &batch, index)?;
             }
             last = Some(ReadBatch { batch, pieces, live_entries, live_bytes });
-            // The index ends a sealed segment. Bytes after it are left from an older write.
+            // The index frame ends a sealed segment. Bytes after it are left from an older write.
             if batch.index.is_some() && !segment.is_tail() && segment.index_start != 0 {
                 return Ok(Some((last, None)));
             }
@@ -254,7 +255,7 @@ impl Surveyor<'_> {
         }
     }
 
-    /// Compares an index with the real offsets of the entries.
+    /// Compares an index frame with the real offsets of the entries.
     fn check_index(
         &mut self,
         frames: &mut Frames<'_>,
@@ -315,7 +316,7 @@ impl Surveyor<'_> {
             return Ok(false);
         }
         let start = self.segment.index_start;
-        // If the list contains no index position, this is reported when the list is read.
+        // A missing offset of the index frame is reported when the list of segments is read.
         if start == 0 || index.is_some_and(|index| index.at == start) {
             return Ok(false);
         }
@@ -367,7 +368,7 @@ impl Surveyor<'_> {
 
     /// The fault for a sealed segment that ends before its last index (R115).
     fn missing_end(&self, last: Option<u64>, max: u64, end: Option<End>) -> Fault {
-        let there = match end.map(|end| end.stop) {
+        let reason = match end.map(|end| end.stop) {
             Some(Stop::UnknownType(kind)) => format!("no frame begins here (unknown type {kind})"),
             Some(Stop::PastEnd(bytes)) => {
                 format!("a frame of {bytes} bytes begins here, but the file ends before its end")
@@ -375,7 +376,7 @@ impl Surveyor<'_> {
             Some(Stop::Unwritten) => "nothing is written here".to_owned(),
             None => "the segment is sealed here".to_owned(),
         };
-        let message = format!("{there}; nothing after it is read");
+        let message = format!("{reason}; nothing after it is read");
         let expected = format!("entries up to {max}");
         let found = last.map_or("no entry".to_owned(), |last| format!("entries up to {last}"));
         let at = end.map_or(self.found.end, |end| end.at);

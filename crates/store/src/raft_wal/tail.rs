@@ -25,7 +25,7 @@ const BEGIN_BYTES: usize = 48;
 
 /// What follows the batches that were read so far.
 pub struct Rest {
-    /// End of the last byte that is not zero.
+    /// The offset after the last byte that is not zero.
     pub written_to: u64,
     /// The next undamaged entries, and the start of their first batch. One batch is enough to prove
     /// that the bytes before it are damaged, because raft-wal writes a batch only after the
@@ -33,8 +33,8 @@ pub struct Rest {
     pub undamaged: Option<(u64, IndexRange)>,
 }
 
-/// Examines everything from offset `from` on, where entry `next` should begin. `end` says why no
-/// further frame could be read. `budget` limits how many bytes are read, because with damaged
+/// Examines everything from offset `from` on, where entry `next` should begin. `end` is where and
+/// why the reading of frames stopped. `budget` limits how many bytes are read, because with damaged
 /// lengths the same bytes may be read many times. The number of read bytes is subtracted from it.
 pub fn examine_rest(
     frames: &mut Frames<'_>,
@@ -79,8 +79,8 @@ pub fn examine_rest(
             let Some(index) = index.filter(|index| (next..=last).contains(index)) else {
                 continue;
             };
-            // `frames` counts the entries from `ordinal` on. With the index as the first number, it
-            // counts indexes.
+            // `frames` numbers the entries starting at `ordinal`. Passing the log index makes the
+            // ordinals of the batch log indexes.
             frames.jump(Position { offset: start, ordinal: index });
             let read_to = match frames.next(|_, _| Ok(()))? {
                 Ok(batch) if batch.is_sound() => {

@@ -313,7 +313,8 @@ fn entries_written_to_many_segments_are_read_back() {
     assert_eq!(state.hard, super::tests::state().hard);
     assert_eq!(&*state.stable[&b"app"[..]].bytes, b"value");
     assert_eq!(&*state.stable[&b"CurrentTerm"[..]].bytes, 99u64.to_le_bytes());
-    // Reading from the middle gives the same result with and without the kept batch positions.
+    // Reading from the middle gives the same result with and without the sparse index of batches,
+    // which the check above has built.
     for store in [&store, &opened(&fs)] {
         for (first, last) in [(900, 900), (901, 905), (1_500, 2_700), (4_499, 9_000)] {
             let found = read(store, range(first, last));
@@ -474,15 +475,15 @@ fn damage_that_raft_wal_does_not_see_is_reported() {
     });
     assert_eq!(outline(&store), (all(1..=40), vec![Code::R115]));
     assert_eq!(codes(&store), [Code::R114, Code::R115]);
-    // raft-wal's recovery ends at a frame head of zeros or of an unknown type (9). This is not a
+    // raft-wal's recovery ends at a frame header of zeros or of an unknown type (9). This is not a
     // torn write if complete batches follow. raftlog also reads these batches.
     for byte in [0u8, 9] {
         let store = with_tail(|raw, bytes| bytes[raw.starts[1]..][..8].fill(byte));
         assert_eq!(outline(&store), (readable(), vec![Code::R115]), "{byte}");
         assert_eq!(read(&store, range(56, 60)).len(), 5);
         assert_eq!(codes(&store), [Code::R115], "{byte}");
-        let said = checked(&store).faults.iter().map(ToString::to_string).collect::<String>();
-        assert!(said.contains("entries 56 to 60 can be read"), "{said}");
+        let messages = checked(&store).faults.iter().map(ToString::to_string).collect::<String>();
+        assert!(messages.contains("entries 56 to 60 can be read"), "{messages}");
         let is_listed = |one: &Record| one.range == Some(range(60, 60));
         assert!(records(&store).iter().any(is_listed), "{byte}");
     }
@@ -494,7 +495,7 @@ fn damage_that_raft_wal_does_not_see_is_reported() {
             bytes[raw.starts[2] - 8..][..8].copy_from_slice(&[kind, 0, 0, 0, 0, 0, 8, 0]);
         });
         assert_eq!(outline(&store), (readable(), vec![Code::R115]));
-        // What looks like an index also prevents raft-wal from appending.
+        // Bytes that look like an index frame also prevent raft-wal from appending.
         let wanted = [Code::R115, Code::R121];
         assert_eq!(codes(&store), wanted[..usize::from(kind)], "{kind}");
     }

@@ -28,7 +28,7 @@ const BEGIN_BYTES: usize = 4 << 10;
 const FIRST_ID: u64 = 0;
 
 /// The fault (R119) if the list of segments is unreadable, or if it is empty although segments with
-/// entries lie beside it.
+/// entries exist beside it.
 pub fn lost_list_fault(
     fs: &dyn Fs,
     dir: &Path,
@@ -60,7 +60,7 @@ pub fn lost_list_fault(
 }
 
 /// Builds a list of segments from the file names. The names do not show which entries were deleted
-/// at the beginning of the first segment, so the list has them again.
+/// at the beginning of the first segment, so these entries reappear.
 pub fn list_by_names(fs: &dyn Fs, dir: &Path) -> Result<State, StoreError> {
     let mut state = State::default();
     segments_with_data(fs, dir, FIRST_ID)?

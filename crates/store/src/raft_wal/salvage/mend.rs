@@ -1,7 +1,7 @@
 //! Corrects a hashicorp/raft-wal log with single wrong bytes. A segment consists of batches of
 //! frames, and each batch ends with a commit, which contains a checksum. If a batch has one wrong
-//! byte, the checksum proves which one. The list of segments in `wal-meta.db` has no checksum. If
-//! one of its characters is wrong, replacing this character makes the list valid JSON again.
+//! byte, the checksum proves which one. The list of segments in `wal-meta.db` has no checksum. A
+//! wrong character in it is found by trying replacements until the JSON parses.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -16,17 +16,17 @@ use crate::{StoreError, io_error};
 use raftlog_model::bytes::{crc32c_resumed, crc32c_wrong_byte};
 use raftlog_vfs::OpenMode;
 
-/// Length of the head of a frame. A commit consists only of a head.
+/// Length of a frame header. A commit consists only of a header.
 const HEAD_BYTES: usize = 8;
 /// Offset of the checksum in a commit.
 const CHECKSUM_AT: u64 = 4;
-/// Longest batch in which a wrong frame head is searched for.
+/// Longest batch that is searched for a wrong frame header.
 const BATCH_BYTES_MAX: usize = 64 << 10;
-/// How many frame heads of a batch are searched for a wrong byte.
+/// How many frame headers of a batch are searched for a wrong byte.
 const HEADS_MAX: usize = 64;
 /// Longest list of segments that is corrected.
 const LIST_BYTES_MAX: usize = 64 << 10;
-/// The wrong character is searched for among this many characters before the error of the parser.
+/// How many characters before the position of the parser's error are searched for the wrong one.
 const CHARACTERS_BEFORE: usize = 400;
 
 /// Corrects the meta pages of the `wal-meta.db` at `path`, and the list of segments in it.
@@ -100,7 +100,7 @@ pub fn mend_segment(mended: &mut Mended, path: &Path) -> Result<(), StoreError> 
         match (wrong.filter(|(offset, _)| corrected.insert(*offset)), batch) {
             (Some((offset, bits)), _) => {
                 mended.flip(path, offset, bits)?;
-                // The old `frames` still have the wrong byte in memory.
+                // Start a new reader, because the old one has buffered the wrong byte.
                 frames = Frames::new(&file);
             }
             (None, Ok(batch)) => position = batch.next_position(),
@@ -123,7 +123,7 @@ fn wrong_byte(batch: &Batch) -> Option<(u64, u8)> {
     Some((batch.commit_at.checked_sub(from_end.checked_add(1)?)?, bits))
 }
 
-/// Finds a single wrong byte in the head of a frame, in the batch at `start`. Returns its offset
+/// Finds a single wrong byte in the header of a frame, in the batch at `start`. Returns its offset
 /// and the bits to flip. Such a byte hides where the next frame and the commit begin. So this tries
 /// each value of each byte, until the batch ends with a commit that has the right checksum.
 fn wrong_head(frames: &mut Frames<'_>, start: u64) -> Result<Option<(u64, u8)>, StoreError> {
@@ -149,8 +149,8 @@ fn wrong_head(frames: &mut Frames<'_>, start: u64) -> Result<Option<(u64, u8)>, 
     Ok(None)
 }
 
-/// The offsets of a batch's frames. `first` is the first one. At the last offset there is the
-/// commit, or no frame at all.
+/// The offsets of a batch's frames, starting with `first`. The last offset is that of the commit,
+/// or of bytes that are not a frame.
 fn heads(bytes: &[u8], first: usize) -> impl Iterator<Item = usize> {
     std::iter::successors(Some(first), |at| {
         let head = FrameHead::read(bytes.get(*at..)?.first_chunk()?);

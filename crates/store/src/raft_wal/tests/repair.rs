@@ -30,7 +30,7 @@ fn a_repair_keeps_the_entries_before_the_damage_and_reports_missing_ones() {
     flipped[sealed.starts[1] + 22] ^= 1;
     let damaged = salvage(&flipped, Some(&tail.bytes));
     assert_eq!(damaged, (all(1..=10), vec![range(11, 60)], 1, None));
-    // A batch of the tail without its first frame head, followed by a complete batch.
+    // A batch of the tail without its first frame header, followed by a complete batch.
     let mut holed = tail.bytes.clone();
     holed[tail.starts[1]..][..8].fill(0);
     let holed = salvage(&sealed.bytes, Some(&holed));
