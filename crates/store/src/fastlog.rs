@@ -1,7 +1,7 @@
 //! Reads and writes directories of FastLog, the log engine of this project.
 //!
-//! A FastLog directory holds segments, the files with the entries, and an anchor, the file with the
-//! settings of the log.
+//! A FastLog directory holds segments (the files with the entries) and an anchor (the file with the
+//! settings of the log).
 //!
 //! Opening a store reads and checks everything once, and keeps an index with about 20 bytes for
 //! each entry, or much less if the entries were written in large batches. A request that needs no
@@ -65,7 +65,7 @@ pub static PROFILE: Profile = Profile {
     memberships: &HASHICORP_MEMBERSHIPS,
 };
 
-/// Why the directory `dir` is a FastLog store, one line each; `None` if it is not.
+/// The evidence that `dir` is a FastLog store, as lines of text; `None` if it is not one.
 ///
 /// # Errors
 /// When `dir` cannot be listed, or one of its files cannot be read.
@@ -82,8 +82,8 @@ fn evidence_in(
     let mut evidence = Vec::new();
     let anchor = dir.join(ANCHOR_FILE);
     for (slot, offset) in [(0, 0), (1, PAGE_BYTES)] {
-        // Only an anchor that is in the list is opened. If a directory can be listed but not
-        // entered, opening a missing file in it returns an error.
+        // Open the anchor only if it is in `names`. In a directory that can be listed but not
+        // entered, even opening a missing file gives a permission error.
         if names.contains(&anchor) && has_bytes_at(fs, &anchor, offset, &ANCHOR_MAGIC)? {
             evidence
                 .push(format!("magic number of a FastLog anchor in slot {slot} of {ANCHOR_FILE}"));
@@ -142,8 +142,8 @@ impl FastLogStore {
         FastLogStore::open_watched(fs, dir, live, &mut unwatched)
     }
 
-    /// As [`FastLogStore::open`]. With `live`, a writer may continue to write. `watch` gets the
-    /// progress.
+    /// As [`FastLogStore::open`]. With `live`, a writer may continue to write. `watch` is called
+    /// with the progress.
     ///
     /// # Errors
     /// As [`FastLogStore::open`], but without `Locked` if `live` is set. `Stopped` if `watch` stops
@@ -175,7 +175,7 @@ impl FastLogStore {
         })
     }
 
-    /// Opens the log in `dir` with `open`, and finds out how large its files are.
+    /// Opens the log in `dir` with `open`, and records the sizes of its files.
     fn open_as(
         fs: &Arc<dyn Fs>,
         dir: &Path,
@@ -294,8 +294,8 @@ impl Store for FastLogStore {
         self.view.faults()
     }
 
-    /// Opening the store has already checked everything. So both levels report the result of the
-    /// opening.
+    /// Opening the store has already checked everything, so both levels report the faults found
+    /// then.
     fn check(
         &self,
         _level: Level,
@@ -443,15 +443,15 @@ impl FastLogSink {
     /// itself is always synced.
     ///
     /// # Errors
-    /// When the system refused.
+    /// When the directory or its files cannot be created.
     pub fn create(
         target: Target,
         durability: Option<Durability>,
     ) -> Result<FastLogSink, StoreError> {
         let partial = Partial::directory(target)?;
         let (fs, path) = (partial.target().fs(), partial.path());
-        // The new directory was modified just now. So its time is the current time, and the sink
-        // needs no clock.
+        // The modification time of the new directory serves as the current time, so the sink needs
+        // no clock.
         let created = fs.metadata(path).map_err(io_error("access", path))?;
         let ms = u64::try_from(created.modified_unix_ns / 1_000_000).unwrap_or_default();
         let options = Options { level: durability, ..Options::default() };

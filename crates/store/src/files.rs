@@ -1,4 +1,5 @@
-//! Opens the files of a log when they are read. A log may have more files than a process may open.
+//! Opens the files of a log lazily and keeps only a few of them open, because a log may have more
+//! files than the process has file descriptors.
 
 use std::collections::VecDeque;
 use std::io;
@@ -15,7 +16,7 @@ const OPEN_MAX: usize = 64;
 /// An open file, and the path by which it was opened.
 type OpenFile = (Arc<Path>, Arc<dyn VfsFile>);
 
-/// The most recently opened files of one log. They stay open.
+/// A cache of the most recently opened files of one log.
 pub struct OpenFiles {
     fs: Arc<dyn Fs>,
     files: Mutex<VecDeque<OpenFile>>,
@@ -48,7 +49,7 @@ impl OpenFiles {
     }
 }
 
-/// The metadata of `path`; `None` if nothing has this path.
+/// The metadata of `path`; `None` if it does not exist.
 pub fn metadata(fs: &dyn Fs, path: &Path) -> Result<Option<Metadata>, StoreError> {
     match fs.metadata(path) {
         Ok(found) => Ok(Some(found)),

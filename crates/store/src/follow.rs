@@ -1,7 +1,7 @@
 //! Reads new entries of a store that another process still writes.
 //!
-//! Nothing is locked. Every returned entry was complete when it was read. Nobody can know whether
-//! the entry was synced by then, and the writer may replace it later.
+//! Nothing is locked. Every returned entry was complete when it was read. It may not have been
+//! synced yet, and the writer may replace it later.
 
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -9,8 +9,8 @@ use std::path::Path;
 use crate::{Format, Located, StoreError, note};
 use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, Place, Severity};
 
-/// How many calls of [`Follow::look`] must find the same unreadable bytes before they count as
-/// damage. Until then, they may be a write in progress.
+/// Unreadable bytes are reported as damage once this many calls of [`Follow::look`] have found
+/// them. Until then, they may be a write in progress.
 pub(crate) const LOOKS_BEFORE_DAMAGE: u32 = 25;
 
 /// The result of one call of [`Follow::look`].
@@ -29,11 +29,11 @@ pub enum Looked {
 /// Receives entries as they become readable, and a fault for each entry that cannot be read.
 pub type FollowVisit<'v> = dyn FnMut(&GroupId, Result<Located, Box<Fault>>) -> ControlFlow<()> + 'v;
 
-/// A position in a growing store. Everything before it was already returned.
+/// A cursor that polls a growing store for new entries.
 pub trait Follow {
-    /// Passes on the entries that became readable since the previous call, in the order of writing.
-    /// An entry replaces all older ones with the same or a higher index. If nothing was written, a
-    /// call reads a few kilobytes, whatever the size of the store.
+    /// Calls `visit` for the entries that became readable since the previous call, in the order of
+    /// writing. An entry replaces all older ones with the same or a higher index. If nothing was
+    /// written, a call reads a few kilobytes, whatever the size of the store.
     ///
     /// # Errors
     /// When the files cannot be read. A later call may succeed, because the writer may be replacing

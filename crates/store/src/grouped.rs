@@ -1,4 +1,5 @@
-//! Reads several stores as one. The caller names each store, and its groups get that name.
+//! Presents several stores as one store with many groups. The caller gives each store a name, from
+//! which the names of its groups are derived.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -12,7 +13,7 @@ use raftlog_model::{Fault, GroupId, IndexRange, LogState};
 /// Maximum number of groups that an error lists.
 const LISTED_MAX: usize = 20;
 
-/// A store that becomes one group or more.
+/// One of the combined stores.
 struct Part {
     name: GroupId,
     /// Whether the store has a single group, which gets `name`. If it has several, each gets
@@ -24,7 +25,7 @@ struct Part {
 /// Stores that are read together.
 pub struct GroupedStore {
     parts: Vec<Part>,
-    /// Where each group lies: the position of its store, and its name there.
+    /// For each group: the position of its store in `parts`, and the group's name in that store.
     groups: BTreeMap<GroupId, (usize, GroupId)>,
     files: Vec<StoreFile>,
     faults: Vec<Fault>,
@@ -126,8 +127,8 @@ fn error_converter(group: &GroupId) -> impl Fn(StoreError) -> StoreError + Send 
 }
 
 impl LogSource for GroupedStore {
-    /// The profile of the store whose library writes the lowest indexes. Then no entry of another
-    /// store is reported because its index is too low.
+    /// The profile with the lowest `index_usual_min`, so that no store's entries are reported as
+    /// having too low an index.
     fn profile(&self) -> &'static Profile {
         let profiles = self.parts.iter().map(|part| part.store.profile());
         let lowest = profiles.min_by_key(|profile| profile.index_usual_min);

@@ -95,16 +95,16 @@ pub enum StoreError {
     /// The data is damaged or invalid.
     #[error("{0}")]
     Fault(Box<Fault>),
-    /// The data is damaged, and nothing shows which part of it is the log.
+    /// The data is so damaged that the log cannot be told apart from other data.
     #[error("{fault}")]
     Hidden {
         /// What is wrong with the data.
         fault: Box<Fault>,
-        /// What was found, and how to choose the log; one line each.
+        /// The candidates for the log and how to choose one, as lines of text.
         seen: Vec<String>,
     },
     /// A live process uses the store.
-    #[error("{} is in use{}", path.display(), holder_words(holder))]
+    #[error("{} is in use{}", path.display(), describe_holder(holder))]
     Locked {
         /// The locked file.
         path: PathBuf,
@@ -116,7 +116,7 @@ pub enum StoreError {
     NotFound {
         /// The requested path.
         path: PathBuf,
-        /// What is there instead, one line.
+        /// What the path contains instead, one line.
         reason: String,
         /// What was searched: files, tables, types; one line each.
         seen: Vec<String>,
@@ -136,17 +136,17 @@ pub enum StoreError {
     Ambiguous {
         /// The requested path.
         path: PathBuf,
-        /// Which things exist more than once.
+        /// What is ambiguous, one line.
         what: String,
         /// The candidates, one line each.
         candidates: Vec<String>,
         /// How the operator chooses one.
         by: Choice,
     },
-    /// The caller stopped the opening.
+    /// The caller's progress callback cancelled the operation.
     #[error("stopped")]
     Stopped,
-    /// A target already exists, lies inside its source, or cannot hold the data.
+    /// A target already exists, is inside its source, or cannot hold the data.
     #[error("{}: {what}", path.display())]
     Refused {
         /// The path concerned.
@@ -185,7 +185,7 @@ impl From<Fault> for StoreError {
     }
 }
 
-fn holder_words(holder: &Holder) -> String {
+fn describe_holder(holder: &Holder) -> String {
     match (&holder.name, holder.pid) {
         (Some(name), Some(pid)) => format!(" by {name} (pid {pid})"),
         (None, Some(pid)) => format!(" by pid {pid}"),
@@ -194,12 +194,12 @@ fn holder_words(holder: &Holder) -> String {
     }
 }
 
-/// An entry with its place in the file.
+/// An entry with its location in the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Located {
     /// The entry.
     pub entry: Entry,
-    /// Where the encoded entry lies, if the format can tell.
+    /// File and byte range of the encoded entry, if the reader of the format provides them.
     pub place: Option<Place>,
     /// Problems of an entry that could still be read, for example an index that differs from its
     /// key. Empty for a sound entry.
@@ -222,9 +222,9 @@ pub struct LocatedHead {
     pub faults: Vec<Fault>,
 }
 
-/// Entries in the order of their indexes. An `Err(StoreError::Fault)` stands for one damaged place,
-/// and the iterator continues after it. After any other error it ends. Another thread may run the
-/// iterator, see [`ahead`].
+/// An iterator over entries in index order. An `Err(StoreError::Fault)` stands for one damaged
+/// range, and the iterator continues after it. After any other error it ends. Another thread may
+/// run the iterator, see [`ahead`].
 pub type Entries<'s> = Box<dyn Iterator<Item = Result<Located, StoreError>> + Send + 's>;
 
 /// As [`Entries`], without contents.
@@ -239,7 +239,7 @@ pub enum HeadPiece {
     One(LocatedHead),
 }
 
-/// As [`Heads`], but similar neighbours come as one run.
+/// As [`Heads`], but consecutive entries that differ only in their lengths may come as one run.
 pub type HeadRuns<'s> = Box<dyn Iterator<Item = Result<HeadPiece, StoreError>> + 's>;
 
 /// How thoroughly a store is checked.
@@ -283,7 +283,7 @@ pub struct Checked {
     pub checked_bytes: u64,
     /// Bytes of interrupted writes.
     pub torn_bytes: u64,
-    /// Counts in the format's own words: ("pages", 128), ("segments", 17), ...
+    /// Counts under format-specific names: ("pages", 128), ("segments", 17), ...
     pub counts: Vec<(&'static str, u64)>,
 }
 
@@ -330,12 +330,12 @@ impl RecordStatus {
     }
 }
 
-/// The checksum of a record.
+/// The result of verifying the checksum of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum RecordChecksum {
-    /// It is right.
+    /// The checksum matches.
     Ok,
-    /// It is wrong.
+    /// The checksum does not match.
     Bad,
     /// The record has none.
     None,
@@ -355,17 +355,17 @@ impl RecordChecksum {
 /// A record as it is stored in a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
-    /// Where it lies.
+    /// Its file and byte range.
     pub place: Place,
-    /// What it is, in the format's own words: "leaf logs", "entries", "hard state", "slot 0".
+    /// Its format-specific type: "leaf logs", "entries", "hard state", "slot 0".
     pub kind: String,
     /// The group to which it belongs, if any.
     pub group: Option<GroupId>,
-    /// The indexes in it.
+    /// The range of log indexes that it covers.
     pub range: Option<IndexRange>,
     /// Number of entries in it.
     pub entries: u64,
-    /// Its checksum.
+    /// Whether its checksum matches.
     pub checksum: RecordChecksum,
     /// Its state in the log.
     pub status: RecordStatus,
@@ -443,14 +443,14 @@ pub trait LogSource {
     fn entries(&self, group: &GroupId, range: IndexRange) -> Result<Entries<'_>, StoreError>;
     /// As [`LogSource::entries`], without contents. If the store has an index, no payload is read.
     fn heads(&self, group: &GroupId, range: IndexRange) -> Result<Heads<'_>, StoreError>;
-    /// As [`LogSource::heads`], but neighbours that differ only in their lengths may come as one
-    /// run. This is faster for callers that only count.
+    /// As [`LogSource::heads`], but consecutive entries that differ only in their lengths may come
+    /// as one run. This is faster for callers that only count.
     fn head_runs(&self, group: &GroupId, range: IndexRange) -> Result<HeadRuns<'_>, StoreError> {
         Ok(Box::new(self.heads(group, range)?.map(|head| head.map(HeadPiece::One))))
     }
 }
 
-/// An opened source.
+/// A log store that is open for reading.
 pub trait Store: LogSource + RecordScan {
     /// The format.
     fn format(&self) -> Format;
@@ -459,8 +459,8 @@ pub trait Store: LogSource + RecordScan {
     /// The faults found while opening, for example an interrupted write. [`Store::check`] returns
     /// them too.
     fn opening_faults(&self) -> &[Fault];
-    /// Checks the store. `progress` gets the number of bytes checked so far and can break to end
-    /// the check.
+    /// Checks the store. `progress` is called with the number of bytes checked so far, and can
+    /// return `Break` to end the check.
     fn check(
         &self,
         level: Level,
@@ -480,13 +480,13 @@ pub trait Store: LogSource + RecordScan {
     fn segment_bytes(&self) -> Option<u64> {
         None
     }
-    /// Whether a server has written to the store. Then its bytes differ from those of every other
-    /// node, even if the logs are equal. raftlog itself writes the same bytes for equal logs.
+    /// Whether a server has written to the store. If so, its bytes differ from those of every other
+    /// node even if the logs are equal, whereas raftlog writes identical bytes for equal logs.
     fn is_in_use(&self) -> bool {
         false
     }
-    /// Whether a node may start from this snapshot, which lies beside the log. Some logs record the
-    /// snapshots from which a node may start; with other logs it may start from any.
+    /// Whether a node may start from this snapshot, which is stored beside the log. Some logs
+    /// record the snapshots from which a node may start; with other logs it may start from any.
     fn starts_from(&self, _snapshot: LogId) -> bool {
         true
     }
@@ -517,13 +517,13 @@ pub trait Store: LogSource + RecordScan {
     fn members_in(&self, group: &GroupId) -> Vec<Server> {
         if *group == GroupId::Unnamed { self.applied_members() } else { Vec::new() }
     }
-    /// Continues reading after the end of this store while its server writes; `None` if the format
-    /// does not allow it.
+    /// A cursor for the entries that a running server appends after the end of this store; `None`
+    /// if the format does not allow it.
     fn follow(&self) -> Option<Box<dyn follow::Follow>> {
         None
     }
-    /// Whether redb 2 wrote the file in format 3. redb 2 cannot open files in format 3 from newer
-    /// releases.
+    /// Whether this is a redb file in file format 3 that release 2 of redb wrote. That release
+    /// cannot open format 3 files written by newer releases.
     fn is_of_redb_2_in_format_3(&self) -> bool {
         false
     }
@@ -592,7 +592,7 @@ pub(crate) fn broken(
     Fault::new(code, FaultKind::Broken { message, expected, found })
 }
 
-/// Refuses a named group, for a store at `path` that has a single group without a name.
+/// Returns `NotFound` for any named group. For stores that only have the unnamed group.
 pub(crate) fn only_unnamed(path: &Path, group: &GroupId) -> Result<(), StoreError> {
     let GroupId::Named(name) = group else { return Ok(()) };
     Err(StoreError::NotFound {

@@ -68,8 +68,8 @@ pub(crate) fn lock_if_there(
     }
 }
 
-/// For formats without a lock: waits until no visible process has `path` open for writing. Returns
-/// whether all processes were visible.
+/// For formats without a lock: waits until no visible process has `path` open for writing. The
+/// result tells whether some processes could not be inspected.
 pub(crate) fn wait_for_writers(
     fs: &dyn Fs,
     clock: &dyn Clock,

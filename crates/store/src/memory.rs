@@ -41,7 +41,7 @@ pub static EVERYTHING: Profile = Profile {
     memberships: &HASHICORP_MEMBERSHIPS,
 };
 
-/// An entry or a damaged place.
+/// An entry, or the fault for a damaged one.
 pub type Piece = Result<Located, Box<Fault>>;
 
 /// A store in memory.
@@ -124,13 +124,13 @@ pub fn entry(index: u64, term: u64) -> Entry {
     }
 }
 
-/// Adds a place to an entry. The place depends on the index.
+/// Gives an entry a made-up file offset, which is derived from its index.
 pub fn located(entry: Entry) -> Located {
     let place = place(entry.index.0 * 100);
     Located { entry, place: Some(place), faults: Vec::new() }
 }
 
-/// A place in the store's only file.
+/// A range of 10 bytes in the store's only file.
 pub fn place(offset_bytes: u64) -> Place {
     Place { file: Arc::from(Path::new("memory")), offset_bytes, len_bytes: 10 }
 }

@@ -1,4 +1,4 @@
-//! Finds logs that were put aside although they are newer than the log that the server opens.
+//! Detects a renamed or leftover log that is newer than the log that the server opens.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -18,8 +18,8 @@ struct End {
 
 /// Opens the files that were reported as leftovers beside the `opened` log. If one of them is a log
 /// that ends later, the server was probably started without its log, or with an older copy of it.
-/// The finding for this file then says so. It becomes an error if the `opened` log is empty.
-/// `watch` may stop the search.
+/// The finding for this file is then reworded to say so, and becomes an error if the `opened` log
+/// is empty. `watch` may stop the search.
 ///
 /// # Errors
 /// `Stopped`.
@@ -112,8 +112,8 @@ fn end(store: &dyn Store) -> Option<End> {
     Some(End { last: LogId { index: head.index, term: head.term }, term })
 }
 
-/// What the operator has to know about both logs. `path` is the log that the server opens.
-/// `has_usual_name` says whether the server would open the newer log under the same path.
+/// Compares the two logs for the operator, and gives the remedy. `path` is the log that the server
+/// opens. `has_usual_name` says whether the server would open the newer log under the same path.
 fn message(
     fs: &dyn Fs,
     (path, own): (&Path, End),
@@ -141,9 +141,9 @@ fn message(
         true => {
             let new_name = quoted_path(&unused_name(fs, path, ".older"));
             format!(
-                "If {other} is the log of this node, back up the directory and exchange the two: mv \
-                 {log} {new_name} && mv {other} {log}. If it is a copy from an earlier time, do not \
-                 start a node of a cluster with it"
+                "If {other} is the log of this node, back up the directory and exchange the two: \
+                 mv {log} {new_name} && mv {other} {log}. If it is a copy from an earlier time, do \
+                 not start a node of a cluster with it"
             )
         }
         false => rejoin(None, &[]),

@@ -40,8 +40,8 @@ pub struct OpenOptions {
     /// How to read a raft-fastlog file: with or without the deleted entries that return when
     /// tidwall/raft-fastlog itself loads the file.
     pub reading: Reading,
-    /// What the operator said about the location of the log in a redb file. raftlog finds out the
-    /// rest.
+    /// The operator's options that locate the log in a redb file. raftlog detects whatever is not
+    /// given.
     pub redb: RedbSchema,
 }
 
@@ -69,7 +69,7 @@ pub fn open(
     open_watched(fs, clock, path, options, &mut unwatched)
 }
 
-/// As [`open`]. `watch` gets the progress of reading a large store and may stop it.
+/// As [`open`]. `watch` is called with the progress of reading a large store, and may cancel it.
 ///
 /// # Errors
 /// As [`open`], and `Stopped`.
@@ -189,7 +189,7 @@ fn first_index(store: &dyn Store, snapshots: &Snapshots) -> Result<Option<LogInd
     }
 }
 
-/// A damaged source, opened to recover everything that can still be proven.
+/// A damaged source, opened for repair.
 pub struct Damaged {
     /// The recoverable part of the store.
     pub salvage: Box<dyn Salvage>,
@@ -199,7 +199,7 @@ pub struct Damaged {
     pub snapshots: Option<Snapshots>,
 }
 
-/// Recognises the store at `path`, and recovers everything that can still be proven, however
+/// Recognises the store at `path`, and recovers everything that is provably correct, however
 /// damaged the store is.
 ///
 /// # Errors
@@ -270,13 +270,14 @@ pub fn terms_may_fall(state: &LogState) -> bool {
     log_rules(state).is_some_and(|rules| rules.terms_may_fall)
 }
 
-/// What the record of purged entries means for a log in a store of `profile`.
+/// Whether a log's own record of its purged entries is enough, or a snapshot must cover them.
+/// `profile` is that of the store that holds the log.
 pub fn purge_mark(state: &LogState, profile: &Profile) -> PurgeMark {
     let for_program = log_rules(state).map_or(PurgeMark::Nothing, |rules| rules.purge_mark);
     profile.format.driver().purge_mark(for_program, state)
 }
 
-/// Whether the first entries of a log name its first members.
+/// Whether the first entries of a log contain the initial membership of the cluster.
 pub fn names_first_members(state: &LogState) -> bool {
     log_rules(state).is_none_or(|rules| rules.names_first_members)
 }
@@ -359,7 +360,7 @@ pub fn target_notes(format: Format, options: &SinkOptions) -> Vec<String> {
 /// Creates an empty target of `format` under its temporary name.
 ///
 /// # Errors
-/// `Unsupported` for a format that raftlog cannot write, `Io` when the system refused.
+/// `Unsupported` for a format that raftlog cannot write, `Io` if the target cannot be created.
 pub fn create_sink(
     format: Format,
     target: Target,

@@ -1,4 +1,4 @@
-//! The progress of opening a store.
+//! The callback that reports progress while a store is opened.
 
 use std::ops::ControlFlow;
 
@@ -11,8 +11,8 @@ pub struct OpeningStep {
     pub total_bytes: u64,
 }
 
-/// Gets the progress from time to time. `Break` ends the opening with
-/// [`StoreError::Stopped`](crate::StoreError::Stopped).
+/// A callback that is called periodically with the progress. Returning `Break` cancels the opening
+/// with [`StoreError::Stopped`](crate::StoreError::Stopped).
 pub type OpeningWatch<'w> = dyn FnMut(OpeningStep) -> ControlFlow<()> + 'w;
 
 /// Ignores the progress and never stops the opening.

@@ -15,7 +15,7 @@ const DIR_MODE_MIN: u32 = 0o700;
 
 /// Owner and mode of one file or directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Rights {
+struct OwnerAndMode {
     owner: Owner,
     mode: u32,
 }
@@ -23,26 +23,26 @@ struct Rights {
 /// Owner and mode for the files and directories of a target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Ownership {
-    file: Rights,
-    dir: Rights,
+    file: OwnerAndMode,
+    dir: OwnerAndMode,
 }
 
 impl Ownership {
     /// Owner and mode of the store at `path`.
     ///
     /// # Errors
-    /// When the system refuses to look at it.
+    /// When the metadata of the store cannot be read.
     pub(crate) fn of(fs: &dyn Fs, path: &Path) -> Result<Ownership, StoreError> {
         let top = fs.metadata(path).map_err(io_error("access", path))?;
         if top.kind != FileKind::Dir {
             let mode = top.mode & 0o666 | FILE_MODE_MIN;
-            let file = Rights { owner: top.owner, mode };
+            let file = OwnerAndMode { owner: top.owner, mode };
             // Whoever may read the file may also enter a directory that replaces it.
-            let dir = Rights { owner: top.owner, mode: mode | (mode & 0o444) >> 2 };
+            let dir = OwnerAndMode { owner: top.owner, mode: mode | (mode & 0o444) >> 2 };
             return Ok(Ownership { file, dir });
         }
         // The mask leaves out set-user-id.
-        let dir = Rights { owner: top.owner, mode: top.mode & 0o3777 | DIR_MODE_MIN };
+        let dir = OwnerAndMode { owner: top.owner, mode: top.mode & 0o3777 | DIR_MODE_MIN };
         let mut files = Vec::new();
         for name in fs.list(path).map_err(io_error("list", path))? {
             let found = fs.symlink_metadata(&name).map_err(io_error("access", &name))?;
@@ -53,22 +53,23 @@ impl Ownership {
         // them. Then the new files get the owner of the directory.
         let common_owner =
             first_owner.filter(|owner| files.iter().all(|file| file.owner == *owner));
-        // A new file gets the rights that the directory and all its files have in common.
+        // A new file gets the permissions that the directory and all its files have in common.
         let mode = files.iter().fold(dir.mode & 0o666, |mode, file| mode & file.mode);
-        let file = Rights { owner: common_owner.unwrap_or(top.owner), mode: mode | FILE_MODE_MIN };
+        let file =
+            OwnerAndMode { owner: common_owner.unwrap_or(top.owner), mode: mode | FILE_MODE_MIN };
         Ok(Ownership { file, dir })
     }
 
-    fn rights(&self, kind: FileKind) -> Rights {
+    fn rights(&self, kind: FileKind) -> OwnerAndMode {
         if kind == FileKind::Dir { self.dir } else { self.file }
     }
 
-    /// Sets owner and mode of everything at `path`. The topmost directory comes last, so that
-    /// nobody else gets in before. If this process may not change an owner, the files keep the
-    /// owner of this process: see [`left_to_give`].
+    /// Sets owner and mode of everything at `path`. The topmost directory comes last, so that other
+    /// users have no access until the rest is done. If this process may not change an owner, the
+    /// files keep the owner of this process: see [`left_to_give`].
     ///
     /// # Errors
-    /// When the system refuses to look at a file or to sync it.
+    /// When the metadata of a file cannot be read, or the file cannot be synced.
     pub(crate) fn give(&self, fs: &dyn Fs, path: &Path) -> Result<(), StoreError> {
         let top = fs.symlink_metadata(path).map_err(io_error("access", path))?;
         let mut names: Vec<(PathBuf, Metadata)> = match top.kind {
@@ -77,9 +78,9 @@ impl Ownership {
         };
         names.insert(0, (path.to_owned(), top));
         for (name, found) in names.iter().rev() {
-            let Rights { owner, mode } = self.rights(found.kind);
+            let OwnerAndMode { owner, mode } = self.rights(found.kind);
             if (found.owner, found.mode) != (owner, mode) {
-                give_one(fs, name, found, owner, mode)?;
+                set_owner_and_mode(fs, name, found, owner, mode)?;
             }
         }
         Ok(())
@@ -87,7 +88,7 @@ impl Ownership {
 }
 
 /// Sets owner and mode of one file or directory, and syncs it.
-fn give_one(
+fn set_owner_and_mode(
     fs: &dyn Fs,
     path: &Path,
     found: &Metadata,
@@ -96,10 +97,11 @@ fn give_one(
 ) -> Result<(), StoreError> {
     let only_new_group = Owner { uid: found.owner.uid, ..owner };
     // If the owner cannot be set, at least the group is. If neither can be set, only the owner of
-    // the file gets rights.
+    // the file gets permissions.
     let attempts = [(owner, mode), (only_new_group, mode), (found.owner, mode & 0o700)];
     // If nothing can be set, the file stays private, as it was created.
-    let _given = attempts.into_iter().any(|(owner, mode)| fs.hand_over(path, owner, mode).is_ok());
+    let _was_set =
+        attempts.into_iter().any(|(owner, mode)| fs.hand_over(path, owner, mode).is_ok());
     let synced = match found.kind {
         FileKind::Dir => fs.sync_dir(path),
         _ => fs.open(path, OpenMode::Read).and_then(|file| file.sync()),
@@ -111,7 +113,7 @@ fn give_one(
 /// already has the right owner.
 ///
 /// # Errors
-/// When the system refuses to look at either path.
+/// When the metadata of either path cannot be read.
 pub fn left_to_give(
     fs: &dyn Fs,
     source: &Path,

@@ -1,10 +1,10 @@
-//! An index of a log that lies in files, for any format. It finds each entry without storing an
-//! offset for each.
+//! A sparse index from log indexes to file offsets, for append-only formats. It finds every entry
+//! without storing an offset for each.
 //!
-//! A program appends to its log. So entries with consecutive indexes mostly lie one after another
-//! in the files. Up to 1,024 of them form a piece. The index only stores where the first one lies;
-//! a reader finds the others by reading the file from there. An entry that is written again
-//! replaces the old one, which shortens or splits a piece.
+//! In an append-only log, entries with consecutive indexes mostly follow one another in the file.
+//! Up to 1,024 of them form a piece. The index only stores the offset of the first one; a reader
+//! finds the others by reading the file from there. An entry that is written again replaces the old
+//! one, which shortens or splits a piece.
 //!
 //! To use this index, a format passes its entries to a [`Builder`] in file order, puts the finished
 //! pieces into [`Pieces`], and reads the entries back through a [`Walk`] with its own
@@ -24,7 +24,7 @@ use raftlog_model::{
 /// Maximum number of entries in a piece.
 const PIECE_ENTRIES: u16 = 1024;
 
-/// A place in the files of a log.
+/// A byte position in the files of a log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Spot {
     /// Position of the file in the list of files.
@@ -44,15 +44,15 @@ pub struct Piece<A = ()> {
     skipped: u16,
     /// How many live entries follow the skipped ones.
     count: u16,
-    /// For formats with many entries in one record: how many entries of that record lie at
-    /// `offset_bytes` or after it. Values of 1,024 and more are equivalent, because a piece has no
-    /// more entries.
+    /// For formats with many entries in one record: how many entries of that record begin at or
+    /// after `offset_bytes`. Values of 1,024 and more are equivalent, because a piece has no more
+    /// entries.
     pub left_in_record: u16,
-    /// What the format stores about the piece.
+    /// Format-specific data about the piece.
     pub facts: A,
 }
 
-/// Facts that a format stores about a piece, so that it need not read the piece again.
+/// Data that a format caches for each piece, so that it need not read the piece again.
 pub trait PieceFacts: Copy {
     /// The facts that also hold for a part of the piece.
     fn of_part(self) -> Self;
@@ -99,7 +99,7 @@ impl<A: PieceFacts> Piece<A> {
         }
     }
 
-    /// A piece that begins at the same place, with `count` live entries.
+    /// A piece that begins at the same offset, with `count` live entries.
     pub fn with_entries(self, count: u16, facts: A) -> Piece<A> {
         Piece { count, facts, ..self }
     }
@@ -202,7 +202,8 @@ impl<A: PieceFacts> Pieces<A> {
         self.map.insert(first, piece);
     }
 
-    /// Removes the indexes in `range`. `removed` gets the removed pieces in ascending order.
+    /// Removes the indexes in `range`. `removed` is called for each removed piece, in ascending
+    /// order.
     pub fn remove(&mut self, range: RangeInclusive<u64>, mut removed: impl FnMut(u64, Piece<A>)) {
         let (low, high) = (*range.start(), *range.end());
         if low > high {
@@ -298,8 +299,8 @@ pub struct StoredEntry {
     pub kind: EntryKind,
     /// The number of the entry's kind in the format, if the format has such numbers.
     pub code: Option<u32>,
-    /// Where the contents of the entry lie; `None` if it has no contents, which differs from empty
-    /// ones.
+    /// File offsets of the payload; `None` if the entry has no payload, which differs from an empty
+    /// one.
     pub payload: Option<Range<u64>>,
 }
 
@@ -355,7 +356,7 @@ pub trait EntryReader<A> {
     fn bytes(&mut self, range: Range<u64>) -> Result<SharedBytes, StoreError>;
 }
 
-/// Reads the entries in a range of indexes. Its iterator returns them without contents.
+/// Reads the entries in a range of indexes. As an iterator, it returns them without their payloads.
 pub struct Walk<'s, A, R> {
     reader: R,
     pieces: Peekable<Box<dyn Iterator<Item = (u64, Piece<A>)> + Send + 's>>,
@@ -436,7 +437,7 @@ impl<'s, A: PieceFacts + Send + Sync, R: EntryReader<A>> Walk<'s, A, R> {
         self.latest_jump = Some((piece.spot(), skipped.saturating_add(last - begin + 1)));
         self.wanted = begin..=last;
         let fault = piece.facts.damage_before().and_then(|fault| self.faults.get(fault));
-        // Damage before the piece only matters if it lies in the wanted range.
+        // Damage before the piece only matters if it is in the wanted range.
         Some(match fault.filter(|_| first >= self.range.first().0) {
             Some(fault) => Err(fault.clone().into()),
             None => Ok(()),
@@ -486,7 +487,7 @@ impl<A: PieceFacts + Send + Sync, R: EntryReader<A>> Iterator for Walk<'_, A, R>
     }
 }
 
-/// Ends an iteration after a disk error, and continues it after a fault.
+/// Wraps an iterator so that it continues after a fault, but ends after any other error.
 pub fn until_disk_error<T>(
     mut items: impl Iterator<Item = Result<T, StoreError>>,
 ) -> impl Iterator<Item = Result<T, StoreError>> {
@@ -519,7 +520,7 @@ pub fn join_runs<'s>(
 /// The fault for a file that changed after it was opened.
 fn changed_file_fault(source: Option<&Source>, wanted: u64, found: Option<StoredEntry>) -> Fault {
     let kind = FaultKind::Field {
-        // The message continues with "is" and what was found.
+        // The printed message continues with "is" and the text of `found`.
         what: "the file changed while raftlog read it: there",
         expected: format!("index {wanted}"),
         found: found

@@ -29,16 +29,16 @@ pub struct Holds {
     pub appended_at: bool,
     /// Extensions: bytes that hashicorp/raft can store beside the payload of an entry.
     pub extensions: bool,
-    /// Notes: data of another format for which the model has no field, unchanged. `migrate` calls
-    /// them `unknown-fields`.
+    /// Notes: raw bytes from another format for which the model has no field. `migrate` calls them
+    /// `unknown-fields`.
     pub notes: bool,
-    /// Whether append times have one of two forms, and some programs read only one of them.
+    /// Whether the format has two encodings of append times, of which some programs read only one.
     pub time_form_matters: bool,
     /// The difference between no payload and an empty one.
     pub nil_payload: bool,
     /// A commit index.
     pub commit: bool,
-    /// Votes.
+    /// The form in which votes are stored.
     pub vote: VoteForm,
     /// Stable keys of any name. These are values that a server stores beside its entries, such as
     /// its current term.

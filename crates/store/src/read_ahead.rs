@@ -8,8 +8,8 @@ use crate::window::{ReadAt, set_len};
 
 /// Length of a piece. The thread reads one piece at a time.
 const PIECE_BYTES: u64 = 1 << 20;
-/// Each piece begins with the last bytes of the previous one. So most records that cross the border
-/// between two pieces are complete in the second.
+/// Each piece repeats this many bytes from the end of the previous one, so that most records that
+/// cross the border between two pieces are complete in the second.
 const OVERLAP_BYTES: u64 = 64 << 10;
 /// Maximum number of pieces that wait for the caller.
 const WAITING_MAX: usize = 2;
@@ -21,9 +21,10 @@ type Piece = (u64, Vec<u8>);
 pub struct ReadAhead {
     /// `None` once the thread has to end.
     pieces: Option<Receiver<Piece>>,
-    /// A piece that begins after what the caller needed last.
+    /// A piece that was received too early: it begins after the offset of the latest request.
     next: Option<Piece>,
-    /// Takes back the memory of pieces, because new memory costs more time than reading.
+    /// Returns buffers to the thread for reuse, because fresh memory costs more time than the read
+    /// itself.
     used_buffers: Sender<Vec<u8>>,
     thread: Option<JoinHandle<()>>,
 }
@@ -58,7 +59,7 @@ impl ReadAhead {
         }
     }
 
-    /// Gives back the memory of a piece.
+    /// Returns the buffer of a piece for reuse.
     pub fn reuse(&self, bytes: Vec<u8>) {
         // This fails only if the thread has ended.
         let _thread_ended = self.used_buffers.send(bytes);

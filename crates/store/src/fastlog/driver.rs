@@ -33,8 +33,9 @@ impl Driver for FastLogDriver {
         true
     }
 
-    /// Programs that use FastLog store their applied state themselves. So a log that was converted
-    /// to FastLog needs no snapshot of its purged entries, even if its first program needed one.
+    /// Programs that use FastLog persist their applied state themselves. A log that was converted
+    /// to FastLog therefore needs no snapshot of its purged entries, even if the program that
+    /// originally wrote it did.
     fn purge_mark(&self, for_program: PurgeMark, _state: &LogState) -> PurgeMark {
         match for_program {
             PurgeMark::Nothing => PurgeMark::Enough,

@@ -1,4 +1,4 @@
-//! Recovers everything in a damaged FastLog that its checksums prove.
+//! Recovers from a damaged FastLog all data that its checksums can verify.
 //!
 //! FastLog writes records, such as entries, in batches. A batch consists of one or more frames,
 //! each with a checksum.
@@ -34,17 +34,17 @@ use raftlog_model::{
 };
 use raftlog_vfs::{Fs, Held};
 
-/// Size limit of frames in which a wrong byte is searched for.
+/// Largest frame that is searched for a wrong byte.
 const MENDED_BYTES_MAX: usize = 512 << 10;
 /// Length of the checksum at the start of a frame. The checksum covers the rest of the frame.
 const CHECKSUM_BYTES: usize = 4;
 /// Offset in a frame at which it repeats the checksum of the previous frame.
 const PREVIOUS_AT: usize = 12;
 
-/// A place in the log: a segment and an offset in it.
+/// A segment and an offset in it.
 type Position = (SegmentNo, u64);
 
-/// Stands for frames that are missing after the last readable one.
+/// The position used for frames that are missing after the last readable one.
 const AFTER_LAST: Position = (SegmentNo(u64::MAX), 0);
 
 /// Where `place` begins. A file that is not a segment gets the segment number 0.
@@ -72,15 +72,15 @@ fn first_after(frames: &[Place], at: Position) -> Option<&Place> {
 /// Whether a fault means that records are lost: a segment is missing, bytes before sound records
 /// are damaged (R115), or a record cannot be decoded (R122).
 fn is_loss(fault: &Fault) -> bool {
-    // A damaged segment header has the same code as a missing segment, but another kind. A missing
-    // anchor has the same kind, but its place is not a segment.
+    // A damaged segment header has the same code as a missing segment, but another `FaultKind`. A
+    // missing anchor has the same `FaultKind`, but its file is not a segment.
     let is_missing_segment = matches!(fault.kind, FaultKind::Missing { .. })
         && fault.place.as_ref().is_some_and(|place| position_of(place).0 > SegmentNo(0));
     fault.severity == Severity::Error
         && (is_missing_segment || matches!(fault.code, Code::R115 | Code::R122))
 }
 
-/// A damaged FastLog, opened to recover everything that can still be proven.
+/// A damaged FastLog, opened for repair.
 pub struct FastLogSalvage {
     store: FastLogStore,
     /// The entries that each group keeps, and what it lost.
@@ -90,7 +90,7 @@ pub struct FastLogSalvage {
     /// Damage outside of the frames, for example in a segment header. A repair writes a new log
     /// without this damage.
     renewed: Vec<Fault>,
-    /// The lock. While it is held, no server can write.
+    /// Keeps the server from writing while the log is read.
     _lock: Option<Box<dyn Held>>,
 }
 
@@ -159,8 +159,8 @@ impl FastLogSalvage {
     }
 }
 
-/// The damaged frames, in the order of the log. What an interrupted write left at the end is not
-/// among them.
+/// The damaged frames, in the order of the log. The remains of an interrupted write at the end are
+/// not included.
 fn lost_frames(store: &FastLogStore) -> Result<Vec<Place>, StoreError> {
     let regions = store.opening_faults().iter().filter(|fault| is_loss(fault));
     let regions: Vec<&Place> = regions.filter_map(|fault| fault.place.as_ref()).collect();
@@ -180,8 +180,8 @@ fn lost_frames(store: &FastLogStore) -> Result<Vec<Place>, StoreError> {
     Ok(frames)
 }
 
-/// The start value of the checksums in a segment. It depends on the uid of the log; `None` if
-/// neither the anchor nor the header of the segment contains the uid.
+/// The seed of the checksums in a segment. It depends on the uid of the log; `None` if neither the
+/// anchor nor the header of the segment contains the uid.
 fn salt_of(store: &FastLogStore, source: &Source) -> Result<Option<Salt>, StoreError> {
     let number = position_of(&source.place(0, 0)).0;
     let uid = match store.view.anchor() {
@@ -260,8 +260,8 @@ fn find_correction(
     let claimed_len = claimed_len.map(|len| len.saturating_add(FRAME_HEADER_BYTES));
     // The next frame repeats the checksum of this one.
     let repeated = bytes.get(to_next..).and_then(|next| u32_at(next, PREVIOUS_AT));
-    // The frame reaches to the next one, or it has the length in its header and more damage
-    // follows.
+    // Try two lengths: up to the next sound frame, and the length in the header, which applies if
+    // more damaged frames follow.
     let lengths = [(Some(to_next), repeated), (claimed_len.filter(|len| *len < to_next), None)];
     let remaining = source.size_bytes.saturating_sub(begin);
     let found = lengths.into_iter().find_map(|(len, repeated)| {
@@ -303,8 +303,9 @@ fn correct_one_byte(
     is_frame.then_some(Correction { at, bytes, frame_bytes: frame.len(), is_proven })
 }
 
-/// The damaged batches in which some frames are valid and can be used on their own. A base, which
-/// repeats the state of every group, is not among them: its records only have a meaning together.
+/// The damaged batches in which some frames are valid and can be used on their own. A batch that
+/// repeats the state of every group (a base) is excluded, because its records are only meaningful
+/// together.
 fn damaged_batches(
     fs: &dyn Fs,
     store: &FastLogStore,
@@ -357,7 +358,7 @@ fn frame_at(source: &Source, at: u64, salt: Salt) -> Result<Option<(Frame, bool)
     }
 }
 
-/// Where the live records of a group's state lie.
+/// The positions of the live records of a group's state.
 #[derive(Clone, Copy, Debug, Default)]
 struct StateRecords {
     /// Whether the record with the name of the group exists.
@@ -369,7 +370,8 @@ struct StateRecords {
 }
 
 /// Finds the live records of each group's state. Also returns the segments that have neither a
-/// valid header (R116) nor a readable record: nothing shows what they held, so they count as lost.
+/// valid header (R116) nor a readable record: their contents are unknown, so they are treated as
+/// lost.
 fn find_state_records(
     store: &FastLogStore,
     faults: &[Fault],
@@ -397,8 +399,9 @@ fn find_state_records(
     Ok((states, segments.into_iter().map(position_of).collect()))
 }
 
-/// Selects the entries of a group that are kept, and says what is missing or not proven. `losses`
-/// are the places of lost frames, and `unproven` are frames that were corrected without proof.
+/// Selects the entries of a group that are kept, and reports what is missing or unverified.
+/// `losses` are the positions of lost frames, and `unproven` are frames that were corrected without
+/// proof.
 fn select_entries(
     store: &FastLogStore,
     group: &GroupId,
@@ -503,7 +506,7 @@ impl Salvage for FastLogSalvage {
     fn state(&self, group: &GroupId) -> LogState {
         let mut state = self.store.state(group).unwrap_or_default();
         state.bounds = self.groups.get(group).and_then(|(selected, _)| *selected);
-        // A log begins right after `compacted`, so another value does not fit the kept entries.
+        // A log begins right after `compacted`, so drop it if the kept entries begin elsewhere.
         let begin = state.bounds.and_then(|bounds| bounds.first().previous());
         state.compacted = state.compacted.filter(|id| begin.is_none_or(|begin| id.index == begin));
         state

@@ -28,7 +28,8 @@ pub struct ChosenCommit {
     pub closing: String,
 }
 
-/// Refuses a file in a format that raftlog does not read, and says how to upgrade it.
+/// Returns `Unsupported`, with advice on upgrading, for a file format version that raftlog does not
+/// read.
 pub fn refuse_version(header: &Header, pages: &Pages) -> Result<(), StoreError> {
     let (primary, other) = header.primary_and_other();
     let version = match (primary.has_valid_checksum(), other.has_valid_checksum()) {
@@ -74,8 +75,8 @@ fn slot_fault(pages: &Pages, is_second: bool, slot: &Slot) -> Fault {
 }
 
 /// Finds everything that is wrong with the header, the commit slots and the size of the file. The
-/// fields of the header are checked one by one, because no checksum covers them. A repair loses
-/// nothing here, because it writes a new file with its own header.
+/// fields of the header are checked one by one, because no checksum covers them. A repair loses no
+/// data to these faults, because it writes a new file with its own header.
 pub fn header_faults(header: &Header, pages: &Pages) -> Vec<Fault> {
     let mut faults = Vec::new();
     let mut field = |what, expected: String, found: String, at: usize, len: usize| {
@@ -132,8 +133,8 @@ fn size_fault(header: &Header, pages: &Pages) -> Option<Fault> {
         FaultKind::Field { what: "size of the file", expected, found }
     };
     if header.recovery_required() {
-        // The recorded size means nothing, but there must be page 0, a region header and a data
-        // page.
+        // The recorded size is unreliable in a file that was not closed, but there must be page 0,
+        // a region header and a data page.
         let least = PAGE_BYTES * (u64::from(header.geometry.region_header_pages) + 2);
         let expected = format!("whole pages, at least {least} bytes");
         return if is_whole && found >= least { None } else { fault(field(expected), 0, found) };
