@@ -7,7 +7,6 @@ const SUB_BITS: u32 = 6;
 /// Number of all buckets.
 const BUCKETS: usize = ((u64::BITS - SUB_BITS + 1) as usize) << SUB_BITS;
 
-/// Counts numbers by their size.
 #[derive(Clone, Debug)]
 pub(crate) struct Histogram {
     /// How many numbers are in each bucket.
@@ -74,7 +73,7 @@ impl Histogram {
 
 /// The position of the bucket to which a number belongs.
 fn bucket_position(number: u64) -> usize {
-    // Each number below 128 has its own bucket. Of a larger number only the highest 7 bits count.
+    // Each number below 128 has its own bucket. A larger number keeps only its highest 7 bits.
     // The first of them is always 1, and the other 6 choose one of the 64 buckets of its range.
     let dropped_bits = (u64::BITS - number.leading_zeros()).saturating_sub(SUB_BITS + 1);
     let highest_bits = number >> dropped_bits;

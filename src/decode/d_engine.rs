@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 use crate::bytes::{Field, fields};
 use crate::decode::Values;
 
-// Types of commands: the number of the only field of a command.
+// A command has a single field, whose number is the type of the command.
 const INSERT: u64 = 1;
 const DELETE: u64 = 2;
 const COMPARE_AND_SWAP: u64 = 3;

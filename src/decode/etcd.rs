@@ -1,9 +1,9 @@
 //! Decodes what etcd writes into its log: changes of membership (raftpb), and requests
 //! (etcdserverpb).
 //!
-//! A change of version 1 adds, removes or updates one node. A change of version 2 is a list of such
-//! changes. raft-rs, which TiKV uses, and Dgraph write almost the same messages. The `Dialect` of a
-//! log says which Raft library encoded its memberships.
+//! A change of version 1 (`ConfChange`) adds, removes or updates one node. A change of version 2
+//! (`ConfChangeV2`) is a list of such changes. Dgraph and raft-rs, which TiKV uses, write almost
+//! the same messages. The `Dialect` of a log identifies the Raft library that encoded them.
 
 mod requests;
 
@@ -87,7 +87,7 @@ fn dgraph_address(context: &[u8], node: u64) -> Option<&str> {
 }
 
 /// Adds the context of a change to the decoded change. etcd's context is the member as JSON. Its id
-/// is shown in hexadecimal digits, as in all other output.
+/// is shown in hexadecimal, as in all other output.
 fn add_context(context: Option<&[u8]>, decoded: &mut Map<String, Value>) {
     let Some(bytes) = context.filter(|bytes| !bytes.is_empty()) else { return };
     match serde_json::from_slice::<Map<String, Value>>(bytes) {
@@ -132,9 +132,8 @@ fn decode_changes(dialect: Dialect, payload: &[u8]) -> Result<Option<Value>, NoM
     Ok(Some(decoded))
 }
 
-/// Applies a change of membership to `servers`. Returns false if the change is not known. etcd
-/// refuses a change whose address another member already has. This function then returns true and
-/// changes nothing.
+/// Applies a change of membership to `servers`. Returns false if the change cannot be decoded. As
+/// in etcd, a change to an address that another member already has is ignored; the result is true.
 pub(super) fn apply_change(
     dialect: Dialect,
     kind: EntryKind,

@@ -12,8 +12,7 @@ use crate::decode::Membership;
 use crate::decode::msgpack::{Input, Token};
 use crate::model::{Server, Suffrage};
 
-/// Largest depth of arrays and maps inside a value that is skipped. No known program nests them
-/// deeper.
+/// Maximum nesting depth of arrays and maps in a skipped value. No known program exceeds it.
 const SKIPPED_DEPTH_MAX: usize = 16;
 /// A server takes at least this many bytes: a map header.
 const SERVER_BYTES_MIN: usize = 1;
@@ -190,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_that_are_cut_too_long_or_changed_are_no_configuration() {
+    fn a_truncated_extended_or_changed_configuration_is_refused() {
         let whole = bytes(TWO);
         for len in 0..whole.len() {
             assert_eq!(configuration(&whole[..len]), None, "cut at {len}");
@@ -205,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn huge_counts_and_deep_nesting_end_at_once() {
+    fn huge_counts_and_deep_nesting_are_refused() {
         assert_eq!(configuration(&bytes("81a753657276657273ddffffffff")), None);
         assert_eq!(peers(&bytes("ddffffffff")), None);
         let mut deep = bytes("82a3");

@@ -9,7 +9,7 @@ use crate::decode::{Decoded, msgpack};
 /// Larger payloads are shown as text, because parsed JSON needs many times as much memory.
 const PARSED_BYTES_MAX: usize = 16 << 20;
 
-/// Text unchanged, and every other byte as an escape like `\xff`.
+/// Keeps valid UTF-8, and replaces every other byte by an escape like `\xff`.
 pub fn text(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len());
     for chunk in bytes.utf8_chunks() {
@@ -30,7 +30,7 @@ pub(super) fn value(bytes: &[u8]) -> String {
     size_text(bytes)
 }
 
-/// Text that says how many bytes there are, without showing them.
+/// A placeholder like `<5 bytes>`.
 pub(super) fn size_text(bytes: &[u8]) -> String {
     format!("<{} bytes>", bytes.len())
 }

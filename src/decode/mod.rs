@@ -1,7 +1,7 @@
 //! Decodes the payloads of known programs into JSON: commands, memberships, and changes of members.
 //!
-//! A payload is only decoded if the kind of its entry says what it is, and if every byte fits. The
-//! `Dialect` of a log says which Raft library encoded its memberships.
+//! The kind of the entry selects the decoder, which must consume the whole payload. The `Dialect`
+//! of a log identifies the Raft library that encoded its memberships.
 
 mod d_engine;
 mod etcd;
@@ -117,8 +117,8 @@ pub fn decode(
         .or_else(|| must_hide.then(|| Decoded { decoder: "etcd", value: etcd::hidden_request() }))
 }
 
-/// As [`decode`], for people who search: values in full, and nothing in base64. If the program is
-/// not known, only JSON and msgpack are decoded.
+/// As [`decode`], for human-readable output and searches: values in full, and nothing in base64.
+/// If the program is not known, only JSON and msgpack are decoded.
 pub fn readable(
     program: Option<Program>,
     dialect: Dialect,
@@ -131,7 +131,7 @@ pub fn readable(
     decoded.or_else(|| legible::self_describing(payload).filter(|_| !may_hold_secrets(program)))
 }
 
-/// What people see of a payload that [`readable`] does not decode: its text, or only its size if it
+/// The fallback for a payload that [`readable`] does not decode: its text, or only its size if it
 /// may hold a secret.
 pub fn readable_text(program: Option<Program>, payload: &[u8]) -> String {
     if may_hold_secrets(program) { legible::size_text(payload) } else { legible::text(payload) }
@@ -183,7 +183,7 @@ const CONFIGURATION_CODE: u32 = 5;
 /// Whether an entry carries a membership, and whether raftlog must be able to decode it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Carries {
-    /// No.
+    /// No membership.
     None,
     /// A membership or a change of members, in an encoding that the program chose.
     Any,
@@ -210,8 +210,8 @@ pub fn carries(kind: EntryKind, kind_code: Option<u32>, memberships: &[EntryKind
 }
 
 /// Whether the payload of an entry of `kind` decodes as a membership or as a change of members.
-/// `None` if it does not have to: a store of hashicorp/raft may hold the log of another library,
-/// whose configurations may be JSON or empty.
+/// `None` for a configuration that does not decode but is JSON or empty: a store of hashicorp/raft
+/// may hold the log of another library, which writes such configurations.
 pub fn tells_membership(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> Option<bool> {
     let dialect = if dialect == Dialect::Hashicorp { Dialect::Any } else { dialect };
     let is_change = || etcd::conf_change(dialect, kind, payload).is_some();

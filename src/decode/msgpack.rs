@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 
 use crate::decode::legible;
 
-/// Largest depth of arrays and maps inside each other. No known program nests them deeper.
+/// Maximum nesting depth of arrays and maps. No known program exceeds it.
 const DEPTH_MAX: usize = 64;
 /// The depth of a value outside of all arrays and maps.
 const OUTERMOST: usize = 0;
@@ -51,8 +51,8 @@ pub(super) struct Input<'b> {
     pub(super) rest: &'b [u8],
 }
 
-/// A value, or the beginning of an array or map. Only the number of its elements is known then; the
-/// elements are the next tokens.
+/// A scalar value, or the header of an array or map. A header holds the number of elements, which
+/// follow as further tokens.
 pub(super) enum Token<'b> {
     Nil,
     Bool(bool),
@@ -133,7 +133,7 @@ impl<'b> Input<'b> {
         usize::try_from(self.number(width)?).ok()
     }
 
-    /// Bytes with their length before them. The length takes `width` bytes.
+    /// Bytes with a length prefix of `width` bytes.
     fn sized_bytes(&mut self, width: usize) -> Option<&'b [u8]> {
         let len = self.count(width)?;
         self.take(len)
@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn a_configuration_entry_of_consul_follows_its_kind() {
+    fn a_configuration_entry_of_consul_is_decoded_with_its_kind() {
         // A text of 0x14 bytes that contains the kind and the struct.
         let bytes = b"\xd9\x14\xaeservice-router\x81\xa2Op\xa0";
         assert_eq!(go_struct(bytes), Some(json!({ "Kind": "service-router", "Op": "" })));

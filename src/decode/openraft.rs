@@ -1,5 +1,5 @@
 //! Decodes memberships of the Raft libraries openraft and sorock. They have the same encoding as
-//! the entries of the log. If the encoding is not known, each one is tried until every byte fits.
+//! the entries of the log. If it is not known, each encoding is tried until one consumes all bytes.
 //!
 //! openraft's `Membership` has two fields. `configs` holds the sets of voters: two of them during
 //! joint consensus. `nodes` holds the data of each node: an address (openraft's `BasicNode`),
@@ -20,7 +20,6 @@ use crate::model::{Dialect, NodeIds, Server, Suffrage};
 /// Maximum number of nodes in a membership. No real cluster has more.
 const NODES_MAX: usize = 1 << 16;
 
-/// Decodes a membership.
 pub(super) fn membership(dialect: Dialect, payload: &[u8]) -> Option<Membership> {
     match dialect {
         Dialect::Any if payload.first() == Some(&b'{') => json(payload),
@@ -232,7 +231,7 @@ mod tests {
         servers_in(Dialect::Any, payload)
     }
 
-    /// Id, address and vote of each server, in one text.
+    /// One string for each server: id, address and suffrage.
     fn servers_in(dialect: Dialect, payload: &[u8]) -> Vec<String> {
         let servers = membership(dialect, payload).map_or_else(Vec::new, |found| found.servers);
         let line = |one: &Server| format!("{} {} {}", one.id, one.address, one.suffrage.as_str());

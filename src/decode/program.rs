@@ -1,4 +1,4 @@
-//! Decodes the commands of known programs, and tells their types.
+//! Decodes the commands of known programs, and identifies their types.
 //!
 //! Programs store the type of a command in different ways: as the first byte, as the number of a
 //! protobuf field, or, in Vault and OpenBao, for each operation in a list.
@@ -60,8 +60,8 @@ pub(super) fn command(program: Program, payload: &[u8], values: Values) -> Optio
 pub struct RequestType {
     /// The name, or `type N` if the type has no known name.
     pub name: Cow<'static, str>,
-    /// The number in the log. `None` if servers that do not know the type ignore such requests, so
-    /// that the number does not matter to them.
+    /// The type number in the log. `None` if the request is marked as ignorable, so that servers
+    /// need not know its type.
     pub number: Option<u64>,
 }
 
@@ -188,7 +188,7 @@ mod tests {
 
     /// The commands are in the encoding of go-msgpack 0.5.5.
     #[test]
-    fn a_key_and_a_configuration_entry_of_consul_are_fields() {
+    fn a_key_and_a_configuration_entry_of_consul_are_decoded_into_fields() {
         let key = b"\x02\x84\xaaDatacenter\xa3dc1\xa6DirEnt\x87\xabCreateIndex\x00\xa5Flags\x00\
                     \xa3Key\xa5app/a\xa9LockIndex\x00\xabModifyIndex\x00\xa7Session\xa0\
                     \xa5Value\xa2\xff\x01\xa2Op\xa3set\xa5Token\xa6secret";

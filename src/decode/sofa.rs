@@ -11,8 +11,8 @@ use crate::model::{Server, Suffrage};
 
 /// Size of the header before the message: magic number, version and unused bytes.
 const HEADER_BYTES: usize = 6;
-/// If an entry has data, even empty data, its note begins with a zero byte and a length. They take
-/// this many bytes before the header.
+/// Size of the prefix before the header: a zero byte and a length. A note has this prefix if its
+/// entry has data, even empty data.
 const LENGTH_BYTES: usize = 5;
 /// The field of a voter.
 const VOTER: u64 = 4;

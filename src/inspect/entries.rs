@@ -16,7 +16,7 @@ use crate::store::{HeadPiece, Located, Store};
 /// Streams entries, one group after the other, in index order. `visit` may end the stream.
 ///
 /// # Errors
-/// When the store cannot be read. Damage is no error: `visit` gets a finding in the place of the
+/// When the store cannot be read. Damage is not an error: `visit` gets a finding instead of the
 /// damaged entry.
 pub fn entries(
     store: &dyn Store,
@@ -71,7 +71,7 @@ pub fn entries(
     Ok(stream.streamed)
 }
 
-/// Reads a whole group and reports what is damaged in it.
+/// Reads a whole group and reports all damage in it.
 fn damage_in(
     store: &dyn Store,
     group: &GroupId,
@@ -99,7 +99,7 @@ struct ShownRange {
     indexes: IndexRange,
     /// The first and the last term to show.
     terms: (Term, Term),
-    /// How many entries the group can have in `indexes`. The progress needs this number.
+    /// Upper bound on the number of entries in `indexes`, for the progress display.
     entries: u64,
 }
 
@@ -176,8 +176,8 @@ pub(super) struct Stream<'v> {
     pub(super) streamed: Streamed,
     /// How the entries of the current group are decoded.
     pub(super) decoding: Decoding,
-    /// Length of the payload of the current entry, if the store leaves the payload out: it is
-    /// encrypted or damaged.
+    /// Length of the payload of the current entry, if the store withholds the payload because it
+    /// is encrypted or damaged.
     withheld_bytes: Option<u64>,
 }
 
@@ -257,12 +257,12 @@ impl<'v> Stream<'v> {
             },
             false => None,
         };
-        // The entry matches, but whether it is in the wanted time is not known.
+        // The entry matches, but has no append time to compare with the filter.
         if is_in_time.is_none() {
             self.streamed.timeless += 1;
             return ControlFlow::Continue(());
         }
-        // R127, an unusual index, is left to the overview.
+        // Only the overview reports R127, an unusual index.
         for fault in without_r127(faults) {
             self.finding(fault)?;
         }
@@ -283,7 +283,7 @@ impl<'v> Stream<'v> {
     }
 }
 
-/// The line of an entry, without its place and payload.
+/// The line of an entry, without its location and payload.
 fn entry_line(group: &GroupId, entry: &Entry) -> EntryLine {
     EntryLine {
         group: group.clone(),

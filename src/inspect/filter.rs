@@ -29,8 +29,7 @@ impl Filter {
         self.since.is_some() || self.until.is_some()
     }
 
-    /// Whether `entry` was appended between `since` and `until`. `None` if the log does not say
-    /// when it was appended.
+    /// Whether `entry` was appended between `since` and `until`. `None` if it has no append time.
     pub(super) fn is_in_time(&self, entry: &Entry) -> Option<bool> {
         if !self.selects_by_time() {
             return Some(true);
@@ -78,12 +77,12 @@ pub fn in_json(text: &str) -> String {
     inside.unwrap_or(text).to_owned()
 }
 
-/// When the entry was appended, if the log says it.
+/// The append time of the entry, if it has one.
 fn time_of(entry: &Entry) -> Option<UtcTime> {
     entry.extra.appended_at.instant().and_then(UtcTime::of)
 }
 
-/// Refuses to search for times in a log without times.
+/// Checks that a log has append times, before it is filtered by time.
 ///
 /// # Errors
 /// `NoTimes` if there are entries, but none has a time. Another error if entries cannot be read.

@@ -1,8 +1,8 @@
 //! `inspect --entries --follow`: shows the entries of a log while another process writes it.
 //!
-//! The store is opened and read once. Then [`Follow::look`] is called again and again, and returns
-//! the entries that were written since the previous call. If the log was deleted or replaced, the
-//! store is opened again, and the entries that were not shown yet are shown.
+//! The store is opened and read once. Then it is polled with [`Follow::look`], which returns the
+//! entries that were written since the previous call. If the log was deleted or replaced, the store
+//! is reopened, and the output continues with the entries that were not shown yet.
 
 mod shown;
 
@@ -21,10 +21,9 @@ use crate::store::follow::{Follow, Looked, not_followable, skipped};
 use crate::store::{Located, Store, StoreError};
 use crate::vfs::Clock;
 
-/// Pause between two looks while new entries come. After each look that finds none, the pause is
-/// doubled.
+/// Pause between two polls while new entries arrive. It doubles after each poll that finds none.
 const PAUSE_MIN: Duration = Duration::from_millis(10);
-/// Longest pause between two looks.
+/// Longest pause between two polls.
 const PAUSE_MAX: Duration = Duration::from_millis(200);
 /// Unreadable bytes after the last entry may be a write in progress, and a store that is gone may
 /// come back. Both are only reported after this time.
@@ -39,14 +38,14 @@ const REPORTED_MAX: usize = 1_024;
 /// again.
 pub type Reopen<'r> = dyn FnMut() -> Result<Box<dyn Store>, StoreError> + 'r;
 
-/// The functions that are called while a log is followed.
+/// The callbacks of [`follow`].
 pub struct Audience<'a> {
     /// Gets each entry. May end the stream.
     pub visit: &'a mut dyn FnMut(EntryItem<'_>) -> ControlFlow<()>,
-    /// Called before each pause. Ends the stream if its reader has left.
+    /// Called before each pause. May end the stream, for example if the output was closed.
     pub pause: &'a mut dyn FnMut() -> ControlFlow<()>,
-    /// Gets the place of bytes after the last entry that have been unreadable for some time. Called
-    /// once for each place.
+    /// Gets the location of bytes after the last entry that have been unreadable for some time.
+    /// Called once for each location.
     pub unread: &'a mut dyn FnMut(&Place),
     /// Called once each time that the store has been gone for a while.
     pub gone: &'a mut dyn FnMut(),
@@ -106,7 +105,7 @@ struct Position {
     decoding: Decoding,
 }
 
-/// Failures that may pass: a writer replaces files, or somebody replaces the whole store.
+/// Tracks transient failures: a writer replaces files, or somebody replaces the whole store.
 struct Failures<'f> {
     in_a_row: u32,
     /// Since when the store has been gone, and whether that was reported. `None` if it is there.
@@ -131,11 +130,11 @@ impl Failures<'_> {
         self.gone = Some((since, is_due));
     }
 
-    /// Ignores a failure that may pass, unless there were too many in a row.
+    /// Ignores a transient failure, unless there were too many in a row.
     fn tolerate(&mut self, error: Error) -> Result<(), Error> {
         self.in_a_row = self.in_a_row.saturating_add(1);
-        let may_pass = matches!(error, Error::Store(StoreError::Io(_) | StoreError::Fault(_)));
-        if may_pass && self.in_a_row < FAILURES_MAX { Ok(()) } else { Err(error) }
+        let is_transient = matches!(error, Error::Store(StoreError::Io(_) | StoreError::Fault(_)));
+        if is_transient && self.in_a_row < FAILURES_MAX { Ok(()) } else { Err(error) }
     }
 }
 
@@ -147,8 +146,8 @@ struct Unreadable<'f> {
 }
 
 impl Unreadable<'_> {
-    /// Notes which place cannot be read at the time `now`, if any. Reports the place if it has been
-    /// unreadable for some time.
+    /// Records which location, if any, is unreadable at the time `now`. Reports it once it has been
+    /// unreadable for [`REPORT_AFTER`].
     fn update(&mut self, place: Option<Place>, now: Duration) {
         let known = self.first_seen.take();
         let Some(place) = place else { return };
@@ -166,14 +165,14 @@ impl Unreadable<'_> {
     }
 }
 
-/// Everything that is remembered while a log is followed.
+/// The state of [`follow`].
 struct Following<'f> {
     options: &'f EntryOptions,
     stream: Stream<'f>,
     meter: Meter,
     groups: BTreeMap<GroupId, Position>,
     unreadable: Unreadable<'f>,
-    /// Code and place of the faults that were reported.
+    /// Code, file and offset of the faults that were reported.
     reported: VecDeque<(Code, Arc<Path>, u64)>,
     failures: Failures<'f>,
 }
@@ -234,7 +233,7 @@ impl Following<'_> {
         }
     }
 
-    /// Waits, unless the audience ends the stream.
+    /// Sleeps, unless the callback `pause` ends the stream.
     fn wait(
         &mut self,
         clock: &dyn Clock,
@@ -293,7 +292,7 @@ impl Following<'_> {
         Ok(ControlFlow::Continue(()))
     }
 
-    /// Shows the entries that were written since the previous look.
+    /// Shows the entries that were written since the previous poll.
     fn look(
         &mut self,
         live: &mut dyn Follow,
@@ -314,7 +313,7 @@ impl Following<'_> {
         Ok(looked?)
     }
 
-    /// Shows an entry, or the damage in its place.
+    /// Shows an entry, or the fault if the entry is damaged.
     fn show_entry(
         &mut self,
         group: &GroupId,
@@ -340,8 +339,7 @@ impl Following<'_> {
         Ok(self.stream.entry(group, located, terms))
     }
 
-    /// Shows a fault, unless it was shown before: the store reports each fault again whenever it is
-    /// opened again.
+    /// Shows a fault, unless it was shown before: a reopened store reports all its faults again.
     fn show_fault(&mut self, fault: Fault) -> ControlFlow<()> {
         if let Some(place) = &fault.place {
             let key = (fault.code, Arc::clone(&place.file), place.offset_bytes);

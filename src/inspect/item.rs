@@ -19,7 +19,7 @@ use crate::store;
 pub enum EntryItem<'i> {
     /// An entry.
     Entry(&'i EntryLine),
-    /// Damage, at its place in the stream.
+    /// Damage, reported at the position in the stream where it was found.
     Finding(&'i Fault),
 }
 
@@ -44,7 +44,7 @@ pub struct EntryLine {
     pub appended_at: Option<UtcTime>,
     /// Bytes of the extensions.
     pub extensions_bytes: u64,
-    /// Its place in the file.
+    /// Its file, offset and length.
     pub place: Option<Place>,
     /// The payload, as `--payload` asks for it.
     #[serde(flatten)]
@@ -64,7 +64,7 @@ pub enum PayloadMode {
     /// In base64, extensions also.
     Base64,
     /// As text if they are UTF-8, otherwise in base64. Payloads of etcd are decoded as by `Auto`,
-    /// but with the values of keys, of which `Auto` shows only the sizes.
+    /// but with full values instead of their sizes.
     Utf8,
     /// Decoded if there is a decoder, otherwise in base64. Payloads of etcd that do not decode are
     /// hidden, because they may have passwords.
@@ -86,7 +86,7 @@ impl PayloadMode {
         PayloadMode::Readable,
     ];
 
-    /// The word on the command line.
+    /// The value of `--payload`.
     pub fn as_str(self) -> &'static str {
         match self {
             PayloadMode::None => "none",
@@ -127,8 +127,8 @@ pub struct PayloadView {
 }
 
 impl PayloadView {
-    /// The payload of `entry`, shown as `mode` says. `program` wrote the commands. `dialect` is the
-    /// encoding of memberships.
+    /// The payload of `entry`, in the given `mode`. `program` selects the decoder for commands, and
+    /// `dialect` the decoder for memberships.
     pub fn of(
         entry: &Entry,
         mode: PayloadMode,
@@ -297,15 +297,15 @@ pub enum RecordItem<'i> {
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 #[serde(tag = "type", rename = "record")]
 pub struct RecordLine {
-    /// Its place in the file.
+    /// Its file, offset and length.
     pub place: Place,
     /// Its kind, as the format calls it.
     pub record_kind: String,
     /// Name of its group; null for the unnamed group, and if it belongs to none.
     pub group: Option<GroupId>,
-    /// First index that it has or is about.
+    /// First index that it contains or refers to.
     pub first_index: Option<LogIndex>,
-    /// Last index that it has or is about.
+    /// Last index that it contains or refers to.
     pub last_index: Option<LogIndex>,
     /// Number of entries in it.
     pub entries: u64,
@@ -315,9 +315,9 @@ pub struct RecordLine {
     pub status: Status,
     /// Term of its entry, snapshot or state, if it has a single one.
     pub term: Option<Term>,
-    /// The member that its state voted for, in decimal.
+    /// In a record of the node's state: the id of the member voted for, in decimal.
     pub vote: Option<String>,
-    /// Commit index of its state.
+    /// In a record of the node's state: the commit index.
     pub commit: Option<LogIndex>,
 }
 
@@ -350,7 +350,7 @@ pub enum Status {
 }
 
 impl Checksum {
-    /// The word in every output.
+    /// The name in text and JSON output.
     pub fn as_str(self) -> &'static str {
         match self {
             Checksum::Ok => "ok",
@@ -361,7 +361,7 @@ impl Checksum {
 }
 
 impl Status {
-    /// The word in every output.
+    /// The name in text and JSON output.
     pub fn as_str(self) -> &'static str {
         match self {
             Status::Live => "live",

@@ -61,7 +61,7 @@ pub struct EntryOptions {
     pub limit: Option<u64>,
     /// How payloads are shown.
     pub payload: PayloadMode,
-    /// The program that owns the log, if it is known. It decides what commands mean.
+    /// The program that owns the log, if it is known. It selects the decoder for commands.
     pub product: Option<Product>,
 }
 
@@ -96,12 +96,12 @@ fn program_of(product: Product) -> Option<Program> {
     }
 }
 
-/// What an overview found.
+/// The result of [`overview`], [`stats`] and [`look`].
 #[derive(Clone, Debug)]
 pub struct Outcome {
     /// What `inspect` prints in JSON as `result`.
     pub overview: Overview,
-    /// What a quick check found.
+    /// Findings of a quick check.
     pub findings: Findings,
     /// Which member of its cluster the node is.
     pub identity: Option<Identity>,
@@ -120,7 +120,7 @@ pub struct Streamed {
     pub keyless: u64,
     /// Entries that a search for a time skipped, because they have none.
     pub timeless: u64,
-    /// Damage that was found. The visitor got it too, at its place.
+    /// The findings that were passed to the visitor.
     pub findings: Findings,
 }
 

@@ -58,7 +58,7 @@ pub fn look(
 ) -> Result<Outcome, Error> {
     let store = source.store;
     if group.is_some() {
-        // This refuses a group that does not exist.
+        // Fails if the group does not exist.
         chosen_groups(store, group)?;
     }
     let mut counts = Counts::default();
@@ -74,7 +74,7 @@ pub fn look(
     };
     let space = SpaceView::from(store.space()?);
     let mut findings = node.damage;
-    // Infos are left out, because the overview itself shows what they say.
+    // Findings of severity `Info` are dropped, because the overview shows the same facts.
     findings.merge(node.broken.without_infos());
     let recovery = node.recovery.map(|recovery| recovery.told);
     let view = |log: Log| GroupView {
@@ -90,7 +90,7 @@ pub fn look(
     Ok(Outcome { overview, findings, identity: node.identity })
 }
 
-/// What is counted for the statistics.
+/// Counters for the statistics.
 #[derive(Default)]
 struct Counts {
     sizes: Histogram,

@@ -20,7 +20,7 @@ pub fn records(
     observer: &mut dyn Observer,
 ) -> Result<Streamed, Error> {
     if options.group.is_some() {
-        // This refuses a group that does not exist.
+        // Fails if the group does not exist.
         chosen_groups(store, options.group.as_ref())?;
     }
     let mut streamed = Streamed::default();

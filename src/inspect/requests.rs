@@ -1,6 +1,6 @@
 //! Counts entries by the type of their request and by the time when they were appended, to show
 //! what fills a log. The request is the command in an entry, such as "write a key". The time from
-//! the first entry to the last is divided into equal steps.
+//! the first entry to the last is divided into equal intervals, called steps.
 
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -42,7 +42,7 @@ pub(super) fn count(
                     continue;
                 }
             };
-            // An encrypted or damaged payload is not in the entry, but it fills the log, too.
+            // An encrypted or damaged payload is withheld, but still takes space in the log.
             let withheld = store.withheld_bytes(entry.index);
             let bytes = withheld.unwrap_or(entry.payload_bytes().len() as u64);
             meter.entry(bytes, observer)?;
@@ -108,7 +108,7 @@ impl TypeCounts {
         }
     }
 
-    /// Joins pairs of steps until a step is `width_s` seconds long.
+    /// Merges adjacent pairs of steps until a step is `width_s` seconds long.
     fn widen(&mut self, width_s: i64) {
         if self.steps.is_empty() {
             self.width_s = width_s;

@@ -197,7 +197,7 @@ fn the_last_entry_of_each_group_is_chosen() {
 }
 
 #[test]
-fn findings_come_at_their_place_in_the_stream() {
+fn findings_appear_between_the_entries_where_they_occur() {
     let mut store = MemoryStore::of(&[(1, 1), (2, 1), (4, 1)]);
     // R114: torn tail. R124: bytes after an entry. R122: an entry does not decode.
     store.opening.push(fault(Code::R114, 9));

@@ -19,9 +19,9 @@ use crate::store::{Snapshots, Space};
 pub struct Overview {
     /// One for each group. The unnamed group comes first.
     pub groups: Vec<GroupView>,
-    /// Use of the files.
+    /// How the space in the files is used.
     pub space: SpaceView,
-    /// Tables of the store that are not part of a Raft log, with their rows.
+    /// Tables of the store that are not part of a Raft log, with their row counts.
     pub other_contents: BTreeMap<String, u64>,
     /// Only with `--stats`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -75,11 +75,11 @@ pub struct GroupView {
 }
 
 impl GroupView {
-    /// The summary of `log`. `recovery` says what the next start does with a `peers.json`.
+    /// The summary of `log`. `recovery` describes the effect of a pending `peers.json`.
     pub(super) fn of(log: Log, snapshots: Option<&Snapshots>, recovery: Option<&str>) -> GroupView {
         let is_unnamed = log.group == GroupId::Unnamed;
         let snapshots = snapshots.filter(|_| is_unnamed);
-        let snapshots_in_known_place = snapshots.filter(|snapshots| snapshots.in_view());
+        let snapshots_in_known_dir = snapshots.filter(|snapshots| snapshots.in_view());
         let snapshot = log.state.snapshot.as_ref().map(|known| SnapshotView {
             size_bytes: log.snapshot_bytes,
             ..SnapshotView::from(known)
@@ -101,7 +101,7 @@ impl GroupView {
             archived: None,
             applied: log.applied,
             snapshot,
-            snapshots: snapshots_in_known_place.map(|snapshots| snapshots.list().len() as u64),
+            snapshots: snapshots_in_known_dir.map(|snapshots| snapshots.list().len() as u64),
             membership: log.membership.map(Into::into),
             recovery: recovery.filter(|_| is_unnamed).map(str::to_owned),
         }
@@ -136,7 +136,7 @@ pub struct LogIdView {
 /// A membership.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 pub struct MembershipView {
-    /// Index of the entry that made it.
+    /// Index of the entry that introduced it.
     pub index: LogIndex,
     /// The servers.
     pub servers: Vec<Server>,
@@ -175,7 +175,7 @@ pub struct Stats {
     pub size_histogram: Vec<SizeBucket>,
     /// Entries by the type of their request. The type with the most bytes comes first.
     pub by_request: Vec<RequestStats>,
-    /// The time in which the log was written; null if its entries have no times.
+    /// The period in which the log was written; null if its entries have no times.
     pub times: Option<TimesView>,
 }
 
@@ -198,7 +198,7 @@ pub struct RequestStats {
     pub over_time: Vec<u64>,
 }
 
-/// The time in which a log was written, divided into equal steps.
+/// The period in which a log was written, divided into equal steps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct TimesView {
     /// When its first entry was appended.
@@ -237,11 +237,11 @@ pub struct TermStats {
 pub struct SizeStats {
     /// Smallest.
     pub min: u64,
-    /// Half of the entries are not larger.
+    /// Median.
     pub p50: u64,
-    /// Nine of ten entries are not larger.
+    /// 90th percentile.
     pub p90: u64,
-    /// 99 of 100 entries are not larger.
+    /// 99th percentile.
     pub p99: u64,
     /// Largest.
     pub max: u64,

@@ -1,13 +1,13 @@
 //! Decodes the requests of etcd's clients. Values are shown by their size, or in full if the user
 //! asks for them.
 //!
-//! etcd has two APIs. Requests of version 3 are numbered messages. Requests of version 2 have a
-//! method and a path, like HTTP. Version 2 also has a store of its own.
+//! etcd has two APIs. In version 3, a protobuf field number identifies the type of a request. In
+//! version 2, which has its own key-value store, a request has a method and a path, like HTTP.
 //!
 //! Some requests can hold a password: those that authenticate, add or change a user, and requests
 //! of version 2 on the users in its store. Only the name of such a request and its user are shown.
 //! Payloads that are not encoded exactly as by etcd are not shown at all, because a damaged one may
-//! hold a password in an unexpected place.
+//! hold a password in an unexpected field.
 
 use data_encoding::BASE64;
 use serde_json::{Map, Value, json};
@@ -15,7 +15,7 @@ use serde_json::{Map, Value, json};
 use crate::bytes::{Field, NoMessage, fields, varint_len_bytes};
 use crate::decode::{RequestType, Values};
 
-/// Largest depth of requests inside each other.
+/// Maximum nesting depth of transactions.
 const DEPTH_MAX: usize = 8;
 /// Methods of requests of version 2.
 const METHODS: [&str; 7] = ["PUT", "POST", "DELETE", "QGET", "SYNC", "GET", "HEAD"];
@@ -38,11 +38,9 @@ const PASSWORD: &[u8] = b"password";
 enum Kind {
     /// Text if it is UTF-8, otherwise base64.
     Text,
-    /// A number.
     Number,
-    /// An id, in hexadecimal digits.
+    /// An id, shown in hexadecimal.
     Id,
-    /// Yes or no.
     Flag,
     /// A value: its size, or the value if the user asks for values.
     Value,
@@ -135,14 +133,14 @@ const V2_FIELDS: Shape = &[
     (17, "refresh", Kind::Flag),
 ];
 
-/// What is shown instead of a payload that is no request.
+/// The placeholder for a payload that cannot be decoded as a request.
 pub(in crate::decode) fn hidden_request() -> Value {
     json!({ "request": null, "redacted": true })
 }
 
 /// Decodes a request. `None` if it is not known, or not encoded exactly as by etcd.
 pub(in crate::decode) fn request(payload: &[u8], values: Values) -> Option<Value> {
-    let is_encoded_as_by_etcd = has_shortest_lengths(payload).unwrap_or(false);
+    let is_encoded_as_by_etcd = has_shortest_varints(payload).unwrap_or(false);
     decode_request(payload, values).ok().filter(|_| is_encoded_as_by_etcd).map(Value::from)
 }
 
@@ -169,9 +167,8 @@ pub(in crate::decode) fn request_type(payload: &[u8]) -> Option<RequestType> {
     None
 }
 
-/// Whether the numbers and lengths of all fields take as few bytes as possible, as etcd writes
-/// them.
-fn has_shortest_lengths(message: &[u8]) -> Result<bool, NoMessage> {
+/// Whether all varints of the top-level fields have their shortest encoding, as etcd writes them.
+fn has_shortest_varints(message: &[u8]) -> Result<bool, NoMessage> {
     let mut bytes = 0;
     for field in fields(message) {
         let (number, value) = field?;
@@ -238,13 +235,13 @@ fn read_header(header: &[u8], into: &mut Map<String, Value>) -> Result<(), NoMes
 }
 
 /// The name of the user in a request with a password. After damage to a length or a field number,
-/// the name may contain the password. This function notices such damage and fails: the fields are
-/// out of order, or the name contains the beginning of the next field.
+/// the name may contain the password. So this function fails on the signs of such damage: fields
+/// out of order, or a name that contains the tag of the next field.
 fn user_in(message: &[u8]) -> Result<Option<&str>, NoMessage> {
     let mut name = None;
     for field in fields_in_order(message) {
         if let (1, Field::Bytes(bytes)) = field? {
-            name = Some(text_without_field(bytes)?);
+            name = Some(text_without_tag(bytes)?);
         }
     }
     Ok(name)
@@ -261,10 +258,9 @@ fn fields_in_order(message: &[u8]) -> impl Iterator<Item = Result<(u64, Field<'_
     })
 }
 
-/// `bytes` as text. Fails if they may contain the beginning of another field. As text, the first
-/// byte of a field that holds bytes is a quote for field 4, and a control character for fields 1 to
-/// 3.
-fn text_without_field(bytes: &[u8]) -> Result<&str, NoMessage> {
+/// `bytes` as text. Fails if they may contain the tag of another field. Read as text, the tag of a
+/// length-delimited field is a control character for fields 1 to 3, and a quote for field 4.
+fn text_without_tag(bytes: &[u8]) -> Result<&str, NoMessage> {
     let text = std::str::from_utf8(bytes).map_err(|_| NoMessage)?;
     let is_plain = !text.chars().any(|one| one.is_control() || one == '"');
     is_plain.then_some(text).ok_or(NoMessage)
@@ -280,7 +276,7 @@ fn decode_v2(message: &[u8], values: Values) -> Result<Map<String, Value>, NoMes
             }
             (2, Field::Bytes(method)) => is_method_known = is_method(method),
             (3, Field::Bytes(path)) => {
-                is_secret |= is_path_of_users(text_without_field(path)?.as_bytes())
+                is_secret |= is_path_of_users(text_without_tag(path)?.as_bytes())
             }
             (4 | 6, Field::Bytes(value)) => is_secret |= contains(value, PASSWORD),
             _ => {}
@@ -308,8 +304,8 @@ fn contains(bytes: &[u8], part: &[u8]) -> bool {
     bytes.windows(part.len()).any(|found| found == part)
 }
 
-/// Adds the fields of a message that `shape` lists to `into`. `depth` counts the transactions
-/// around the message.
+/// Decodes the fields that `shape` lists and adds them to `into`. `depth` is the number of
+/// transactions that enclose the message.
 fn add_fields(
     message: &[u8],
     shape: Shape,

@@ -85,7 +85,7 @@ fn decode_proposal(
             Field::Bytes(bytes) => decode_part(number, bytes)?,
             Field::Fixed32(_) | Field::Fixed64(_) => return None,
         };
-        // A field may come several times. Sizes are then added, and other values are replaced.
+        // A field may be repeated. Sizes are then added, and other values are replaced.
         let size = |decoded: &Value| decoded["size_bytes"].as_u64();
         match decoded.get_mut(*name) {
             Some(known) => match (size(known), size(&value)) {

@@ -17,11 +17,11 @@ enum Kind {
     Time,
     /// A message with a time, and with a flag that says whether the time is set.
     OptionalTime,
-    /// A map of texts.
+    /// A map of strings.
     TextMap,
-    /// The settings of plugins: for the name of each plugin, a map of texts.
+    /// The settings of plugins: for the name of each plugin, a map of strings.
     PluginMap,
-    /// A list of texts.
+    /// A list of strings.
     TextList,
 }
 

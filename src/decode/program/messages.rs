@@ -10,7 +10,7 @@ use crate::decode::msgpack;
 const IGNORABLE: u8 = 0x80;
 
 /// Fields whose names end with one of these words hold secrets.
-const SECRET_ENDS: [&str; 8] = [
+const SECRET_SUFFIXES: [&str; 8] = [
     "AuthToken",
     "ConsulToken",
     "VaultToken",
@@ -56,7 +56,7 @@ fn hide_secrets(value: &mut Value) {
         Value::Array(list) => list.iter_mut().for_each(hide_secrets),
         Value::Object(fields) => {
             for (name, value) in fields {
-                let is_secret = SECRET_ENDS.iter().any(|end| name.ends_with(end))
+                let is_secret = SECRET_SUFFIXES.iter().any(|suffix| name.ends_with(suffix))
                     || SECRET_NAMES.contains(&name.as_str());
                 let is_empty = matches!(value, Value::Null) || *value == json!("");
                 if is_secret && !is_empty {

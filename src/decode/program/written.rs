@@ -1,17 +1,17 @@
-//! Tells whether a decoded command writes or deletes a certain key. A key is whatever the users of
+//! Checks whether a decoded command writes or deletes a given key. A key is whatever the users of
 //! a program look for by name: a job, a key of a key-value store, a variable or a node.
 
 use serde_json::Value;
 
 use crate::decode::Program;
 
-/// Types of commands, and for each type the places of the keys that it writes. The place `Job.ID`
+/// Types of commands, and for each type the paths of the keys that it writes. The path `Job.ID`
 /// is the field `ID` in the field `Job`. If a field is a list, each element is searched. If the
-/// field at the end of a place is an object, the names of its fields are searched.
-type Places = &'static [(&'static str, &'static [&'static str])];
+/// field at the end of a path is an object, the names of its fields are searched.
+type KeyPaths = &'static [(&'static str, &'static [&'static str])];
 
 /// Taken from the structs in `nomad/structs` of Nomad.
-const NOMAD: Places = &[
+const NOMAD: KeyPaths = &[
     ("JobRegister", &["Job.ID"]),
     ("JobDeregister", &["JobID"]),
     ("JobBatchDeregister", &["Jobs"]),
@@ -42,7 +42,7 @@ const NOMAD: Places = &[
 ];
 
 /// Taken from the structs in `agent/structs` of Consul.
-const CONSUL: Places = &[
+const CONSUL: KeyPaths = &[
     ("KVS", &["DirEnt.Key"]),
     ("Register", &["Node", "Service.Service", "Service.ID"]),
     ("Deregister", &["Node", "ServiceID"]),
@@ -54,7 +54,7 @@ const CONSUL: Places = &[
     ("ACLRoleSet", &["Roles.ID", "Roles.Name"]),
 ];
 
-/// The places of the job's name in commands of Dkron.
+/// The paths of the job's name in commands of Dkron.
 const DKRON: [&str; 3] = ["job.name", "job_name", "execution.job_name"];
 
 /// Operations of Vault, OpenBao, Consul and etcd that only read.
@@ -74,17 +74,17 @@ const READ_OPERATIONS: [&str; 10] = [
 /// Whether a decoded command of `program` writes or deletes `key`. `None` if decoded commands of
 /// this program contain no keys.
 pub(in crate::decode) fn writes(program: Program, decoded: &Value, key: &str) -> Option<bool> {
-    let is_at_known_place = |places: Places| {
-        let (_, places) = places.iter().find(|(message, _)| decoded["message"] == **message)?;
+    let is_at_known_path = |paths: KeyPaths| {
+        let (_, paths) = paths.iter().find(|(message, _)| decoded["message"] == **message)?;
         let body = decoded.get("body")?;
-        Some(places.iter().any(|place| has_key_at(body, place, key)))
+        Some(paths.iter().any(|path| has_key_at(body, path, key)))
     };
     Some(match program {
-        Program::Dkron => DKRON.iter().any(|place| has_key_at(decoded, place, key)),
-        Program::Nomad => is_at_known_place(NOMAD).unwrap_or(false),
+        Program::Dkron => DKRON.iter().any(|path| has_key_at(decoded, path, key)),
+        Program::Nomad => is_at_known_path(NOMAD).unwrap_or(false),
         Program::Consul => {
             let operations = decoded["body"]["Ops"].as_array();
-            is_at_known_place(CONSUL).unwrap_or(false) && !is_read(&decoded["body"]["Op"])
+            is_at_known_path(CONSUL).unwrap_or(false) && !is_read(&decoded["body"]["Op"])
                 || deletes_tree_with(&decoded["body"], "Op", key)
                 || operations.into_iter().flatten().any(|one| is_written_in_transaction(one, key))
         }
@@ -100,7 +100,7 @@ pub(in crate::decode) fn writes(program: Program, decoded: &Value, key: &str) ->
     })
 }
 
-/// Whether `key` is a text or a field name anywhere in `value`.
+/// Whether `key` is a string or a field name anywhere in `value`.
 pub(in crate::decode) fn contains_key(value: &Value, key: &str) -> bool {
     match value {
         Value::String(text) => text == key,
@@ -122,13 +122,13 @@ fn is_read(operation: &Value) -> bool {
     operation.as_str().is_some_and(|operation| READ_OPERATIONS.contains(&operation))
 }
 
-/// Whether `key` is at this place in `value`. With an empty place, `value` itself is compared.
-fn has_key_at(value: &Value, place: &str, key: &str) -> bool {
+/// Whether `key` is at this path in `value`. With an empty path, `value` itself is compared.
+fn has_key_at(value: &Value, path: &str, key: &str) -> bool {
     if let Value::Array(list) = value {
-        return list.iter().any(|value| has_key_at(value, place, key));
+        return list.iter().any(|value| has_key_at(value, path, key));
     }
-    match place.split_once('.') {
-        _ if place.is_empty() => match value {
+    match path.split_once('.') {
+        _ if path.is_empty() => match value {
             // Nomad names a job by a struct with its id and its namespace, which was decoded as
             // JSON text.
             Value::Object(fields) => {
@@ -138,7 +138,7 @@ fn has_key_at(value: &Value, place: &str, key: &str) -> bool {
             value => value == key,
         },
         Some((name, rest)) => value.get(name).is_some_and(|value| has_key_at(value, rest, key)),
-        None => value.get(place).is_some_and(|value| has_key_at(value, "", key)),
+        None => value.get(path).is_some_and(|value| has_key_at(value, "", key)),
     }
 }
 
@@ -151,16 +151,16 @@ fn deletes_tree_with(operation: &Value, verb_field: &str, key: &str) -> bool {
 
 /// Whether an operation in a transaction of Consul writes `key`.
 fn is_written_in_transaction(operation: &Value, key: &str) -> bool {
-    const PLACES: [(&str, &[&str]); 4] = [
+    const PATHS: [(&str, &[&str]); 4] = [
         ("KV", &["DirEnt.Key"]),
         ("Node", &["Node.Node"]),
         ("Service", &["Service.Service", "Service.ID"]),
         ("Session", &["Session.ID"]),
     ];
     deletes_tree_with(&operation["KV"], "Verb", key)
-        || PLACES.iter().any(|(kind, places)| {
+        || PATHS.iter().any(|(kind, paths)| {
             let one = &operation[*kind];
-            !is_read(&one["Verb"]) && places.iter().any(|place| has_key_at(one, place, key))
+            !is_read(&one["Verb"]) && paths.iter().any(|path| has_key_at(one, path, key))
         })
 }
 

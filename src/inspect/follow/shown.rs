@@ -40,7 +40,7 @@ fn digest(entry: &Entry) -> u64 {
 }
 
 impl ShownEntries {
-    /// Adds an entry that is shown.
+    /// Records an entry as shown. It replaces all recorded entries at and above its index.
     pub(super) fn add_entry(&mut self, entry: &Entry) {
         self.add_term(entry.index, entry.term);
         while self.contents.back().is_some_and(|(index, _)| *index >= entry.index) {
@@ -107,7 +107,7 @@ impl ShownEntries {
         self.runs.push_back(Run { first: index, last: index, term });
     }
 
-    /// The first index that was shown and at which the log now has another term or other contents.
+    /// The first shown index at which the log now has a different term or different contents.
     /// `bounds` are the first and last index of the log. `None` if no difference is found.
     ///
     /// # Errors

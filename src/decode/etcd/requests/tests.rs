@@ -1,5 +1,5 @@
-//! Decodes requests of etcd, and checks that no password is shown. `field(4, bytes)` is the
-//! protobuf field with the number 4.
+//! Tests that etcd's requests are decoded, and that no password is shown. `field(4, bytes)` encodes
+//! a protobuf field with the number 4.
 
 use super::*;
 use crate::decode::etcd::tests::field;
@@ -115,8 +115,8 @@ fn no_password_is_shown_however_its_request_is_cut_or_damaged() {
         }
         for at in 0..whole.len() {
             let mut damaged = whole.clone();
-            // Trying all 256 values would take too long. Each position gets every fifth value, and
-            // its neighbour gets others.
+            // Trying all 256 values would take too long. Each position gets every fifth value,
+            // starting at a different one than its neighbour.
             for byte in (0..=u8::MAX).skip(at % 5).step_by(5) {
                 damaged[at] = byte;
                 check(&damaged, "one byte");
@@ -128,7 +128,7 @@ fn no_password_is_shown_however_its_request_is_cut_or_damaged() {
 }
 
 #[test]
-fn values_that_look_like_passwords_are_shown() {
+fn values_outside_the_users_of_version_2_are_shown() {
     // In a request of version 3, a key with this name is not a user of version 2.
     let put = [field(1, b"/2/security/users/root"), field(2, b"password")].concat();
     assert_eq!(decode_with_values(&field(4, &put))["value"], "password");
