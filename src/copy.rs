@@ -1,5 +1,5 @@
 //! Steps that `migrate` and `repair` share: writing entries into a target in batches, and comparing
-//! the written target with what was to be written.
+//! the written target with the expected entries.
 
 use crate::event::Stopped;
 use crate::model::{Entry, EntryFields, GroupId};
@@ -34,8 +34,7 @@ impl BatchWriter {
         Ok(())
     }
 
-    /// Writes the entries that were not written yet. Call it before the next group and before
-    /// [`Self::seal`].
+    /// Writes the buffered entries. Call it before the next group and before [`Self::seal`].
     pub(crate) fn write_batch(&mut self) -> Result<(), StoreError> {
         if !self.batch.is_empty() {
             self.sink.append(&self.batch)?;
@@ -56,9 +55,9 @@ impl BatchWriter {
 
 /// Why a written target is not published.
 pub(crate) enum Rejection {
-    /// The target differs from what was to be written. The text says where and how, in one line.
+    /// The target does not have the expected contents. Holds a one-line description.
     Different(String),
-    /// The comparison did not end: the source or the disk failed, or the operator stopped it.
+    /// The comparison did not finish: the source or the disk failed, or the operator stopped it.
     Failed(StoreError),
 }
 
@@ -95,8 +94,8 @@ impl Rejection {
     }
 }
 
-/// Compares written entries with those that were to be written. After each equal entry, calls
-/// `on_equal` with the size of its payload in bytes.
+/// Compares the written entries with the expected ones. After each equal entry, calls `on_equal`
+/// with the size of its payload in bytes.
 pub(crate) fn compare_entries(
     expected: impl Iterator<Item = Result<Entry, StoreError>>,
     mut written: Entries<'_>,

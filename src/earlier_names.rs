@@ -1,4 +1,4 @@
-//! Functions of earlier releases, which programs may still call.
+//! Deprecated methods, kept so that programs written for earlier releases still compile.
 
 use std::collections::BTreeSet;
 
@@ -139,7 +139,7 @@ impl Membership {
 
 impl Overview {
     /// The id of the server whose log this is, and how it is known: the server is the only member,
-    /// or one of the directory names in `dirs` is its id. The first such name counts.
+    /// or one of the directory names in `dirs` is its id. The first such name is used.
     #[doc(hidden)]
     #[deprecated(note = "use the field `identity` of `node::Node`")]
     pub fn own_server(&self, dirs: &[String]) -> Option<(&str, String)> {

@@ -1,9 +1,9 @@
 //! Copies everything that can be proven to be correct in a damaged store into a new store of the
 //! same format.
 //!
-//! A [`Salvage`] reads what can be saved from the damaged store; only it knows the format. The new
-//! store gets its name after it was compared with the saved data. The damaged store is never
-//! changed.
+//! A [`Salvage`] reads what can be saved from the damaged store; each format has its own. The new
+//! store is written under a temporary name, and renamed after it was compared with the saved data.
+//! The damaged store is never changed.
 
 mod judge;
 
@@ -44,7 +44,7 @@ pub struct Job<'j> {
     pub target: Target,
     /// Only report; write nothing.
     pub dry_run: bool,
-    /// Where the log is in a redb file, if the operator said so.
+    /// The tables that hold the log in a redb file, if the operator named them.
     pub redb: &'j RedbSchema,
     /// The file system of both stores.
     pub fs: &'j Arc<dyn Fs>,
@@ -81,19 +81,20 @@ pub struct Repair {
     /// does not work with the new store: a log of hashicorp/raft has a hole that no snapshot
     /// covers, or the key-value store of etcd is ahead of the log.
     pub rejoin: bool,
-    /// Number of voters in the cluster, if the source says it.
+    /// Number of voters in the cluster, if the source records it.
     pub voters: Option<u64>,
     /// Missing entries that can still be read in the source, the first 1,000 ranges. The format
     /// cannot hold them after a hole. Only for a store with a single log.
     pub left_in_source: Vec<IndexRange>,
     /// Snapshots of etcd that have to be moved away, because the new log does not continue them.
     pub set_aside: Vec<String>,
-    /// Number of entries from the commit before the newest one. A commit is a finished transaction
-    /// of the database in which the log is kept.
+    /// Number of entries recovered from the commit before the newest one. A commit here is a
+    /// transaction of the database that holds the log.
     pub from_commit_before: u64,
-    /// Number of entries from pages that no sound page of the newest commit refers to.
+    /// Number of entries recovered from orphaned pages, which no sound page of the newest commit
+    /// refers to.
     pub from_orphans: u64,
-    /// Number of copies of missing entries that were not used, because nothing proves them.
+    /// Number of copies of missing entries that were found, but not used because they may be wrong.
     pub unproven: u64,
     /// Number of entries in the new store that could not be checked, because the checksum of their
     /// page is lost.
@@ -108,7 +109,7 @@ pub struct Repair {
     pub groups: Vec<GroupRepair>,
     /// Groups whose files are missing.
     pub lost_files: Vec<String>,
-    /// Places where wrong bytes were corrected.
+    /// Locations where wrong bytes were corrected.
     pub mended: Vec<Place>,
     /// Damage outside of the log, for example in a header. The new store does not have it, and no
     /// entry is missing because of it.
@@ -117,8 +118,8 @@ pub struct Repair {
     pub dropped: Vec<Dropped>,
     /// Number of all damaged parts.
     pub dropped_total: u64,
-    /// Tables of the source that are not part of a Raft log, with their rows. The new store lacks
-    /// them.
+    /// Tables of the source that are not part of a Raft log, with their row counts. The new store
+    /// lacks them.
     pub other_contents: BTreeMap<String, u64>,
     /// The last index of a snapshot that has every entry in the holes. Term and vote or later
     /// entries may still be lost.
@@ -199,7 +200,7 @@ fn state_word(state: StateTaken) -> &'static str {
 /// A damaged part of the source.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 pub struct Dropped {
-    /// Its place.
+    /// Its file, offset and length.
     pub place: Option<Place>,
     /// What is wrong with it.
     pub reason: String,
@@ -233,7 +234,7 @@ impl Repair {
         missing || !self.lost_files.is_empty()
     }
 
-    /// Adds the origin of another group's state. The worst origin counts.
+    /// Merges the origin of a group's state into `self.state`, which keeps the worst of all groups.
     fn worsen_state(&mut self, taken: StateTaken) {
         match taken {
             StateTaken::Newest => {}
@@ -263,8 +264,8 @@ impl Repair {
         recovered + damaged == 0 && self.other_contents.is_empty()
     }
 
-    /// Whether a server needs the new store. It does not if the source is sound, or if the only
-    /// errors are beside the log.
+    /// Whether the source has to be replaced by the new store. False if the source is sound, or if
+    /// the only errors are in files beside the log.
     pub fn is_needed(&self) -> bool {
         let is_log_sound = self.is_source_sound || !self.beside.is_empty();
         self.wholeness() != Wholeness::Whole || !is_log_sound
@@ -286,7 +287,7 @@ impl Repair {
     }
 }
 
-/// Why repairing ended. There is no new store then.
+/// Why a repair failed. There is no new store then.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// A store could not be read or written.
@@ -330,8 +331,8 @@ impl From<Stopped> for Error {
     }
 }
 
-/// Repairs the store at `source`: copies what can be proven, compares the copy and gives it its
-/// name.
+/// Repairs the store at `source`: copies what can be proven, compares the copy, and renames it to
+/// its final name.
 ///
 /// # Errors
 /// See [`Error`].
@@ -339,7 +340,7 @@ pub fn run(mut job: Job<'_>, source: &Path, observer: &mut dyn Observer) -> Resu
     job.target.refuse_overlap(source)?;
     job.target = job.target.in_place_of(source)?;
     let snapshots = check_snapshots(job.snapshots, Level::Full, observer)?;
-    let mut repair = empty_report(&job, &snapshots);
+    let mut repair = initial_report(&job, &snapshots);
     let written = job.copy(&mut repair, &snapshots, observer)?;
     job.examine_source(source, &mut repair, &snapshots, observer)?;
     if repair.entries == 0 && repair.state == "lost" {
@@ -373,8 +374,8 @@ fn lost_files(salvage: &dyn Salvage) -> Vec<String> {
     lost.map(words).collect()
 }
 
-/// The report without the entries, which are not read yet.
-fn empty_report(job: &Job<'_>, snapshots: &CheckedSnapshots) -> Repair {
+/// The initial report, before any entry is read.
+fn initial_report(job: &Job<'_>, snapshots: &CheckedSnapshots) -> Repair {
     let lost_files = lost_files(job.salvage);
     let mut repair = Repair {
         format: job.salvage.format().as_str().to_owned(),
@@ -413,8 +414,8 @@ fn empty_report(job: &Job<'_>, snapshots: &CheckedSnapshots) -> Repair {
 }
 
 impl Job<'_> {
-    /// The last index that a snapshot of the group covers. What the log says about a snapshot only
-    /// counts if the place of the snapshots is not known.
+    /// The last index that a snapshot of the group covers. A snapshot marker in the log is only
+    /// trusted if the snapshot directory is not known.
     fn covered_to(&self, group: &GroupId, snapshots: &CheckedSnapshots) -> Option<LogIndex> {
         let beside = snapshots.newest.as_ref().map(|newest| newest.index);
         let marked = self.salvage.state(group).snapshot_id().map(|id| id.index);
@@ -491,7 +492,7 @@ impl Job<'_> {
     }
 
     /// Whether an entry that no snapshot covers is missing in a hole, or between the newest
-    /// snapshot and the first entry. When hashicorp/raft reaches such an entry, it ends with "log
+    /// snapshot and the first entry. When hashicorp/raft reaches such an entry, it fails with "log
     /// not found".
     fn has_fatal_hole(&self, repair: &Repair, snapshots: &CheckedSnapshots) -> bool {
         let covered = self.covered_to(&GroupId::Unnamed, snapshots).unwrap_or_default();
@@ -640,8 +641,8 @@ impl Job<'_> {
         Ok(())
     }
 
-    /// Opens the written store. Usually the log is found by its content. If a redb file has too
-    /// little content for that, this uses the names that the tables have in the source.
+    /// Opens the written store. The tables of a log in redb are usually detected by their content.
+    /// If there is too little content for that, the table names of the source are used.
     fn open_written(
         &self,
         sealed: &Sealed,

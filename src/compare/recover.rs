@@ -1,5 +1,5 @@
-//! Plans how a cluster goes on after it lost a majority of its voters for good: which node is kept,
-//! which members its server starts with, and what is lost.
+//! Plans the recovery of a cluster that has permanently lost a majority of its voters: which node
+//! is kept, which members its server starts with, and which entries are lost.
 
 use std::path::PathBuf;
 
@@ -56,7 +56,7 @@ pub enum Refusal {
     Prepared {
         /// The node.
         path: String,
-        /// What its next start does with the file.
+        /// What the server will do with the file at its next start.
         told: String,
     },
     /// The nodes have two histories, or logs that contradict each other.
@@ -77,13 +77,13 @@ pub enum Refusal {
         /// The node.
         path: String,
     },
-    /// A node is a copy or belongs to another cluster, or nothing says which member it is, or which
-    /// of two logs its server uses.
+    /// A node is a copy or belongs to another cluster. Or one of these is unknown: the voters, the
+    /// member id of a node, or which of two logs its server uses.
     #[error("{path}: {why}")]
     Doubtful {
         /// The node.
         path: String,
-        /// What is wrong with it or not known.
+        /// What is wrong or unknown.
         why: String,
     },
     /// The server of the node to keep does not start on its log. Or a majority of the voters was
@@ -113,13 +113,13 @@ pub enum Refusal {
     /// The operator named a member that does not exist.
     #[error("{member} is not a member; the members are {}", .members.join(", "))]
     NoSuchMember {
-        /// What the operator gave.
+        /// The id that the operator gave.
         member: String,
         /// Ids of the members.
         members: Vec<String>,
     },
-    /// The node is another member than the operator says. With a wrong id in `peers.json` it would
-    /// never vote.
+    /// The id in the node's files is not the one that the operator gave, or is not a member. With a
+    /// wrong id in `peers.json`, the node would never vote.
     #[error("the files of {path} say that it is {id}. The members are {}", .members.join(", "))]
     OtherMember {
         /// The node.
@@ -260,8 +260,8 @@ pub fn plan(
     })
 }
 
-/// Finds out which server of the membership the node is. If its files do not say it, the id that
-/// the operator gave decides.
+/// Looks up the node in its own membership, by the id in its files or else by `member`, the id that
+/// the operator gave.
 fn own_server((node, best): (&Node, &NodeView), member: Option<&str>) -> Result<Server, Refusal> {
     let log = node.log(&best.group);
     let membership = log.and_then(|log| log.membership.as_ref());

@@ -1,4 +1,4 @@
-//! Compares two stores, which are kept in memory.
+//! Tests of `diff`, on stores in memory.
 
 use std::sync::LazyLock;
 
@@ -155,7 +155,7 @@ fn state_is_compared_by_key_and_can_be_ignored() {
 }
 
 #[test]
-fn what_one_format_cannot_hold_is_left_out_and_listed() {
+fn fields_that_one_format_cannot_store_are_skipped_and_listed() {
     let mut b = three_entries();
     b.profile = &LIMITED;
     let mut a = three_entries();
@@ -177,7 +177,7 @@ fn what_one_format_cannot_hold_is_left_out_and_listed() {
 #[test]
 fn a_damaged_entry_is_a_finding_and_its_store_is_not_identical() {
     let mut b = three_entries();
-    // Any code of an error would do.
+    // Any code with the severity of an error would do.
     let fault = Fault::new(Code::R122, FaultKind::Note { found: "x".to_owned() });
     b.group(&GroupId::Unnamed).1[1] = Err(Box::new(fault));
     let outcome =

@@ -1,5 +1,5 @@
-//! Compares the two logs of a `LogPair`: the first log, with which the node works, and the second
-//! log, which gets the same changes.
+//! Compares the two logs of a `LogPair`: the first log, which the node uses, and the second log,
+//! which mirrors it.
 
 use crate::dual::pair::{LogPair, chunks, in_log};
 use crate::dual::{Error, Failure, Side};
@@ -58,7 +58,6 @@ impl LogPair {
         Ok(())
     }
 
-    /// Compares one group.
     pub(super) fn compare_group(&self, group: &GroupId, report: Report<'_>) -> Result<(), Error> {
         let a = in_log(Side::First, self.first.state(group))?;
         let b = in_log(Side::Second, self.second.state(group))?;

@@ -1,4 +1,4 @@
-//! Lets FastLog be one of the two logs of a `DualLog`.
+//! Implements `NodeLog` for FastLog, so that it can be one of the two logs of a `DualLog`.
 
 use crate::dual::{Action, Change, Failure, NodeLog};
 use crate::fastlog::format::GroupNo;
@@ -63,7 +63,7 @@ fn number_of(log: &FastLog, group: &GroupId) -> Result<GroupNo, NoGroup> {
     log.group(group).ok_or_else(|| NoGroup { group: group.clone() })
 }
 
-/// Adds an action to the batch. [`NodeLog::write`] itself creates and removes groups.
+/// Adds an action to the batch, except `Create` and `Remove`, which [`NodeLog::write`] handles.
 fn add(batch: &mut Batch, group: GroupNo, action: &Action) -> Result<(), Refusal> {
     match action {
         Action::Create | Action::Remove => {}

@@ -58,7 +58,7 @@ pub enum Action {
     /// Removes all entries from the beginning through this one. The caller confirms that the
     /// removed entries were applied and synced.
     Compact(LogId, AppliedAndSynced),
-    /// Lets an empty group begin after this entry, which the group itself does not have.
+    /// Starts an empty group after this entry, as if the entry had been compacted.
     StartAfter(LogId),
     /// Records a snapshot that replaces all entries through its index. The index may be higher than
     /// that of the last entry.
@@ -100,9 +100,9 @@ pub trait NodeLog: Send + Sync {
     /// # Errors
     /// When the engine fails.
     fn entries(&self, group: &GroupId, range: IndexRange) -> Result<Vec<Entry>, Failure>;
-    /// Makes all `changes` in order. They are durable when this returns `Ok`. Creations and
-    /// removals of groups divide the changes into parts. After an error or a crash, each part is
-    /// there completely or not at all.
+    /// Applies all `changes` in order. They are durable when this returns `Ok`. Creations and
+    /// removals of groups divide the changes into parts. Each part is atomic, even after an error
+    /// or a crash.
     ///
     /// # Errors
     /// When the engine refuses a change or fails.
@@ -142,7 +142,7 @@ impl<L: NodeLog + ?Sized> NodeLog for Arc<L> {
 /// One of the two logs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Side {
-    /// The log that answers the node.
+    /// The log that serves the node's reads.
     First,
     /// The log that gets the same changes.
     Second,
@@ -205,8 +205,7 @@ fn side_words(side: Side) -> &'static str {
 }
 
 /// Two logs, of which the second gets the same changes as the first. Share it by reference: all
-/// methods can run at the same time. Writes are made one after the other, in the same order in both
-/// logs.
+/// methods may be called concurrently. Writes are serialised, in the same order in both logs.
 pub struct DualLog {
     logs: RwLock<LogPair>,
     findings: Mutex<Findings>,
@@ -220,7 +219,7 @@ struct Findings {
 
 /// Both logs, as [`DualLog::into_logs`] returns them.
 pub struct Logs {
-    /// The log that answered the node.
+    /// The log that served the node's reads.
     pub first: Box<dyn NodeLog>,
     /// The other log.
     pub second: Box<dyn NodeLog>,
@@ -237,9 +236,9 @@ impl DualLog {
     /// groups that were copied, durable in the second log.
     ///
     /// # Errors
-    /// When the first log fails. It may have made some of the changes, and the second log got none,
-    /// so the changed groups need [`DualLog::catch_up`] again. An error of the second log is a
-    /// finding.
+    /// When the first log fails. It may have applied some of the changes, and the second log got
+    /// none, so the changed groups need [`DualLog::catch_up`] again. An error of the second log is
+    /// a finding.
     pub fn write(&self, changes: &[Change]) -> Result<(), Error> {
         let mut logs = self.write_lock();
         if let Err(source) = logs.first.write(changes) {
@@ -314,8 +313,8 @@ impl DualLog {
 
     /// Makes the second log equal to the first one. A group that differs is removed and copied
     /// again, and a group that only the second log has is removed. From then on, the second log
-    /// gets every change. Writes wait while one group is compared and copied. Returns how many
-    /// groups were copied or removed.
+    /// gets every change. Reads and writes wait while one group is compared and copied. Returns how
+    /// many groups were copied or removed.
     ///
     /// # Errors
     /// When a log fails, or `SecondLost`.
@@ -327,8 +326,8 @@ impl DualLog {
         Ok(copied + self.write_lock().remove_extra_groups()?)
     }
 
-    /// Compares both logs completely, while writes wait. Returns the number of differences; each is
-    /// a finding.
+    /// Compares both logs completely, while reads and writes wait. Returns the number of
+    /// differences; each is a finding.
     ///
     /// # Errors
     /// When a log fails, or `SecondLost` or `Behind`.
@@ -336,7 +335,7 @@ impl DualLog {
         self.compare_all(&self.write_lock())
     }
 
-    /// Exchanges the logs if they are completely equal. Writes wait meanwhile.
+    /// Exchanges the logs if they are completely equal. Reads and writes wait meanwhile.
     ///
     /// # Errors
     /// `Unequal`, with findings; otherwise as [`DualLog::compare`]. After an error nothing has
@@ -373,12 +372,10 @@ impl DualLog {
         Ok(differences)
     }
 
-    /// Locks the logs for reading. Other threads can read meanwhile, but not write.
     fn read_lock(&self) -> RwLockReadGuard<'_, LogPair> {
         self.logs.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Locks the logs for writing. Other threads can neither read nor write meanwhile.
     fn write_lock(&self) -> RwLockWriteGuard<'_, LogPair> {
         self.logs.write().unwrap_or_else(PoisonError::into_inner)
     }

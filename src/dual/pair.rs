@@ -1,5 +1,5 @@
-//! The two logs: which one answers the node, which one gets the same changes, and how a group is
-//! copied.
+//! The two logs inside a `DualLog`. Mirrors changes and copies groups from the first log to the
+//! second.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,9 +12,8 @@ pub(super) const CHUNK_ENTRIES: u64 = 256;
 /// Maximum number of bytes of entries that are written at once, unless a single entry has more.
 const BATCH_BYTES_MAX: usize = 8 << 20;
 
-/// The two logs.
 pub(super) struct LogPair {
-    /// Answers the node.
+    /// Serves the node's reads.
     pub(super) first: Box<dyn NodeLog>,
     /// Gets the same changes, but only those of the groups in `mirrored_groups`.
     pub(super) second: Box<dyn NodeLog>,
@@ -35,7 +34,7 @@ impl LogPair {
         !self.is_second_lost.load(Ordering::Relaxed)
     }
 
-    /// Whether the second log gets the changes of this group, and so should be equal in it.
+    /// Whether the second log gets the changes of this group, so that both copies should be equal.
     pub(super) fn is_mirrored(&self, group: &GroupId) -> bool {
         self.has_second() && self.mirrored_groups.contains(group)
     }
@@ -45,7 +44,7 @@ impl LogPair {
         if self.has_second() { Ok(()) } else { Err(Error::SecondLost) }
     }
 
-    /// Makes the changes of mirrored groups in the second log. A group that is created now is
+    /// Applies the changes of mirrored groups to the second log. A group that is created now is
     /// mirrored from its beginning.
     pub(super) fn mirror(&mut self, changes: &[Change]) -> Result<(), Failure> {
         if !self.has_second() {
@@ -141,8 +140,7 @@ impl LogPair {
     }
 }
 
-/// How many entries from the beginning of `entries` have at most `bytes_max` together. Returns 1
-/// even if the first entry alone has more.
+/// The length of the longest prefix of `entries` that fits into `bytes_max`, but at least 1.
 fn count_within(entries: &[Entry], bytes_max: usize) -> usize {
     let mut sum = 0usize;
     let fits = |entry: &&Entry| {
@@ -163,7 +161,7 @@ pub(super) fn chunks(range: IndexRange) -> impl Iterator<Item = IndexRange> {
     })
 }
 
-/// Adds to an error which of the two logs it comes from.
+/// Tags an error with the log that it comes from.
 pub(super) fn in_log<T>(side: Side, result: Result<T, Failure>) -> Result<T, Error> {
     result.map_err(|source| Error::Log { side, source })
 }

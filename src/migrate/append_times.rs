@@ -1,14 +1,13 @@
-//! An append time says when the leader received an entry. go-msgpack, the library that encodes
-//! these times, has an old and a new form for them. Some servers read only one of the two, and do
-//! not start on a log with the other. This module counts the times in each form, and says which
-//! servers can read them.
+//! Counts the append times of a migration by their encoding, and reports which servers can read
+//! them. An append time records when the leader received an entry. go-msgpack has an old and a new
+//! form for times. Some servers read only one of the two, and do not start on a log with the other.
 
 use crate::model::{AppendInstant, AppendTime, TimeForm, Zone};
 use crate::store::Product;
 use crate::store::codec::time_in_form;
 use crate::store::releases::{Trouble, readers_of_times};
 
-/// Numbers of append times in the target.
+/// How many append times are written in each form.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct AppendTimeCounts {
     /// Times in the old form.

@@ -38,7 +38,7 @@ pub(super) fn copy(
     Ok(writer.seal()?)
 }
 
-/// Adds to a fault the name that the group has in the source. The target may not know this name.
+/// Adds the group's name in the source to a fault. In the target, the group may be unnamed.
 fn with_group(error: StoreError, group: &GroupId) -> StoreError {
     match error {
         StoreError::Fault(fault) if fault.group.is_none() => fault.in_group(group).into(),

@@ -20,8 +20,8 @@ const COMMON_KEYS: [&[u8]; 3] = [b"CurrentTerm", b"LastVoteTerm", b"LastVoteCand
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Fit {
     target: &'static Profile,
-    /// Whether the target keeps fields and encodings that only the format of the source has: it can
-    /// store them as notes, or has the same schema (format of the contents).
+    /// Whether the target preserves the fields and encodings that are specific to the source's
+    /// format: it stores them as opaque bytes (notes), or has the same schema as the source.
     pub(super) keeps_form: bool,
     /// Form in which append times are written, if the operator chose one.
     pub(super) time_form: Option<TimeForm>,
@@ -82,12 +82,12 @@ impl Fit {
         }
     }
 
-    /// Removes from `entry` what the target cannot hold.
+    /// Removes from `entry` what the target cannot hold, and converts the form of its append time.
     pub(super) fn reduce_entry(&self, entry: &mut Entry) {
         let holds = &self.target.holds;
         if !self.target.keeps_kind(entry.kind, entry.kind_code) {
             entry.kind = EntryKind::Unknown;
-            // In the target, the same number can mean another kind. With this bit it means none.
+            // The bit keeps the number from being mistaken for one of the target's own kinds.
             let code = entry.kind_code.unwrap_or(KIND_CODE_MAX).min(KIND_CODE_MAX);
             entry.kind_code = Some(code | FOREIGN_KIND_BIT);
         }
@@ -123,7 +123,7 @@ impl Fit {
             state.hard.vote = None;
         }
         if holds.vote == VoteForm::Number {
-            // This target stores no term with the vote: the vote counts for the current term. So a
+            // This target stores no term with the vote: the vote applies to the current term. So a
             // vote of an older term, which no longer matters, must not be written.
             let term = state.hard.term;
             let is_binding = |vote: &Vote| vote.candidate.is_some() && vote.term.or(term) == term;

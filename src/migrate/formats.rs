@@ -39,12 +39,12 @@ pub trait TargetMaker {
     /// Creates an empty target under a temporary name that ends in `.partial`.
     ///
     /// # Errors
-    /// When the system refuses.
+    /// When the target cannot be created.
     fn create(&self, options: &Options, target: Target) -> Result<Box<dyn LogSink>, StoreError>;
     /// Opens the written target, which still has its temporary name, like any other store.
     ///
     /// # Errors
-    /// When it does not open.
+    /// When the target cannot be opened.
     fn reopen(&self, options: &Options, partial: &Path) -> Result<Box<dyn Store>, StoreError>;
 }
 

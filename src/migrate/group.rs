@@ -1,4 +1,4 @@
-//! One group during a migration: what is written, and what is lost.
+//! Plans the migration of one Raft group: which entries and state are written, and what is lost.
 //!
 //! A hole is a range of indexes that are missing between entries. If the target cannot hold holes,
 //! only the entries after the last hole are written.
@@ -12,7 +12,7 @@ use crate::model::{Entry, GroupId, HeadRun, IndexRange, LogId, LogIndex, LogStat
 use crate::store::{Profile, Room};
 
 /// A group of the source. Add all entries in order, then call [`Group::finish`]. After that the
-/// fields and methods say what is written and what is lost.
+/// fields and methods describe what is written and what is lost.
 pub(super) struct Group {
     pub(super) id: GroupId,
     /// Its name in the target: none if the target holds only one log.
@@ -69,7 +69,7 @@ impl Group {
             losses.insert(LossName::Groups, 1);
         }
         // The program of the source may write lower indexes than the program of the target, which
-        // would take them for damage.
+        // would treat them as damage.
         let may_use_lowest = fit.keeps_form || source.index_usual_min >= target.index_usual_min;
         Group {
             written_as: if loses_name { GroupId::Unnamed } else { id.clone() },
@@ -126,11 +126,11 @@ impl Group {
         if let Some(hole) = hole.filter(|_| !self.target.holds.holes) {
             let dropped = std::mem::take(&mut self.written);
             *self.losses.entry(LossName::Hole).or_default() += dropped.entries;
-            // The reason concerned an entry before the hole. That entry is no longer written.
+            // Any earlier reason concerned an entry before the hole, which is now dropped.
             self.unfit_reason = None;
             self.last_hole = Some(hole);
         }
-        // `entry_bytes` includes what the target adds to one entry. The run has `count` entries.
+        // `entry_bytes` includes the overhead of one entry only, so add that of the others.
         let overhead_bytes = self.room.entry_bytes(0).saturating_mul(count - 1);
         let target_bytes = self.room.entry_bytes(run.encoded_bytes).saturating_add(overhead_bytes);
         let written = &mut self.written;
@@ -243,7 +243,7 @@ fn covers(snapshot: Option<&SnapshotNote>, hole: IndexRange) -> bool {
     snapshot.is_some_and(|snapshot| snapshot.index >= hole.last())
 }
 
-/// The reason why a hole that no snapshot covers cannot be written.
+/// The error message for a hole that no snapshot covers.
 fn not_covered(hole: IndexRange) -> String {
     let missing = match hole.first() == hole.last() {
         true => format!("index {} is missing", hole.first()),

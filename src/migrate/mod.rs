@@ -49,7 +49,7 @@ pub struct Options {
     pub group: Option<GroupId>,
     /// Losses that are accepted.
     pub allow_loss: Vec<LossName>,
-    /// Codes of findings that are accepted; only those in [`ACCEPTABLE`] count.
+    /// Codes of findings that are accepted; codes outside [`ACCEPTABLE`] are ignored.
     pub accept: Vec<Code>,
     /// Only plan; write nothing.
     pub dry_run: bool,
@@ -96,7 +96,7 @@ impl<'s> From<&'s Opened> for Source<'s> {
     }
 }
 
-/// Says that the snapshots beside a log are not migrated, in one line. `None` without snapshots.
+/// A one-line note that the snapshots beside a log are not migrated. `None` without snapshots.
 pub fn snapshots_kept(snapshots: &Snapshots) -> Option<String> {
     let newest = snapshots.list().first()?;
     let count = match snapshots.list().len() {
@@ -133,7 +133,7 @@ pub enum Error {
     /// The source is damaged, or breaks a rule that was not accepted.
     #[error("the source is damaged or breaks a rule: {}", error_count(outcome))]
     Findings {
-        /// The plan, and what was found.
+        /// The plan and the findings.
         outcome: Box<Outcome>,
     },
     /// The target cannot hold the log, even if every loss is accepted.
@@ -141,7 +141,7 @@ pub enum Error {
     Unfit {
         /// Why, one line.
         what: String,
-        /// The plan with its losses, and what was found.
+        /// The plan with its losses, and the findings.
         outcome: Box<Outcome>,
     },
     /// A loss was not accepted.
@@ -149,7 +149,7 @@ pub enum Error {
     Refused {
         /// Why, one line.
         what: String,
-        /// The plan with its losses, and what was found.
+        /// The plan with its losses, and the findings.
         outcome: Box<Outcome>,
     },
     /// The program that owns the source cannot read the append times in the form that would be
@@ -160,7 +160,7 @@ pub enum Error {
         what: String,
         /// The form that the program can read.
         wanted: TimeForm,
-        /// The plan, and what was found.
+        /// The plan and the findings.
         outcome: Box<Outcome>,
     },
     /// The target's file system has not enough free space.
@@ -168,7 +168,7 @@ pub enum Error {
     Space {
         /// The target.
         path: PathBuf,
-        /// The plan, and what was found.
+        /// The plan and the findings.
         outcome: Box<Outcome>,
         /// Bytes needed.
         needed_bytes: u64,
@@ -216,8 +216,8 @@ impl From<Stopped> for Error {
     }
 }
 
-/// Migrates an opened source. The plan says what would be lost before a target is created. A dry
-/// run ends with the plan. `maker` creates the target and opens it again.
+/// Migrates an opened source. The plan, with all losses, is made before a target is created. A dry
+/// run stops there. `maker` creates the target, and reopens it for the comparison.
 ///
 /// # Errors
 /// See [`Error`]. A target that lies inside its source, or contains it, is refused. After every

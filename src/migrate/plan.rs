@@ -30,7 +30,7 @@ pub struct Plan {
     pub to: String,
     /// The target.
     pub target: String,
-    /// What is written, one per group.
+    /// What is written of each group.
     pub groups: Vec<GroupPlan>,
     /// What the target cannot hold.
     pub losses: Vec<Loss>,
@@ -116,7 +116,7 @@ impl Copied {
     }
 }
 
-/// Defines [`LossName`]. Each line has the name of a loss, its word on the command line and its
+/// Defines [`LossName`]. Each line has the name of a loss, its value for `--allow-loss` and its
 /// meaning.
 macro_rules! losses {
     ($($name:ident $word:literal $meaning:literal)*) => {
@@ -129,7 +129,7 @@ macro_rules! losses {
             /// Every name.
             pub const ALL: &'static [LossName] = &[$(LossName::$name,)*];
 
-            /// The word for `--allow-loss`.
+            /// The value for `--allow-loss`.
             pub fn as_str(self) -> &'static str {
                 match self { $(LossName::$name => $word,)* }
             }

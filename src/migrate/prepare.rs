@@ -70,7 +70,7 @@ struct Planner<'p> {
 }
 
 impl<'p> Planner<'p> {
-    /// Begins with what the store says about its groups without reading entries.
+    /// Starts the plan from the state of each group. Reads no entries.
     fn new(
         source: Source<'p>,
         target: &Target,
@@ -140,9 +140,8 @@ impl<'p> Planner<'p> {
         for group in &mut self.groups {
             let keeps_form = group.fit.keeps_form;
             let adjust = |surroundings: &mut Surroundings| {
-                // Some programs may write a lower term after a higher one. If the target does not
-                // keep the form of the source, it is for other programs, which do not accept such
-                // terms.
+                // Some programs may write a lower term after a higher one. A target that does not
+                // preserve the source's schema is meant for other programs, which reject that.
                 surroundings.terms_may_fall &= keeps_form;
                 // The library of the source refuses to append after a hole. But nothing is appended
                 // to the source here, and `Group` checks whether the target can hold the hole.
@@ -196,14 +195,13 @@ impl<'p> Planner<'p> {
     }
 }
 
-/// Number of indexes from the first to the last entry of each group, summed up. The progress
-/// display uses this number as the total.
+/// The total for the progress display: the sum of the index ranges of all groups.
 pub(super) fn index_count(groups: &[Group]) -> EntryCount {
     let bounds = groups.iter().filter_map(Group::bounds);
     EntryCount(bounds.map(IndexRange::count).fold(0, u64::saturating_add))
 }
 
-/// Numbers of append times in all groups.
+/// The sum of the counts of all groups.
 fn append_time_counts(groups: &[Group]) -> AppendTimeCounts {
     let counts = groups.iter().map(|group| group.time_counts);
     counts.fold(AppendTimeCounts::default(), AppendTimeCounts::plus)

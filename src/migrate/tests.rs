@@ -31,7 +31,7 @@ fn sound_log() -> MemoryStore {
     MemoryStore::of(&[(1, 1), (2, 1), (3, 2)])
 }
 
-/// Name and number of each loss, and whether it is accepted.
+/// Name and count of each loss, and whether it is accepted.
 fn losses(outcome: &Outcome) -> Vec<(LossName, u64, bool)> {
     let losses = &outcome.migration.plan.losses;
     losses.iter().map(|loss| (loss.name, loss.count, loss.accepted)).collect()
@@ -274,7 +274,7 @@ fn a_broken_rule_stops_the_migration_until_its_code_is_accepted() {
         other => panic!("not stopped: {other:?}"),
     }
     assert_eq!(test.other_files(), [""; 0]);
-    // R106 is about the current term, and R102 about terms of entries that go down.
+    // R106 is about the current term, and R102 about decreasing terms of entries.
     test.options.accept = vec![Code::R106];
     assert!(matches!(test.run(&falling_terms), Err(Error::Findings { .. })), "another rule");
     test.options.accept = vec![Code::R102];

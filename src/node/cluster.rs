@@ -1,5 +1,5 @@
-//! What several nodes together say about one group of their cluster: who votes, what is committed,
-//! who can be elected. The nodes that the operator passed to a command are called the given nodes.
+//! Works out from the files of several nodes who votes in a Raft group, what is committed, and who
+//! can be elected. The nodes that the operator passed to a command are called the given nodes.
 //!
 //! A `peers.json` is a file with which an operator gives a cluster on hashicorp/raft new members. A
 //! server reads it at its next start.
@@ -12,8 +12,8 @@ use crate::model::{Code, GroupId, HardState, IndexRange, LogId, LogIndex, Server
 use crate::node::identity::{is_vote_for, member_id};
 use crate::node::{Evidence, Identity, Log, Membership, Node, Recovery};
 
-/// A group, as some nodes of its cluster know it. Its functions identify a node by its position
-/// among these nodes.
+/// One Raft group, as recorded by the given nodes. Methods identify a node by its position among
+/// these nodes.
 #[derive(Clone, Debug)]
 pub struct Cluster {
     /// The newest membership. It comes from the most recent log that has a membership, or from a
@@ -27,17 +27,16 @@ pub struct Cluster {
     copies_max: usize,
 }
 
-/// What matters about a node in an election.
+/// The facts about a node that decide an election.
 #[derive(Clone, Debug)]
 struct ElectionFacts {
-    /// The id of the node in the membership, even if only the name of its directory says so.
+    /// The node's member id, possibly only guessed from the name of its directory.
     likely_id: Option<String>,
     /// The id of the node, if it is known for certain.
     id: Option<String>,
     /// If the id is not known: the members without a vote that this node could be.
     possible_nonvoters: BTreeSet<String>,
-    /// Whether the files do not say which member the node is, so that it may be a copy of another
-    /// given node.
+    /// Whether the node is unidentified and may be a copy of another given node.
     may_be_copy: bool,
     /// Last term and last index of its log.
     recency: Option<(Term, LogIndex)>,
@@ -46,8 +45,8 @@ struct ElectionFacts {
     /// A term in which others voted for this node, if it is later than the term in its files. A
     /// candidate stores its term before others vote for it, so these files are an old copy.
     later_candidacy: Option<Term>,
-    /// The term of its last entry, if its log has no current term and no vote, although the log of
-    /// another node has a term.
+    /// If the node lost its current term and vote: the term of its last entry. Only set if another
+    /// node stores a current term.
     term_of_lost_vote: Option<Term>,
     /// Whether its server began an empty log beside an old snapshot, and is not the only voter.
     began_empty_log: bool,
@@ -55,8 +54,8 @@ struct ElectionFacts {
     gaps: Vec<IndexRange>,
     /// Whether a part of its log cannot be read.
     is_damaged: bool,
-    /// The part of [`Cluster::hindrance`] that the files of this node show by themselves: why its
-    /// server does not start, or never leads.
+    /// Why its server does not start, or starts with different members: [`Hindrance::Fault`] or
+    /// [`Hindrance::OtherMembers`].
     obstacle: Option<Hindrance>,
 }
 
@@ -65,7 +64,7 @@ struct ElectionFacts {
 pub enum Hindrance {
     /// Its server does not start on its files, or cannot append to its log.
     Fault(String),
-    /// A `peers.json` gives it other members at its next start than the other nodes have.
+    /// At its next start, a `peers.json` gives it a different membership from the other nodes.
     OtherMembers(String),
     /// It does not vote.
     NoVote,
@@ -160,8 +159,8 @@ impl Cluster {
         let ids = nodes.iter().zip(&likely_ids).map(|((node, log), id)| {
             let (identity, id) = (node.identity.as_ref()?, id.as_ref()?);
             // The name of a directory does not prove that a node is a voter. But if the directory
-            // is named after a server without a vote, the name counts unless the log contradicts
-            // it.
+            // is named after a server without a vote, the name is trusted unless the log
+            // contradicts it.
             let has_no_vote =
                 non_voters.get(id).is_some_and(|it| it.can_own(*log) && !it.is_ruled_out_by(*log));
             let is_known = identity.is_proven() || has_no_vote;
@@ -169,7 +168,7 @@ impl Cluster {
         });
         let ids: Vec<Option<String>> = ids.collect();
         let has_entries = |log: Option<&Log>| log.and_then(Log::recency).is_some();
-        // If a log knows only one member, its node seems to be that member. If several nodes seem
+        // If a log lists only one member, its node seems to be that member. If several nodes seem
         // to be the same member for this reason, none of them is identified.
         let is_shared = |identity: &Identity| {
             let others = nodes.iter().filter_map(|(node, _)| node.identity.as_ref());
@@ -262,7 +261,7 @@ impl Cluster {
         self.membership.as_ref().map(|_| all.len())
     }
 
-    /// The id of a node in the membership, even if only the name of its directory says so.
+    /// A node's member id, possibly only guessed from the name of its directory.
     pub fn likely_id(&self, node: usize) -> Option<&str> {
         self.nodes.get(node)?.likely_id.as_deref()
     }
@@ -286,7 +285,7 @@ impl Cluster {
             .is_some_and(|node| !node.possible_nonvoters.is_empty() || node.may_be_copy)
     }
 
-    /// The least number of voters among the doubtful nodes that `is_counted` selects.
+    /// A lower bound on the number of voters among the doubtful nodes that `is_counted` selects.
     fn count_doubtful_voters(&self, is_counted: &dyn Fn(usize) -> bool) -> usize {
         let non_voters: BTreeSet<&String> =
             self.nodes.iter().flat_map(|node| &node.possible_nonvoters).collect();
@@ -298,7 +297,7 @@ impl Cluster {
         (0..self.nodes.len()).filter(|node| self.is_doubtful(*node) && is_counted(*node)).count()
     }
 
-    /// The entry with the newest membership, if the node is not a member in it.
+    /// The index of the newest membership, if the node is not a member in it.
     pub fn not_member_since(&self, node: usize) -> Option<LogIndex> {
         let (id, membership) = (self.certain_id(node)?, self.membership.as_ref()?);
         let is_member = membership.servers.iter().any(|server| server.id == id);
@@ -311,7 +310,7 @@ impl Cluster {
         self.voter_count().unwrap_or_default().max(self.given_voter_count())
     }
 
-    /// The least number of voters among the given nodes.
+    /// A lower bound on the number of voters among the given nodes.
     pub fn given_voter_count(&self) -> usize {
         let certain = (0..self.nodes.len()).filter(|node| self.is_voter(*node)).count();
         certain + self.count_doubtful_voters(&|_| true)
@@ -440,11 +439,10 @@ impl Cluster {
         self.hindrance_except_lost_vote(node).is_none() && self.is_majority(elects)
     }
 
-    /// The nodes that have most of the entries that may be committed. `lacks` returns how many of
-    /// these entries a node lacks. If several nodes lack equally many, these are preferred, in this
-    /// order: nodes with a sound log, nodes that can start, nodes that know their last vote,
-    /// voters, and the node with the most recent log, because the leader of its last term had
-    /// everything that was committed before.
+    /// The nodes that lack the fewest entries that may be committed; `lacks` returns this number
+    /// for a node. Ties are broken in this order: a sound log, being able to start, a stored vote,
+    /// being a voter, and the most recent log, because the leader of its last term had everything
+    /// that was committed before.
     pub fn most_complete(&self, lacks: impl Fn(usize) -> u64) -> Vec<usize> {
         let order = |(at, node): &(usize, &ElectionFacts)| {
             let is_whole = !node.is_damaged && node.gaps.is_empty();

@@ -1,6 +1,6 @@
 //! Finds contradictions in one data directory: between the node's identity, the members in its log,
-//! its vote, and a `peers.json`. An operator writes this file to give a cluster on hashicorp/raft
-//! new members, and a server reads it at its next start.
+//! its vote, and a `peers.json`. An operator writes that file to replace the members of a cluster
+//! on hashicorp/raft, and a server reads it at its next start.
 
 use crate::model::{Code, Fault, FaultKind, GroupId, Server, Severity};
 use crate::node::identity::{candidate_names, is_vote_for};
@@ -31,7 +31,7 @@ fn ids(servers: &[Server]) -> String {
     ids.join(", ")
 }
 
-/// The expected value of a finding about a server that is not among these members.
+/// The text for the field `expected` of a finding about a server that is not among `servers`.
 fn one_of(servers: &[Server]) -> String {
     match servers {
         [only] => only.id.clone(),
@@ -49,8 +49,8 @@ fn membership_fault(message: String, expected: String, found: &str) -> Fault {
 fn not_a_member(node: &Node, members: &Membership) -> Option<Fault> {
     let Identity { id, evidence, .. } = node.identity.as_ref()?;
     let is_member = members.servers.iter().any(|server| server.id == *id);
-    // `node.cluster` is the id that only etcd records, and etcd always writes addresses. So if no
-    // member has an address, another program made this log, and may use other ids for the members.
+    // Only etcd's format records `node.cluster`, and etcd always writes addresses. So if no member
+    // has an address, another program wrote this log, and may use different ids for the members.
     let is_from_another_program =
         node.cluster.is_some() && members.servers.iter().all(|it| it.address.is_empty());
     if *evidence != Evidence::Files || !members.has_ids() || is_member || is_from_another_program {
@@ -83,7 +83,7 @@ fn vote_for_nonmember(log: &Log, members: &Membership) -> Option<Fault> {
 /// the log has no current term. If the term is only too low, the rules of Raft report that as R106.
 fn empty_log(node: &Node, log: &Log) -> Option<Fault> {
     let snapshot = log.state.snapshot.as_ref().filter(|_| node.began_empty_log(log))?;
-    // R117 as an error can mean that the log of the server is in another place.
+    // R117 as an error can mean that the server keeps its log somewhere else.
     let is_misplaced_log =
         |fault: &Fault| (fault.code, fault.severity) == (Code::R117, Severity::Error);
     let remedy = match node.damage.kept().any(is_misplaced_log) {

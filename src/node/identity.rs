@@ -26,7 +26,7 @@ pub enum Evidence {
     Vote,
     /// The name of its directory alone. That proves nothing, as directories are copied and renamed.
     Directory,
-    /// Its log knows only one member. Other members may have joined after the end of the log.
+    /// Its log lists only one member. Other members may have joined after the end of the log.
     OnlyMember,
 }
 
@@ -37,8 +37,8 @@ impl Identity {
     }
 }
 
-/// The id of a node in the `memberships` of one group, which begin with the newest. In TiKV, a node
-/// has another id in each group, and the address of a member names its store, such as "store 4".
+/// The id of a node in the `memberships` of one group, given newest first. In TiKV, a node has
+/// a different id in each group, and the address of a member names its store, such as "store 4".
 pub(super) fn member_id<'m>(
     node: &Node,
     memberships: impl Iterator<Item = &'m Membership>,
@@ -88,8 +88,8 @@ pub(super) fn find(
     (infer_identity(logs, &dir_names), None)
 }
 
-/// Concludes which member a node is. The data directory or its parent may have the name of a member.
-/// If both have one, the name of the data directory counts.
+/// Infers which member a node is from its log and from `dir_names`: the names of the data directory
+/// and its parent. If both are member ids, the data directory wins.
 fn infer_identity(logs: &[Log], dir_names: &[&str]) -> Option<Identity> {
     let [log] = logs else { return None };
     let servers = &log.membership.as_ref()?.servers;
@@ -98,8 +98,8 @@ fn infer_identity(logs: &[Log], dir_names: &[&str]) -> Option<Identity> {
     let named = |name: &&str| all.iter().find(|server| server.id == **name).copied();
     let vote = log.state.hard.vote.as_ref();
     let got_vote = |server: &Server| vote.is_some_and(|vote| is_vote_for(vote, server));
-    // The log knows the members up to its last entry. If the vote is from a later term, other
-    // members may have joined before it.
+    // The log records the members only up to its last entry. If the vote is from a later term, more
+    // members may have joined in between.
     let knows_members_at_vote =
         vote.and_then(|vote| vote.term) <= log.recency().map(|(term, _)| term);
     let (server, evidence, why) = match (servers.as_slice(), dir_names.iter().find_map(named)) {
@@ -122,8 +122,8 @@ fn infer_identity(logs: &[Log], dir_names: &[&str]) -> Option<Identity> {
     Some(Identity { why: format!("node {id}: {why}"), id, evidence })
 }
 
-/// The id or address of the candidate of a vote. A number is written in hexadecimal and in decimal
-/// digits, because memberships use either. `None` for a vote without a candidate.
+/// Two spellings of the id or address of a vote's candidate: a numeric id is given in hexadecimal
+/// and in decimal, because memberships use either. `None` for a vote without a candidate.
 pub(super) fn candidate_names(vote: &Vote) -> Option<[String; 2]> {
     match vote.candidate.as_ref()? {
         Candidate::Id(0) => None,

@@ -1,5 +1,5 @@
-//! One log of a node: first and last entry, holes (missing indexes between entries), state and
-//! members.
+//! The summary of one log of a node: first and last entry, holes (missing indexes between entries),
+//! state and members.
 
 use std::cmp::Reverse;
 
@@ -46,17 +46,17 @@ pub struct Log {
     pub founders: Option<Membership>,
     /// The newest membership, in the log or in the snapshot.
     pub membership: Option<Membership>,
-    /// Earlier memberships that are still there, newest first.
+    /// Earlier memberships that the log or the snapshot still holds, newest first.
     pub earlier: Vec<Membership>,
-    /// Whether it is known where the node keeps its snapshots. Otherwise a snapshot that was not
-    /// found may lie elsewhere.
+    /// Whether the node's snapshot directory is known. If not, the node may have snapshots that
+    /// were not found.
     pub snapshots_in_view: bool,
 }
 
 impl Log {
     /// Term and index of the last entry, by which an election compares logs. If the snapshot goes
-    /// further than the log, its last entry counts. `None` if there is neither an entry nor a
-    /// snapshot.
+    /// further than the log, the snapshot's last entry is used. `None` if there is neither an entry
+    /// nor a snapshot.
     pub fn recency(&self) -> Option<(Term, LogIndex)> {
         let ends = [self.last, self.state.snapshot_id(), self.state.compacted];
         ends.into_iter().flatten().map(|id| (id.term, id.index)).max()
@@ -76,8 +76,8 @@ impl Log {
     }
 
     /// Indexes that are neither in the log nor in its snapshot, although the log has later entries.
-    /// Unlike [`Log::holes`], gaps leave out what the snapshot contains, and include missing
-    /// entries before the first one.
+    /// Unlike [`Log::holes`], gaps exclude holes that the snapshot covers completely, and include
+    /// missing entries before the first one.
     pub fn gaps(&self) -> Vec<IndexRange> {
         let snapshot = self.state.snapshot.as_ref().map(|snapshot| snapshot.index);
         let covered = snapshot.max(self.state.compacted.map(|id| id.index));
@@ -110,7 +110,7 @@ pub(super) struct LogReader {
 }
 
 impl LogReader {
-    /// `is_damaged` says that the state of the log could not be read.
+    /// `is_damaged` is true if the state of the log could not be read.
     pub fn new(is_damaged: bool) -> LogReader {
         LogReader { is_damaged, ..LogReader::default() }
     }
@@ -168,8 +168,8 @@ impl LogReader {
         let store = source.store;
         let snapshots = source.snapshots.filter(|_| group == GroupId::Unnamed);
         let dialect = memberships(&state, store.profile()).dialect;
-        // A log from entry 1 on still has every change of the members, if it also names the first
-        // members.
+        // The membership can be replayed from the log alone if the log starts at index 1 and
+        // records the initial members.
         let has_all_changes =
             names_first_members(&state) && self.first.is_some_and(|(id, _)| id.index.0 == 1);
         let applied = store.applied_in(&group);

@@ -1,4 +1,4 @@
-//! The members of a cluster, as one log knows them.
+//! Reconstructs the members of a cluster from one log.
 //!
 //! Some programs write the whole membership into an entry whenever it changes. Others, such as
 //! etcd, only write the change.
@@ -20,8 +20,8 @@ const WHOLE_MEMBERSHIPS_MAX: usize = 16;
 /// The members of a cluster from some entry on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Membership {
-    /// The entry that made it. For the membership of a snapshot: the index of that entry and the
-    /// term of the snapshot.
+    /// The entry that introduced it. For the membership of a snapshot: the index of that entry and
+    /// the term of the snapshot.
     pub since: LogId,
     /// Every server.
     pub servers: Vec<Server>,
@@ -69,7 +69,7 @@ impl Membership {
 /// A log, and how its memberships are encoded.
 pub(super) type EncodedLog<'s> = (&'s dyn Store, &'s GroupId, Dialect);
 
-/// The entries of a log that make or change its membership.
+/// The entries of a log that set or change its membership.
 #[derive(Debug, Default)]
 pub(super) struct MembershipEntries {
     /// The newest entries that hold a whole membership.
@@ -102,12 +102,12 @@ impl MembershipEntries {
 
     /// The memberships of the log, newest first.
     ///
-    /// A whole membership is valid as soon as it is in the log. If there is one, changes are
+    /// A whole membership takes effect as soon as it is in the log. If there is one, changes are
     /// ignored.
     ///
-    /// A change is valid only when it is committed, so only changes up to `commit` are applied.
+    /// A change takes effect only when it is committed, so only changes up to `commit` are applied.
     /// They are applied to the members in the newest `snapshot`. Without a snapshot they are
-    /// applied to an empty list, if `has_all_changes` says that the log still has every change.
+    /// applied to an empty list, if the log still has every change (`has_all_changes`).
     ///
     /// The server may have refused a committed change. So if a database beside the log names the
     /// members, its list replaces the result of all changes that the database has applied.

@@ -1,5 +1,5 @@
-//! What one node says about itself, and what several nodes together say about their cluster: who
-//! votes, what is committed, who can be elected.
+//! Derives facts about a node from its files (identity, logs, members), and facts about a cluster
+//! from several nodes: who votes, what is committed, who can be elected.
 //!
 //! All commands use this module for such facts, so that they give the same answer.
 
@@ -29,7 +29,7 @@ pub(crate) fn group_words(group: &GroupId) -> String {
     group.name().map_or("unnamed group".to_owned(), |name| format!("group {name:?}"))
 }
 
-/// An opened store, and what is known about its surroundings.
+/// An opened store, with its data directory and snapshots if they are known.
 #[derive(Clone, Copy)]
 pub struct Source<'s> {
     /// The store.
@@ -50,7 +50,7 @@ impl<'s> From<&'s Opened> for Source<'s> {
     }
 }
 
-/// Everything that one node says about itself.
+/// Everything that was read from the files of one node.
 #[derive(Clone, Debug, Default)]
 pub struct Node {
     /// The program that owns the log.
@@ -63,10 +63,10 @@ pub struct Node {
     pub logs: Vec<Log>,
     /// Other logs in its directory, which were not read. Its server may use one of them.
     pub other_logs: Vec<PathBuf>,
-    /// What the next start does with a `peers.json`, if there is one. In this file, an operator
-    /// gives a cluster on hashicorp/raft new members.
+    /// What the next start does with a `peers.json`, if there is one. With this file, an operator
+    /// replaces the members of a cluster on hashicorp/raft.
     pub recovery: Option<Recovery>,
-    /// What was counted while the store and its snapshots were checked.
+    /// Statistics from checking the store and its snapshots.
     pub container: Container,
     /// Damage of the store, and files beside it that do not belong there.
     pub damage: Findings,
@@ -86,23 +86,23 @@ pub struct Recovery {
     pub is_obstacle: bool,
 }
 
-/// What was counted while a store and the snapshots beside it were checked.
+/// Statistics from checking the files of a store and the snapshots beside it.
 #[derive(Clone, Debug, Default)]
 pub struct Container {
     /// Bytes that were verified.
     pub checked_bytes: u64,
     /// Bytes of an incomplete write at the end of a log.
     pub torn_bytes: u64,
-    /// Parts of the store by their names in its format, such as pages or segments.
+    /// Number of structures of each kind in the store, such as pages or segments.
     pub counts: BTreeMap<String, u64>,
 }
 
-/// A function that is called with each entry while a node is read.
+/// A callback for the head of each entry (its fields without the payload) while a node is read.
 pub type EachHead<'e> = dyn FnMut(&GroupId, &EntryHead) + 'e;
 
 impl Node {
-    /// Reads the node in `source` and judges its logs by the rules of Raft. With `group`, only that
-    /// log is read. `visit` is called with every entry.
+    /// Reads the node in `source` and checks its logs against the rules of Raft. With `group`, only
+    /// that log is read. `visit` is called with every entry.
     ///
     /// # Errors
     /// When the store cannot be read; damage is a finding. `Stopped` by the observer.

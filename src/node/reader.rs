@@ -1,5 +1,5 @@
 //! Reads a node: checks its store and the snapshots beside it, then reads each of its logs and
-//! judges it by the rules of Raft. `migrate` reads its source with the same [`Reader`].
+//! checks it against the rules of Raft. `migrate` reads its source with the same [`Reader`].
 
 use std::path::Path;
 
@@ -20,16 +20,15 @@ use crate::store::{
     StoreError,
 };
 
-/// A function that is called with every entry while a log is read. Entries with the same term and
-/// kind form a run, which is read in one step where possible.
+/// A callback for the entries of a log that is being read. Consecutive entries with the same term
+/// and kind form a run, which is read in one step where possible.
 pub(crate) enum EntryVisitor<'e> {
-    /// No function.
     None,
-    /// It is called with runs. It returns false to get the entries of a run one by one.
+    /// Gets runs. Returns false to get the entries of a run one by one.
     Run(&'e mut (dyn FnMut(&HeadRun) -> bool + 'e)),
-    /// It is called with single entries, without their contents.
+    /// Gets single entries, without their contents.
     Head(&'e mut EachHead<'e>),
-    /// It is called with single entries and their contents.
+    /// Gets single entries with their contents.
     Entry(&'e mut (dyn FnMut(&Entry) + 'e)),
 }
 
@@ -81,8 +80,8 @@ pub(super) fn read(
     };
     let (recovery, contradictions) = contradictions::find(&node, snapshots);
     node.recovery = recovery;
-    // The fault about a `peers.json` is left out here. `contradictions` has a better one, because
-    // it knows which member the node is.
+    // Skip the fault about a `peers.json`. `contradictions` has a more precise one, which takes the
+    // identity of the node into account.
     let peers_fault = snapshots.and_then(Snapshots::recovery);
     let snapshot_faults =
         reader.snapshot_faults.into_iter().filter(|fault| Some(fault) != peers_fault);
@@ -117,8 +116,7 @@ pub(crate) fn check_snapshots(
     Meter::over(Phase::Verifying, total, observer, check).map_err(stopped)?
 }
 
-/// The place of the entry at `index`. `None` if the entry cannot be read, which was already
-/// reported.
+/// The location of the entry at `index`. `None` if it is unreadable, which was already reported.
 fn place_of(store: &dyn Store, group: &GroupId, index: LogIndex) -> Option<Place> {
     let heads = store.heads(group, IndexRange::single(index)).ok()?;
     heads.flatten().find(|located| located.head.index == index)?.head.place
@@ -149,11 +147,11 @@ fn log_with_higher_term(source: Source<'_>, state: &LogState, snapshot: &Snapsho
 /// then [`Reader::log`] reads one log after the other.
 pub(crate) struct Reader<'s> {
     source: Source<'s>,
-    /// What was counted while the store and the snapshots were checked.
+    /// Statistics from checking the store and the snapshots.
     pub(crate) container: Container,
     /// Damage of the store.
     pub(crate) damage: Findings,
-    /// What the rules of Raft say, and notes of the check.
+    /// Violations of the rules of Raft, and notes (severity `Info`) from checking the store.
     pub(crate) rule_findings: Findings,
     /// What is wrong with the snapshots beside the log.
     pub(crate) snapshot_faults: Vec<Fault>,
@@ -189,9 +187,9 @@ impl<'s> Reader<'s> {
         }
         let snapshots = check_snapshots(source.snapshots, level, observer)?;
         let reported = KnownFaults::of(&checked.faults);
-        // If the store has reported a damaged snapshot, its fault also says what to do.
+        // If the store reported the same damaged snapshot, prefer its fault, which has a remedy.
         let snapshot_faults = snapshots.faults.iter().filter(|fault| !reported.has(fault));
-        // Notes are no damage, unless opening the store already found them.
+        // Notes are not damage, unless opening the store already found them.
         let opening = store.opening_faults();
         let is_note = |fault: &Fault| fault.severity == Severity::Info && !opening.contains(fault);
         let (notes, faults): (Vec<Fault>, _) = checked.faults.into_iter().partition(is_note);
@@ -265,7 +263,7 @@ impl<'s> Reader<'s> {
         }
     }
 
-    /// What the rules must know in addition to the log of `group`.
+    /// The context that the rule checker needs besides the log of `group`.
     fn surroundings(&self, group: &GroupId, state: &LogState) -> Surroundings {
         let store = self.source.store;
         let profile = store.profile();
@@ -283,7 +281,7 @@ impl<'s> Reader<'s> {
         around
     }
 
-    /// Reads and judges the log of `group`. `state` is what [`Reader::state`] returned. `adjust`
+    /// Reads and checks the log of `group`. `state` is what [`Reader::state`] returned. `adjust`
     /// may change what the rules assume about the surroundings of the log.
     ///
     /// # Errors
@@ -432,7 +430,7 @@ impl<'s> Reader<'s> {
         Ok(())
     }
 
-    /// Reports damage in the place of an entry, and returns it.
+    /// Reports an unreadable entry as damage, and returns the fault.
     fn report_unreadable(
         &mut self,
         error: StoreError,

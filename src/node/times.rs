@@ -14,7 +14,7 @@ pub(super) struct UnreadableTimes {
     refusal: &'static Refusal,
     form: TimeForm,
     count: u64,
-    /// Index and place of the first entry with such a time.
+    /// Index and location of the first entry with such a time.
     first_entry: Option<(LogIndex, Option<Place>)>,
 }
 

@@ -1,5 +1,5 @@
-//! Judges the saved entries by the rules of Raft, as `verify` does. This finds losses that no
-//! checksum shows. For example, an undamaged file may lack the end of the log.
+//! Checks the entries that `repair` saves against the rules of Raft, as `verify` does. This finds
+//! losses that no checksum shows, such as an undamaged file that lacks the end of the log.
 
 use crate::model::{
     Code, Entry, Fault, Findings, GroupId, IndexRange, LogIndex, LogState, Severity,
@@ -24,7 +24,7 @@ pub(super) fn state_with_snapshot(
     state
 }
 
-/// Judges one group: `add` every entry in order, then `finish`.
+/// Checks one group: `add` every entry in order, then `finish`.
 pub(super) struct Judge<'s> {
     state: &'s LogState,
     checker: Checker<'s>,
@@ -52,13 +52,12 @@ impl<'s> Judge<'s> {
         Judge { state, checker, found: Findings::default() }
     }
 
-    /// Judges the next entry.
     pub(super) fn add(&mut self, entry: &Entry) {
         self.checker.check_entry(&entry.head(None), &mut self.found);
     }
 
     /// Adds the errors of the group to `repair`, except errors that only repeat a known loss.
-    /// `position` is the place of the group in `repair.groups`. Returns the committed or applied
+    /// `position` is the index of the group in `repair.groups`. Returns the committed or applied
     /// entries after the last saved one. They are certainly lost, so `repair` lists them as a hole.
     pub(super) fn finish(
         self,

@@ -1,7 +1,7 @@
 //! Concludes from the compared logs of a group which nodes may lead and what may be committed.
 //!
-//! A `Lane` says how the log of one node compares with the logs of the others. Lanes and nodes have
-//! the same order, so one position selects both.
+//! A `Lane` holds the result of comparing one node's log with the others. Lanes and nodes have the
+//! same order, so one position selects both.
 
 use crate::compare::nodes::merge::{Lane, LogMerge};
 use crate::compare::nodes::{
@@ -12,7 +12,7 @@ use crate::node::{self, Cluster, Hindrance, Log};
 use crate::store::Product;
 use crate::store::detect::product_of;
 
-/// How many ranges of missing entries a reason lists.
+/// Maximum number of ranges of missing entries that a message lists.
 const RANGES_LISTED_MAX: usize = 4;
 
 /// Selects nodes by their positions.
@@ -131,12 +131,12 @@ pub(super) fn judge(
     (views, verdict)
 }
 
-/// Whether two different histories were committed. Each of these proves it:
+/// Whether two different histories were committed. Either of these cases proves it:
 ///
 /// - Two nodes have different entries at one index, and each proves that its own is committed.
-/// - A majority has an older entry than another node (`outvoted`), and none of its nodes had a
-///   later leader. Nodes with the older entry do not vote for the leader that wrote the newer one,
-///   so other members elected it.
+/// - At one index, a majority has an entry of an older term than another node (`outvoted`), and
+///   no log of that majority ends after the newer term. Nodes with the older entry would not have
+///   voted for the leader that wrote the newer one, so a different set of members elected it.
 fn are_both_committed(
     lanes: &[Lane<'_>],
     outvoted: Option<&(Term, Vec<bool>)>,
@@ -160,7 +160,7 @@ fn are_both_committed(
     are_proven_by_two || is_proven_by_majority
 }
 
-/// Says in words why a node cannot lead.
+/// The message that explains why a node cannot lead.
 fn why_not(hindrance: &Hindrance, cluster: &Cluster) -> WhyNot {
     let list = |ranges: &[IndexRange]| {
         let listed = ranges.iter().take(RANGES_LISTED_MAX).map(|range| range.words());
@@ -254,7 +254,7 @@ fn missing_entries(
 }
 
 impl NodeView {
-    /// A row with what was read from a node.
+    /// The row of a node, without the results of the comparison.
     fn of(path: &str, content: &node::Node, group: &GroupId) -> NodeView {
         let log = content.log(group);
         let state = log.map(|log| &log.state);
@@ -279,7 +279,7 @@ impl NodeView {
         }
     }
 
-    /// The row of a node that was left out.
+    /// The row of a node that was excluded from the comparison.
     pub(super) fn left_out(
         node: &Given<'_>,
         content: Option<&node::Node>,

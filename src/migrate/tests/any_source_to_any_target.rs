@@ -121,7 +121,7 @@ proptest! {
     })]
 
     /// If nothing is lost, every field must be equal in source and target. If something is lost,
-    /// nothing must be written until the loss is accepted.
+    /// nothing may be written until the loss is accepted.
     #[test]
     fn plan_copy_and_comparison_agree(
         log in entries(),

@@ -2,8 +2,8 @@
 
 use super::*;
 
-/// A format for one group. It cannot store holes, append times, extensions, notes, the commit index,
-/// snapshot markers, or stable keys other than term and vote.
+/// A format for one group. It cannot store holes, append times, extensions, notes, the commit
+/// index, snapshot markers, or stable keys other than term and vote.
 pub(super) static LITTLE: LazyLock<Profile> = LazyLock::new(|| Profile {
     schema: "little",
     holds: Holds {

@@ -1,4 +1,4 @@
-//! A dry run must end with the same result as the real run.
+//! Tests the check for free disk space, which must give the same result in dry and real runs.
 
 use super::*;
 use crate::vfs::full::FullDisk;
