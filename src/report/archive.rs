@@ -49,6 +49,8 @@ pub fn plan_text(source: &str, plan: &BackupPlan, paint: Paint) -> String {
     text + &findings::text(&plan.findings, paint)
 }
 
+/// The warning after a restore.
+///
 /// A server on an old copy votes as if it had never seen the later entries, so a majority can elect
 /// a leader that lacks committed entries.
 const OLD_COPY: &str = "note  this copy lacks later entries and votes. If other nodes of the \

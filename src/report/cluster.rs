@@ -1,5 +1,5 @@
-//! Shows what `compare` found out about the nodes of a cluster: how far their logs agree, who can
-//! be elected, and what happens to each log when the cluster starts.
+//! Shows the result of `compare` as text: how far the logs of a cluster's nodes agree, who can be
+//! elected, and what happens to each log when the cluster starts.
 
 use crate::compare::nodes::{
     Cluster, Conflict, ConflictKind, GroupVerdict, NodeView, WhyNot, WhyNotKind,
@@ -230,8 +230,8 @@ fn up_to(index: Option<LogIndex>, none: &str) -> String {
     index.map_or(none.to_owned(), |index| format!("up to {}", words::grouped(index.0)))
 }
 
-/// Says what happens to a node and its log when the cluster starts. The findings in `damage` are
-/// printed further below, so this text only refers to them.
+/// Describes what happens to a node and its log when the cluster starts. The findings in `damage`
+/// are printed further below, so this only refers to them.
 fn after_start(node: &NodeView, verdict: &GroupVerdict, damage: &Findings) -> String {
     let path = words::harmless(&node.path);
     let mut text = log_after_start(node, verdict);
@@ -291,8 +291,7 @@ fn unknown_member_reason(node: &NodeView) -> Option<&str> {
     why.map(|why| why.reason.as_str())
 }
 
-/// The nodes of which it is not known whether they are voters, and those that may be copies of each
-/// other.
+/// Warnings about nodes that may not be voters, and about nodes that may be copies of each other.
 fn uncertain_members(nodes: &[&NodeView]) -> String {
     let mut reasons: Vec<&str> =
         nodes.iter().filter_map(|node| unknown_member_reason(node)).collect();

@@ -1,4 +1,4 @@
-//! Shows what `diff` found out about two stores, `a` and `b`.
+//! Shows the result of `diff` for two stores, `a` and `b`, as text.
 
 use crate::compare::{Difference, FirstDifference};
 use crate::model::{Findings, GroupId};
@@ -50,8 +50,8 @@ pub fn text(a: &str, b: &str, difference: &Difference, damage: &Findings, paint:
     text + &findings::text(damage, paint)
 }
 
-/// What identical stores have in common besides entries: their state, such as term and vote, unless
-/// `--ignore` excludes it.
+/// The end of the line for identical stores. It says that their state, such as term and vote, is
+/// equal too, as far as `--ignore` does not exclude it.
 fn equal_state_words(ignored: &[String]) -> &'static str {
     match ignored.iter().any(|field| field == "state") {
         true => "",

@@ -52,14 +52,14 @@ impl Source {
 pub struct SourceLayout {
     /// The program that it belongs to.
     pub product: String,
-    /// The same program as it writes its own name.
+    /// The display name of that program.
     #[serde(skip)]
     pub name: &'static str,
     /// The node that it belongs to; null if that is not known.
     pub node: Option<String>,
     /// Whether the node is only known from the name of a directory, which proves nothing.
     pub node_by_name_only: bool,
-    /// The program that uses this store, and when; null if no known program does.
+    /// The program that uses this store, and with which settings; null if no known program does.
     pub opened: Option<String>,
 }
 
@@ -87,7 +87,7 @@ pub struct Finding {
     pub index: Option<LogIndex>,
     /// The term of the entry.
     pub term: Option<Term>,
-    /// Where in which file.
+    /// File, offset and length.
     pub place: Option<Place>,
     /// What should be there.
     pub expected: Option<String>,
@@ -145,7 +145,7 @@ impl Summary {
 /// Why a command could not finish.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct ErrorNote {
-    /// The kind of failure, as a word with dashes.
+    /// The kind of failure, in kebab-case.
     pub kind: String,
     /// What went wrong, in one line.
     pub message: String,
@@ -155,7 +155,7 @@ pub struct ErrorNote {
     pub seen: Vec<String>,
     /// What to do next: often a command.
     pub hint: Option<String>,
-    /// Where in which file.
+    /// File, offset and length.
     pub place: Option<Place>,
 }
 
@@ -179,7 +179,7 @@ pub struct Envelope<R, S = Summary, F = Finding> {
     pub summary: S,
     /// The findings, sorted by file, offset and index.
     pub findings: Vec<F>,
-    /// A command for root, if only root can give the written files to their owner.
+    /// The `chown` command to run as root, if the written files could not get the right owner.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub chown: Option<String>,
     /// Why the command could not finish; null if it did.
@@ -282,7 +282,7 @@ pub struct SummaryLine {
     pub exit: ExitNote,
 }
 
-/// A value as one line of JSON, newline included.
+/// Appends a value to `buffer` as one line of JSON, newline included.
 pub fn line<T: Serialize>(value: &T, buffer: &mut Vec<u8>) {
     let before = buffer.len();
     // This does not fail: all keys are text, and writing to a vector always succeeds.

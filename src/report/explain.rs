@@ -8,7 +8,7 @@ use crate::simulate::Check;
 
 pub(crate) use crate::migrate::LossName;
 
-/// The page with the texts: a heading for each topic, and a line for each part of its explanation.
+/// The source of the texts: a heading for each topic, and a line for each part of its explanation.
 const PAGE: &str = include_str!("../../docs/codes.md");
 
 /// Cause, risk and remedy.
@@ -45,7 +45,8 @@ impl Topic {
         rules.chain(exits).chain(losses).chain(checks).collect()
     }
 
-    /// The topics that `word` names: a code in either case, an exit name or number, a loss name.
+    /// The topics that `word` names: the code of a rule or check in upper or lower case, the name
+    /// or number of an exit code, or the name of a loss.
     pub fn named(word: &str) -> Vec<Topic> {
         let is_named = |topic: &Topic| match topic {
             Topic::Rule(_) | Topic::Check(_) => topic.name().eq_ignore_ascii_case(word),
@@ -64,7 +65,7 @@ impl Topic {
         }
     }
 
-    /// The beginning of its heading on the page.
+    /// The beginning of its heading in [`PAGE`].
     fn heading_start(self) -> String {
         match self {
             Topic::Exit(exit) => format!("{} ({})", exit.name(), exit.code()),
@@ -72,7 +73,7 @@ impl Topic {
         }
     }
 
-    /// Its texts on the page. A test makes sure that every topic has all three.
+    /// Its texts in [`PAGE`]. A test makes sure that every topic has all three.
     fn explanation(self) -> Explanation {
         let start = self.heading_start();
         let is_own = |section: &&str| {

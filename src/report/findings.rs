@@ -10,15 +10,15 @@ use crate::report::{Paint, words};
 /// Text lists at most this many findings of one code, JSON up to 1,000.
 const LISTED_PER_CODE: u64 = 10;
 
-/// Lines below a finding begin under its message.
+/// Indentation of the further lines of a finding, which aligns them with its message.
 const INDENT: usize = 14;
 
-/// Maximum length of a line without a terminal. If the place of a finding does not fit, it is
+/// Maximum length of a line without a terminal. If the location of a finding does not fit, it is
 /// printed on a separate line.
 const LINE_COLUMNS: usize = 120;
 
-/// The findings. The most severe ones come first, then they are sorted by file, offset and index.
-/// Those that are not listed are counted.
+/// The findings as text, sorted by severity (highest first), file, offset and index. After the
+/// first 10 of each code, the rest is only counted.
 pub fn text(findings: &Findings, paint: Paint) -> String {
     let mut faults = findings.clone().into_sorted();
     faults.sort_by_key(|fault| std::cmp::Reverse(fault.severity));

@@ -24,7 +24,7 @@ pub struct SchemaLine {
     pub project: &'static str,
     /// The encoding of its entries, as `--redb-codec` takes it.
     pub codec: &'static str,
-    /// Whether its tables always have the names that this project gives them.
+    /// Whether the project uses fixed table names.
     pub known: bool,
 }
 

@@ -1,7 +1,7 @@
-//! HTML pages that load nothing and run no scripts. They have a light and a dark form, and fit a
-//! phone and paper.
+//! Building blocks for self-contained HTML reports without scripts: page, bar chart and table. The
+//! pages have a light and a dark theme, and suit phones and printing.
 
-/// The colours of bars can be told apart by everybody, and colour is never the only sign.
+/// The style sheet. The palette of the bars is colour-blind safe, and colour is never the only cue.
 const STYLE: &str = "\
 :root { color-scheme: light dark; --ground: #fff; --ink: #1b1b1b; --faint: #5c5c5c; --line: #ccc;
   --c0: #6b6b6b; --c1: #0072b2; --c2: #b85c00; --c3: #007a5a; --c4: #a2508a; --c5: #7a6a00;
@@ -31,7 +31,7 @@ pre { border: 1px solid var(--line); padding: .5rem; white-space: pre-wrap; }
 /// How many colours there are for bars.
 pub const COLORS: usize = 6;
 
-/// `text` with the characters replaced that HTML would read as markup.
+/// Escapes `text` for HTML.
 pub fn escaped(text: &str) -> String {
     let text = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
     text.replace('"', "&quot;").replace('\'', "&#39;")
@@ -53,7 +53,7 @@ pub fn page(title: &str, body: &str) -> String {
 pub struct Bar {
     /// What the bar stands for, at the left.
     pub label: String,
-    /// Its figure in words, at the right.
+    /// Its value as text, at the right.
     pub figure: String,
     /// The value that its length shows.
     pub value: f64,
@@ -68,7 +68,7 @@ const WIDTH: f64 = 360.0;
 /// Height of a bar with its label.
 const ROW_HEIGHT: f64 = 30.0;
 
-/// Bars from zero, with a line across all of them at `mark`.
+/// A horizontal bar chart in SVG. `mark` is the value and label of a line across all bars.
 pub fn bars(title: &str, mark: Option<(f64, &str)>, bars: &[Bar]) -> String {
     let ends = bars.iter().map(|bar| bar.range.1.max(bar.value));
     let longest = ends.chain(mark.map(|(at, _)| at)).fold(0.0_f64, f64::max);

@@ -54,7 +54,7 @@ fn limits_text(rows: &[&JobRow]) -> String {
     limits.iter().map(line).collect()
 }
 
-/// How many entries a job processes per second, if it has a target for that.
+/// The line with a job's rate in entries per second, if the job has a target for it.
 fn pace(row: &JobRow) -> Option<String> {
     let pace = row.pace.as_ref()?;
     let rate = &pace.entries_per_s;

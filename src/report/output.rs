@@ -1,5 +1,5 @@
 //! The writer to standard output. It buffers, flushes when a stream pauses, and stops quietly when
-//! the reader has left.
+//! the reader has closed the pipe.
 
 use std::io::{self, Write};
 use std::ops::ControlFlow;
@@ -11,13 +11,13 @@ use std::time::Duration;
 const BUFFER_BYTES: usize = 64 * 1024;
 
 /// The flusher is a thread that writes out the buffer when a stream pauses. It checks the buffer
-/// once in this interval, so data is written out after one or two intervals.
+/// once in this interval, so it flushes after a pause of one to two intervals.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Why nothing more can be written.
 #[derive(Debug)]
 pub enum Stopped {
-    /// The reader has left, as `head` does. This is not an error.
+    /// The reader has closed the pipe, as `head` does. This is not an error.
     Closed,
     /// The operating system reported an error.
     Failed(io::Error),
@@ -52,7 +52,7 @@ impl Output {
         Output { state: Arc::new(Mutex::new(state)), flusher: None }
     }
 
-    /// From now on, written data appears within 100 ms, even if nothing follows.
+    /// Starts a thread that flushes the buffer at most 100 ms after the last write.
     ///
     /// # Errors
     /// When no thread can be started.
@@ -98,7 +98,7 @@ impl Output {
     /// Writes out the rest.
     ///
     /// # Errors
-    /// When anything since the beginning could not be written.
+    /// When this or any earlier write failed.
     pub fn finish(self) -> Result<(), Stopped> {
         let mut state = lock(&self.state);
         state.write_out();

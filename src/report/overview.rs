@@ -362,7 +362,7 @@ fn request_table(stats: &Stats, paint: Paint) -> String {
     grid.render(paint, "") + &times
 }
 
-/// Entries per second, minute, hour or day: the shortest of these with at least one entry.
+/// Entries per second, minute, hour or day. Picks the shortest unit that gives a rate of 1 or more.
 fn rate(entries: u64, times: &TimesView) -> String {
     const UNITS: [(&str, f64); 4] = [("s", 1.0), ("min", 60.0), ("h", 3_600.0), ("day", 86_400.0)];
     let per_second = entries as f64 / times.seconds().max(1) as f64;
@@ -386,7 +386,7 @@ fn sparkline(numbers: &[u64]) -> String {
     sums.iter().map(|sum| BLOCKS.get(height(sum)).copied().unwrap_or('█')).collect()
 }
 
-/// Says which releases of the program do not know a request in this log.
+/// Warns of requests in this log that older releases of the program do not know.
 fn downgrade_note(source: &Source, stats: &Stats) -> String {
     let program = source.layout.as_ref().map_or("the program", |layout| layout.name);
     // For each release, sorted by its version number: its name and the requests that it introduced.

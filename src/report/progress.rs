@@ -41,8 +41,8 @@ pub struct Progress<'c> {
 }
 
 impl<'c> Progress<'c> {
-    /// Progress in this mode. `clock` returns a time that never goes back. `shows_notes` says
-    /// whether the notes of a job are shown too.
+    /// Progress in this mode. `clock` must be monotonic. With `shows_notes`, the notes of a job
+    /// are shown too.
     pub fn new(mode: Mode, shows_notes: bool, clock: &'c dyn Fn() -> Duration) -> Progress<'c> {
         let mode = match mode {
             Mode::Auto if !std::io::stderr().is_terminal() => Mode::Plain,
@@ -90,7 +90,7 @@ impl<'c> Progress<'c> {
         let totals = [(bytes, self.total_bytes), (entries, self.total_entries)];
         let with_total =
             |(done, total): (u64, Option<u64>)| Some((done, total.filter(|all| *all > 0)?));
-        // What is done, and the total: in bytes if their total is known, otherwise in entries.
+        // The finished amount and the total: in bytes if their total is known, else in entries.
         let share = totals.into_iter().find_map(with_total);
         match self.mode {
             Mode::Auto if elapsed >= BAR_AFTER => {
@@ -133,7 +133,7 @@ fn amounts(phase: Phase, bytes: u64, entries: u64, elapsed: Duration) -> String 
     let seconds = elapsed.as_secs_f64();
     let rate = |amount: u64, in_words: fn(u64) -> String| match seconds > 0.2 {
         true => format!(" ({}/s)", in_words((amount as f64 / seconds) as u64)),
-        // A rate over a shorter time says nothing.
+        // A rate over a shorter time is meaningless.
         false => String::new(),
     };
     let mut parts = Vec::new();

@@ -6,7 +6,7 @@ use crate::report::table::detail;
 use crate::report::{Paint, findings, words};
 use crate::store::{NO_LOG_LEFT, rejoin};
 
-/// Groups that are described; the others are counted.
+/// Maximum number of groups that are described; the others are only counted.
 const GROUPS_SHOWN: usize = 10;
 
 /// Why entries or state in the result are not proven.
@@ -141,7 +141,7 @@ fn verdict(repair: &Repair, paint: Paint) -> String {
     }
 }
 
-/// What the newest snapshot has of the missing entries.
+/// Describes how far the newest snapshot covers the missing entries.
 fn snapshot_words(repair: &Repair) -> String {
     let Some(last) = repair.holes_covered_to.filter(|_| !repair.covered_by_snapshot) else {
         let covers = if repair.covered_by_snapshot { "covers" } else { "does not cover" };
@@ -162,7 +162,7 @@ fn lost_names(repair: &Repair) -> Vec<&str> {
     names.filter(|name| name.strip_prefix("lost-").is_some_and(is_number)).collect()
 }
 
-/// Who may have the missing entries, or how to go on without them.
+/// Advice for the operator: who may have the missing entries, or how to go on without them.
 fn next_step(repair: &Repair) -> String {
     if !lost_names(repair).is_empty() {
         let advice = rejoin(repair.voters.map(|voters| voters == 1), &repair.other_logs);
@@ -217,8 +217,8 @@ fn next_step(repair: &Repair) -> String {
     advice.to_owned()
 }
 
-/// The lines of the first groups, with their names if there are several, and how many other groups
-/// there are.
+/// The `lines` of the first [`GROUPS_SHOWN`] groups, and a line that counts the rest. If the
+/// store has several groups, each line begins with the name of its group.
 fn lines_of_groups<'r>(
     repair: &Repair,
     mut groups: impl Iterator<Item = &'r GroupRepair>,

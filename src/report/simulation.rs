@@ -45,7 +45,7 @@ pub fn failed(
     Envelope { error: Some(error), ..Envelope::empty("simulate", summary, Vec::new(), exit) }
 }
 
-/// The first lines: what is simulated, and what is assumed.
+/// The lines above the table: what is simulated, and what is assumed.
 pub fn header(options: &Options, paint: Paint) -> String {
     let engine = match options.engine {
         Engine::Fastlog => String::new(),
@@ -171,7 +171,7 @@ fn is_raft_fastlog(result: &Simulated) -> bool {
     result.engine == Engine::RaftFastlog.as_str()
 }
 
-/// What follows the table.
+/// The text below the table: totals, chart, faults, other jobs and findings.
 pub fn footer(outcome: &Outcome, paint: Paint) -> String {
     let result = &outcome.result;
     let sum = |of: fn(&ModeResult) -> u64| result.modes.iter().map(of).sum::<u64>();
@@ -229,7 +229,7 @@ fn faults(result: &Simulated, paint: Paint) -> String {
     titled_table(&title, &fault_table(result), paint)
 }
 
-/// What a power cut leaves of the target of other jobs, such as `migrate`.
+/// The table that shows the state of the target after a power cut in a job such as `migrate`.
 fn job_table(result: &Simulated) -> Grid {
     let mut grid =
         Grid::new(&["job", ">points", ">images", ">no target", ">whole target", ">partial"]);
@@ -258,7 +258,7 @@ fn titled_table(title: &str, grid: &Grid, paint: Paint) -> String {
     }
 }
 
-/// What a cluster loses in a power cut at all nodes.
+/// The table that shows what a cluster loses when all nodes lose power at once.
 fn clusters(result: &Simulated, paint: Paint) -> String {
     let modes: Vec<_> =
         result.modes.iter().filter_map(|mode| Some((mode, mode.cluster.as_ref()?))).collect();
@@ -290,8 +290,8 @@ fn clusters(result: &Simulated, paint: Paint) -> String {
     format!("\n{}\n{}\n{}\n", paint.strong(title), grid.render(paint, "  "), levels_text(result))
 }
 
-/// What a cluster loses at each level. The levels of Dkron's flag `--raft-duration` belong to
-/// raft-fastlog.
+/// What a cluster loses at each level. Dkron's flag `--raft-duration` sets the level of
+/// raft-fastlog, not that of FastLog.
 fn levels_text(result: &Simulated) -> String {
     let has_disk_first = result.modes.iter().any(|mode| mode.strategy == "disk-first");
     let level = |level: i8| {
@@ -348,7 +348,7 @@ pub fn processes(outcome: &Outcome, paint: Paint) -> String {
     )
 }
 
-/// Who appends the entries that `entries_per_s` counts.
+/// Describes the load under which `entries_per_s` was measured.
 fn callers_text(result: &Simulated) -> String {
     match is_raft_fastlog(result) {
         true => "one caller".to_owned(),
@@ -363,7 +363,7 @@ fn modes_by_loss(result: &Simulated) -> Vec<&ModeResult> {
     modes
 }
 
-/// Loss compared with throughput. Each mode has one line, and faster modes are further right.
+/// A chart of loss against throughput. Each mode has a line, and faster modes are further right.
 fn chart(result: &Simulated, paint: Paint) -> String {
     if result.modes.is_empty() {
         return String::new();

@@ -40,7 +40,7 @@ pub enum Items {
     Records,
 }
 
-/// A stream on its way to stdout.
+/// Prints a stream of entries or records to stdout.
 pub struct Stream {
     output: Output,
     writer: Writer,
@@ -149,7 +149,7 @@ impl Stream {
         }
     }
 
-    /// Prints a finding at its place. CSV has no column for it, so there it goes to standard error.
+    /// Prints a finding between the items. CSV has no column for it, so it goes to standard error.
     fn finding(&mut self, fault: &Fault) -> ControlFlow<()> {
         self.found.add(fault.clone());
         match &self.writer {
@@ -183,7 +183,7 @@ impl Stream {
     /// Ends the stream.
     ///
     /// # Errors
-    /// When anything since the beginning could not be written.
+    /// When this or any earlier write failed.
     pub fn end(
         mut self,
         items: u64,
@@ -200,7 +200,7 @@ impl Stream {
     }
 }
 
-/// A column of text: its heading, its width at the beginning, and the cell of an item.
+/// A column of text: its heading, its initial width, and a function that formats an item's cell.
 type Column<T> = (&'static str, usize, fn(&T, Paint) -> String);
 
 const ENTRY_COLUMNS: [Column<EntryLine>; 7] = [
@@ -266,7 +266,8 @@ fn cells<T>(item: &T, columns: &[Column<T>], text: &Text) -> Vec<String> {
     shown.map(|(_, _, cell)| cell(item, text.paint)).collect()
 }
 
-/// Enough columns for the place of nearly every record: one of 64 KiB at the end of a file.
+/// A width for the column `place` that fits nearly every record: the width needed by a record of
+/// 64 KiB at the end of a file.
 fn place_columns(source: &Source) -> usize {
     let of_file = |file: &SourceFile| {
         let (file, offset_bytes) = (Path::new(&file.path).into(), file.size_bytes);
@@ -299,7 +300,7 @@ fn highlight(data: &str, texts: &[String], paint: Paint) -> String {
     let mut rest = data;
     let first_in = |rest: &str| {
         let found = texts.iter().filter_map(|text| Some((rest.find(text.as_str())?, text.len())));
-        // If several texts begin at the same place, highlight the longest.
+        // If several texts begin at the same offset, highlight the longest.
         found.min_by_key(|(at, len)| (*at, std::cmp::Reverse(*len)))
     };
     while let Some((at, len)) = first_in(rest) {
@@ -337,7 +338,7 @@ fn payload_text(payload: &PayloadView) -> String {
         Data::Text(text) => format!("\"{}\"", words::harmless(text)),
         Data::Decoded(value) => {
             let decoder = payload.decoder.map_or(String::new(), |decoder| format!("{decoder} "));
-            // JSON has escaped what would end a line.
+            // JSON has already escaped line breaks.
             decoder + &words::harmless(&decoded_text(value))
         }
     });
@@ -411,7 +412,7 @@ fn csv_names(items: Items) -> Vec<&'static str> {
     header.split(',').chain(payload.split_terminator(',')).collect()
 }
 
-/// The fields of an item with these names, as text. Those of its place are inside `place`.
+/// The fields of an item with these names, as text. Also looks inside the field `place`.
 fn csv_fields(item: &impl Serialize, names: &[&str]) -> Vec<String> {
     let json = serde_json::to_value(item).unwrap_or_default();
     let field = |name: &&str| match json.get(name).or_else(|| json["place"].get(name)) {

@@ -146,13 +146,13 @@ impl Grid {
     }
 }
 
-/// A line below the first line of a result: a label and its value.
+/// An indented line with a label and its value, for the details below the headline of a result.
 pub fn detail(label: &str, value: &str) -> String {
     format!("  {label:<9}  {value}\n")
 }
 
-/// A label and its value, which is wrapped under itself on a terminal. The value can have several
-/// lines.
+/// A label and its value, which can have several lines. On a terminal, the value is wrapped with a
+/// hanging indent.
 pub fn labelled(paint: Paint, label: &str, label_width: usize, value: &str) -> String {
     let value_width = paint.width.map(|width| width.saturating_sub(label_width + GAP).max(20));
     let mut text = String::new();
@@ -164,8 +164,7 @@ pub fn labelled(paint: Paint, label: &str, label_width: usize, value: &str) -> S
     text
 }
 
-/// Wraps a text of parts that have three blanks between them. A part that fits into a line is not
-/// broken.
+/// Wraps a text whose parts are separated by three blanks. A part that fits on a line is not split.
 fn wrap_parts(text: &str, width: Option<usize>) -> Vec<String> {
     const BETWEEN: &str = "   ";
     let Some(columns) = width else { return vec![text.to_owned()] };

@@ -39,7 +39,7 @@ pub struct StoreVerdict {
     pub checked_bytes: u64,
     /// Bytes of an incomplete write at the end of the log.
     pub torn_bytes: u64,
-    /// Number of parts of the files, such as pages or segments, by their names in the format.
+    /// Number of structures of each kind in the files, such as pages or segments.
     pub containers: BTreeMap<String, u64>,
     /// Only for a backup: the verdict on the store when it was backed up.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -69,7 +69,7 @@ impl StoreVerdict {
         }
     }
 
-    /// An archive that was verified. `sound` says that all findings are only information.
+    /// An archive that was verified. `sound` is true if there is no error and no warning.
     pub fn of_archive(
         path: String,
         level: String,
@@ -96,7 +96,7 @@ impl StoreVerdict {
         StoreVerdict { path, level, error: Some(error), ..StoreVerdict::default() }
     }
 
-    /// The verdict as text, with what was found; `elapsed_ms` is how long this PATH took.
+    /// The verdict as text, with the findings; `elapsed_ms` is how long this PATH took.
     pub fn text(&self, found: &Findings, elapsed_ms: u64, paint: Paint) -> String {
         let format = self.format.as_ref().map_or(String::new(), |format| format!("   {format}"));
         let path = paint.strong(words::harmless(&self.path));
@@ -180,7 +180,7 @@ pub(super) fn recorded_words(recorded: &backup::Verdict) -> String {
             words::escaped(reason)
         );
     }
-    // These are the words with which `verify` judges a store.
+    // The wording matches that of `answer`.
     match findings::counts_of(recorded.errors, recorded.warnings, 0) {
         None => {
             let level = recorded.level.as_deref().unwrap_or("unknown");

@@ -150,7 +150,7 @@ pub fn group(group: &GroupId) -> String {
     }
 }
 
-/// A place: `raft.redb @ 8,192 + 312`, or only the file if the place is the file itself.
+/// File, offset and length: `raft.redb @ 8,192 + 312`. Only the file if both numbers are zero.
 pub fn place(place: &Place) -> String {
     if (place.offset_bytes, place.len_bytes) == (0, 0) {
         return path(&place.file);
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn a_place_has_numbers_only_inside_a_file() {
+    fn offset_and_length_are_omitted_if_both_are_zero() {
         let place_at = |offset_bytes, len_bytes| {
             place(&Place { file: Path::new("raft.db").into(), offset_bytes, len_bytes })
         };

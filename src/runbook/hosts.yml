@@ -4,7 +4,7 @@ raft:
   hosts:
 [[hosts]]
   vars:
-    # The hosts are reached by their names; ansible_host and ansible_user say otherwise.
+    # The hosts are reached by their names. To change that, set ansible_host and ansible_user.
     ansible_become: true
     script: "{{ settings.BACKUPS }}/[[name]].sh"
     # The first lines of the script say what each setting is for.
@@ -16,5 +16,5 @@ raft:
       START_OLD: ""
       HEALTH: ""
       PATIENCE: "60"
-      # With -e keep=NAME: the log that counts, where a node has two with different writes.
+      # With -e keep=NAME: the log to keep, if a node has two logs with different writes.
       KEEP: "{{ keep | default('') }}"

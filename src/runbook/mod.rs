@@ -1,7 +1,7 @@
-//! Prints procedures, with which an operator switches all servers of a cluster to another log
-//! format in a maintenance window. All procedures are made from one template, `switch.md`, which
-//! contains explanations and blocks of shell code. The script consists of these blocks, so that
-//! explanations and script cannot differ.
+//! Renders runbooks: procedures by which an operator switches all servers of a cluster to another
+//! log format in a maintenance window. All are made from one template, `switch.md`, which contains
+//! explanations and blocks of shell code. The script is extracted from these blocks, so that it
+//! always matches the explanations.
 
 mod procedure;
 pub mod strays;
@@ -36,7 +36,7 @@ impl Render {
     /// Every form.
     pub const ALL: [Render; 4] = [Render::Sh, Render::Md, Render::Ansible, Render::Inventory];
 
-    /// The word on the command line.
+    /// The name on the command line.
     pub fn as_str(self) -> &'static str {
         match self {
             Render::Sh => "sh",
@@ -56,7 +56,7 @@ pub struct Node {
     data: Option<String>,
 }
 
-/// Why an argument of the command line is not a node.
+/// Why a command-line argument cannot be parsed as a [`Node`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NodeError {
     /// The name would be unsafe in a script or in a file name.
@@ -195,7 +195,7 @@ fn fill(
     text
 }
 
-/// All shell blocks of a text.
+/// The concatenated `sh` code blocks of a Markdown text.
 fn shell_code(text: &str) -> String {
     let blocks = text.split("```sh\n").skip(1);
     let code: Vec<&str> = blocks.filter_map(|block| block.split("```\n").next()).collect();

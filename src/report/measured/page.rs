@@ -1,12 +1,12 @@
-//! The measurements as a page: first the answer, then a chart and a table for each workload, then
-//! what was assumed and the command.
+//! Shows the result of `bench` as an HTML page: a summary, a chart and a table for each workload,
+//! the assumptions, and the command line.
 
 use crate::bench::{BenchResult, Row, Spread};
 use crate::report::html::{Bar, bars, escaped, page};
 use crate::report::measured::machine;
 use crate::report::measured::workloads::{self, engine_and_mode, subject};
 
-/// The page. `command` is the command line that makes it again.
+/// The page. `command` is the command line that reproduces it.
 pub fn html(result: &BenchResult, command: &str) -> String {
     let mut body = format!(
         "<h1>{}</h1>\n<p class=\"faint\">{}</p>\n",
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn every_figure_of_a_chart_is_in_words_too() {
+    fn every_value_of_a_chart_is_also_shown_as_text() {
         let html = html(&result(), "");
         assert_eq!(html.matches("0.97 (0.90-1.00)").count(), 6, "a bar and a row each: {html}");
     }

@@ -6,7 +6,7 @@ use crate::bench::{BenchResult, Latency, Row, Spread};
 use crate::report::table::{Grid, wrap};
 use crate::report::{Paint, words};
 
-/// What the words of the tables mean.
+/// Explains the engine names in the tables.
 pub const LEGEND: &str = "limit: the same bytes with bare system calls, one write for each call to \
     the engine. At level 1 it syncs after each write, and writes into blocks that were written \
     before; each writer has its own thread. limit-joined: one thread writes and syncs the data of \

@@ -1,5 +1,5 @@
-//! Explains in a few lines what a power cut may take at each durability level, and how fast the
-//! level is.
+//! The short output of `simulate`: what a power cut may lose at each durability level, and how fast
+//! the level is.
 
 use crate::fastlog::policy::QUEUE_ENTRIES;
 use crate::model::Severity;
@@ -8,8 +8,8 @@ use crate::report::table::Grid;
 use crate::report::{Paint, words};
 use crate::simulate::{Bound, ModeResult, Outcome, Simulated};
 
-/// The first mode of each level, which is the usual one, or every mode if strategies or flush
-/// policies were chosen.
+/// The modes to show: the first of each level, which is the usual one, or all with `each_mode`,
+/// which is set if the user chose strategies or flush policies.
 fn answered_modes(result: &Simulated, each_mode: bool) -> Vec<&ModeResult> {
     let is_first = |at: usize, mode: &ModeResult| {
         !result.modes.iter().take(at).any(|earlier| earlier.durability == mode.durability)
@@ -66,7 +66,7 @@ fn loss_words(bound: &Bound, mode: &ModeResult, busiest_second: Option<u64>) -> 
     }
 }
 
-/// Says which level to take.
+/// Recommends a level.
 pub fn advice(outcome: &Outcome, each_mode: bool) -> &'static str {
     let result = &outcome.result;
     if !broken_promises(outcome).is_empty() {
@@ -107,7 +107,7 @@ pub fn verdict(outcome: &Outcome) -> String {
     }
 }
 
-/// The answer in a terminal.
+/// The short output as text: verdict, table and advice.
 pub fn text(outcome: &Outcome, each_mode: bool, paint: Paint) -> String {
     let result = &outcome.result;
     format!(

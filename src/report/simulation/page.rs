@@ -10,7 +10,7 @@ use crate::report::table::Grid;
 use crate::report::words;
 use crate::simulate::{Finding, ModeResult, Outcome, Simulated};
 
-/// The page. `command` is the command line that makes it again.
+/// The page. `command` is the command line that reproduces it.
 pub fn page(outcome: &Outcome, each_mode: bool, command: &str) -> String {
     let result = &outcome.result;
     let stopped = if result.complete { "" } else { ", stopped before the end" };
