@@ -5,7 +5,7 @@
 //! store is written under a temporary name, and renamed after it was compared with the saved data.
 //! The damaged store is never changed.
 
-mod judge;
+mod rule_check;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -22,7 +22,7 @@ use crate::model::{
     Place, Severity, StateFields,
 };
 use crate::node::{Cluster, EachHead, Membership, Node, Source, check_snapshots};
-use crate::repair::judge::Judge;
+use crate::repair::rule_check::Judge;
 use crate::store::open::{OpenOptions, SinkOptions, create_sink, memberships, open, profile};
 use crate::store::salvage::{Salvage, Salvaged, StateTaken};
 use crate::store::snapshots::Checked as CheckedSnapshots;
@@ -453,7 +453,7 @@ impl Job<'_> {
             if let Some(writer) = &mut writer {
                 writer.sink().begin_group(&group, &self.salvage.state(&group))?;
             }
-            let state = judge::state_with_snapshot(self.salvage, &group, snapshots);
+            let state = rule_check::state_with_snapshot(self.salvage, &group, snapshots);
             let mut judge = Judge::new(self, (&group, &state), snapshots, &options);
             let mut first = None;
             for located in self.salvage.entries(&group)? {
@@ -538,7 +538,7 @@ impl Job<'_> {
     fn saved_voter_count(&self, snapshots: &CheckedSnapshots) -> Result<Option<u64>, Error> {
         let groups = self.salvage.groups();
         let [group] = &groups[..] else { return Ok(None) };
-        let state = judge::state_with_snapshot(self.salvage, group, snapshots);
+        let state = rule_check::state_with_snapshot(self.salvage, group, snapshots);
         let profile = profile(self.salvage.format(), &SinkOptions::default());
         let dialect = profile.map(|profile| memberships(&state, profile).dialect);
         let dialect = dialect.unwrap_or_default();

@@ -474,7 +474,7 @@ impl Observer for StopAfter {
 
 #[test]
 fn stopping_at_any_event_leaves_nothing_behind() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let dir = tempfile::tempdir().unwrap();

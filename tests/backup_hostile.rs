@@ -503,7 +503,7 @@ fn a_newer_manifest_is_unsupported_and_not_called_damaged() {
 
 #[test]
 fn decompression_bombs_are_refused() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     // Header and manifest say that a file has 8 TiB. Even compressed, such a file would need a

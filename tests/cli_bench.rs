@@ -64,7 +64,7 @@ fn cells(rows: &[Value]) -> Vec<&str> {
 
 #[test]
 fn the_options_choose_what_is_measured() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let temp = BenchDir::new();
@@ -109,7 +109,7 @@ fn the_options_choose_what_is_measured() {
 
 #[test]
 fn every_workload_is_measured_with_each_of_its_engines() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let temp = BenchDir::new();
@@ -290,7 +290,7 @@ fn one_cell_is_measured_in_the_given_directory() {
 /// Entries without a payload show the overhead of each entry. The 64 MiB are for the whole process.
 #[test]
 fn a_million_empty_entries_fit_in_64_mib() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let temp = BenchDir::new();

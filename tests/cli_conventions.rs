@@ -387,7 +387,12 @@ fn names_from_a_file_cannot_move_the_cursor() {
     let path = dir.path().join("log.redb");
     let names = ["\u{1b}[31mred", "two\nlines", "left\u{202e}right", "-", ""];
     let format = raftlog::store::Format::Redb;
-    support::made::write_store_with_groups(&path, format, &names, b"\x1b]0;title\x07\xe2\x80\xae");
+    support::stores::write_store_with_groups(
+        &path,
+        format,
+        &names,
+        b"\x1b]0;title\x07\xe2\x80\xae",
+    );
     let path = path.to_str().expect("UTF-8");
     for arguments in [
         format!("inspect {path}"),

@@ -10,7 +10,7 @@ use raftlog::store::Format;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
-use crate::support::made::{write_large_log, write_store_with_groups};
+use crate::support::stores::{write_large_log, write_store_with_groups};
 use crate::support::{ci_or_deep, quick_or_ci, raftlog, redb, result_of, text, wait_until};
 
 fn json(arguments: &[&str]) -> Value {

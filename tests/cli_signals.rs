@@ -97,7 +97,7 @@ fn signals_stop_every_long_job_and_leave_nothing() {
     let source = dir.path().join("log.redb");
     // Enough entries that a job can be stopped half way, even on a fast machine.
     let entries = support::quick_or_ci(20_000, 60_000);
-    support::made::write_large_log(Format::Redb, &source, entries, 512);
+    support::stores::write_large_log(Format::Redb, &source, entries, 512);
     let before = fs::metadata(&source).expect("source").modified().expect("time");
     let hangup = if ignores_hangups() { Signal::TERM } else { Signal::HUP };
     for (signal, code) in [(Signal::INT, 130), (Signal::TERM, 143), (hangup, 143)] {

@@ -126,7 +126,7 @@ fn device_faults_never_lose_data_silently() {
 
 #[test]
 fn device_faults_are_tried_in_every_chosen_mode() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let count_sync_faults = |images: u64, mode: &str| {
@@ -177,7 +177,7 @@ fn a_case_with_a_device_fault_can_be_replayed_and_kept_as_files() {
 
 #[test]
 fn operations_flushed_to_make_room_survive_although_the_next_one_fails() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     // With this seed, call 42 fails while an operation waits for room in the queue. The two
@@ -232,7 +232,7 @@ fn a_case_of_a_job_can_be_replayed_and_kept_as_files() {
 
 #[test]
 fn the_same_seed_gives_the_same_result_and_another_seed_another() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let small = "simulate --steps 24 --images 4 --points 4 \
@@ -460,7 +460,7 @@ fn killed_processes_lose_nothing_that_was_promised_for_a_kill() {
 
 #[test]
 fn assumptions_are_reported_and_steps_can_be_left_out() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let value = json(&format!("{SMALL} --no-faults --jobs none --no-psow"), 0);
@@ -543,7 +543,7 @@ fn after_a_kill_raft_fastlog_only_brings_deleted_entries_back() {
 
 #[test]
 fn nodes_whose_log_does_not_load_count_as_a_loss() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let (code, stdout, _) =
@@ -556,7 +556,7 @@ fn nodes_whose_log_does_not_load_count_as_a_loss() {
 
 #[test]
 fn files_kept_from_raft_fastlog_cases_get_the_same_verdict_from_verify() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let value = json("simulate --engine raft-fastlog --profile ext4-ordered --durability 0", 1);
@@ -632,7 +632,7 @@ fn measured_disk_latencies_reproduce_the_result_when_passed_as_numbers() {
 /// the simulator must not conclude that the reader saw the later operations too.
 #[test]
 fn a_state_that_occurs_twice_is_not_mistaken_for_its_later_occurrence() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let store = support::redb("redb-real", "real-nodedb-purged");

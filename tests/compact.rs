@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::support::redb_made::{openraft_json, write_redb_format_2};
+use crate::support::redb_builder::{openraft_json, write_redb_format_2};
 use crate::support::{bolt, fixtures, raftlog, result_of, run_json, text};
 
 /// Unpacks OpenBao's data directory, whose log takes 16 MiB for 64 entries. Returns the temporary

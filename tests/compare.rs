@@ -10,10 +10,10 @@ use serde_json::{Value, json};
 use crate::support;
 use crate::support::bolt::unpack;
 use crate::support::etcd::{BASIC, INSTALLED, OVERWRITE};
-use crate::support::made::write_bolt_log;
+use crate::support::stores::write_bolt_log;
 use crate::support::{raftlog, result_of, text};
 
-/// The suffrage values of hashicorp/raft, for `support::made::write_server`.
+/// The suffrage values of hashicorp/raft, for `support::stores::write_server`.
 const VOTER: u8 = 0;
 const NONVOTER: u8 = 1;
 const THREE_VOTERS: [(&str, u8); 3] = [("n1", VOTER), ("n2", VOTER), ("n3", VOTER)];
@@ -219,14 +219,14 @@ fn a_node_that_cannot_be_read_is_one_row_and_the_others_are_judged() {
 
 #[test]
 fn memory_does_not_grow_with_the_logs() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let temp = tempfile::tempdir().expect("directory");
     let nodes = ["n1", "n2", "n3"].map(|name| temp.path().join(name));
     let (entries, payload_bytes) = support::ci_or_deep((8_000, 16 << 10), (200_000, 1 << 10));
     for node in &nodes {
-        support::made::write_large_log(Format::FastLog, node, entries, payload_bytes);
+        support::stores::write_large_log(Format::FastLog, node, entries, payload_bytes);
     }
     let size = entries * payload_bytes as u64;
     let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_raftlog"));
@@ -377,12 +377,12 @@ fn two_histories_after_a_forced_recovery_are_not_resolved_by_raft() {
     fs::remove_file(n1.join("raft/raft.db")).expect("removed");
     fs::remove_file(n2.join("raft/raft.db")).expect("removed");
     for node in [&n1, &n3] {
-        support::made::write_server(node, &THREE_VOTERS, &entries(2..=36, 1));
+        support::stores::write_server(node, &THREE_VOTERS, &entries(2..=36, 1));
     }
     set_members(&n2, &["n2"], 1);
     // `write_server` gives every member this port.
     change_port(&n2, ":8300", ":1");
-    support::made::write_bolt_log(&n2.join("raft/raft.db"), &entries(31..=33, 2));
+    support::stores::write_bolt_log(&n2.join("raft/raft.db"), &entries(31..=33, 2));
     let (code, report, shown) = compare(&[&n1, &n2, &n3]);
     assert_eq!((code, left_out(&report)), (1, vec![]), "{shown}");
     let group = &report["result"]["groups"][0];
@@ -439,7 +439,7 @@ fn only_voters_elect_and_are_elected() {
     let dir = |name: &str| temp.path().join(name);
     let members = [("a", VOTER), ("b", VOTER), ("c", VOTER), ("d", NONVOTER)];
     for (name, last) in [("a", 10), ("b", 12), ("d", 14)] {
-        support::made::write_server(&dir(name), &members, &entries(2..=last, 1));
+        support::stores::write_server(&dir(name), &members, &entries(2..=last, 1));
     }
     let (code, report, shown) = compare(&[&dir("a"), &dir("b"), &dir("d")]);
     assert_eq!(code, 0, "{shown}");
@@ -569,7 +569,7 @@ fn errors_of_verify_also_keep_a_node_from_leading_in_compare() {
     let ids: Vec<&str> =
         servers.iter().map(|server| server["id"].as_str().expect("an id")).collect();
     // The snapshot ends at 40, but the log ends at 31.
-    support::made::write_snapshot(&s1.join("server/raft"), (3, 40), &ids);
+    support::stores::write_snapshot(&s1.join("server/raft"), (3, 40), &ids);
     let (code, verified) = support::run_json(&["verify", text(&s1)]);
     assert_eq!((code, &verified["findings"][0]["code"]), (1, &"R107".into()), "{verified:#}");
     let (code, report, shown) = compare(&[&s1, &s2, &s3]);
@@ -692,7 +692,7 @@ fn a_newer_tail_that_contradicts_a_majority_is_a_fork() {
     for (node, tail) in
         [(&n1, entries(16..=19, 2)), (&n2, entries(16..=18, 2)), (&n3, entries(16..=22, 3))]
     {
-        support::made::write_server(node, &THREE_VOTERS, &[entries(2..=15, 1), tail].concat());
+        support::stores::write_server(node, &THREE_VOTERS, &[entries(2..=15, 1), tail].concat());
     }
     let (code, report, shown) = compare(&[&n1, &n2, &n3]);
     assert_eq!((code, &report["result"]["conflict"]["kind"]), (1, &"forked".into()), "{shown}");
@@ -705,7 +705,7 @@ fn entries_that_only_a_learner_has_are_reported() {
     let dir = |name: &str| temp.path().join(name);
     let members = [("a", VOTER), ("b", VOTER), ("c", VOTER), ("d", NONVOTER)];
     for (name, last) in [("a", 10), ("b", 12), ("d", 14)] {
-        support::made::write_server(&dir(name), &members, &entries(2..=last, 1));
+        support::stores::write_server(&dir(name), &members, &entries(2..=last, 1));
     }
     let (_, report, shown) = compare(&[&dir("a"), &dir("b"), &dir("d")]);
     assert_eq!(report["result"]["nodes"][2]["alone"], json!({"first": 13, "last": 14}), "{shown}");
@@ -762,7 +762,7 @@ fn an_older_copy_beside_its_node_is_no_second_voter() {
     let temp = tempfile::tempdir().expect("directory");
     let dir = |name: &str| temp.path().join(name);
     for (name, last) in [("n1", 20), ("n2", 19), ("n3", 18), ("n1.old", 9), ("monday", 8)] {
-        support::made::write_server(&dir(name), &THREE_VOTERS, &entries(2..=last, 1));
+        support::stores::write_server(&dir(name), &THREE_VOTERS, &entries(2..=last, 1));
     }
     let verdict = |report: &Value| {
         let group = &report["result"]["groups"][0];
@@ -832,7 +832,7 @@ fn a_snapshot_of_another_cluster_affects_only_its_own_node() {
     let [s1, s2, s3] =
         ["s1", "s2", "s3"].map(|name| temp.path().join("nomad-3node-wal-tailcut").join(name));
     // The logs of all three nodes end with entry 31 of term 3.
-    support::made::write_snapshot(&s1.join("server/raft"), (2, 76), &["stranger"]);
+    support::stores::write_snapshot(&s1.join("server/raft"), (2, 76), &["stranger"]);
     let (code, verified) = support::run_json(&["verify", text(&s1)]);
     let finding = &verified["findings"][0];
     assert_eq!((code, &finding["code"]), (1, &"R108".into()), "{verified:#}");
@@ -901,9 +901,9 @@ fn the_raft_wal_of_another_node_is_no_second_voter() {
 fn the_membership_of_a_forced_recovery_wins_over_a_former_members_longer_log() {
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2] = ["n1", "n2"].map(|name| temp.path().join(name));
-    support::made::write_server(&n1, &THREE_VOTERS, &entries(2..=12, 1));
-    support::made::write_snapshot(&n2.join("raft"), (1, 8), &["n2"]);
-    support::made::write_emptied_log(&n2.join("raft/raft.db"), (1, "n2"));
+    support::stores::write_server(&n1, &THREE_VOTERS, &entries(2..=12, 1));
+    support::stores::write_snapshot(&n2.join("raft"), (1, 8), &["n2"]);
+    support::stores::write_emptied_log(&n2.join("raft/raft.db"), (1, "n2"));
     let (code, report, shown) = compare(&[&n1, &n2]);
     assert_eq!((code, &report["result"]["groups"][0]["may_lead"]), (3, &json!([n2])), "{shown}");
     assert!(shown.contains("n1 is not a member"), "{shown}");
@@ -930,7 +930,7 @@ fn the_vote_of_an_old_copy_of_a_node_is_not_counted() {
     let [n1, n2, n3] = ["n1", "n2", "n3"].map(|name| temp.path().join(name));
     for (node, last, vote) in [(&n1, 19, (3, "n2")), (&n2, 9, (1, "n1")), (&n3, 18, (3, "n2"))] {
         let commands = entries(2..=last, 1);
-        support::made::write_server_that_voted(node, &THREE_VOTERS, &commands, Some(vote));
+        support::stores::write_server_that_voted(node, &THREE_VOTERS, &commands, Some(vote));
     }
     let (code, report, shown) = compare(&[&n1, &n2]);
     assert_eq!((code, why_not(&report)), (3, vec!["", "outdated"]), "{shown}");

@@ -4,7 +4,7 @@
 //! format, and [`special`] tests damage that only one format can have.
 
 mod formats;
-mod special;
+mod targeted;
 
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions as FileOptions};

@@ -19,7 +19,7 @@ use crate::support::codes::{
     DAMAGED_DATABASE, DAMAGED_SNAPSHOT, GAP_AFTER_SNAPSHOT, LEFTOVER, MISSING_FILES, NO_SNAPSHOT,
     NO_TERM, OLDER_DATABASE_COMMIT, SERVER_REFUSES, UNKNOWN_MEMBERS,
 };
-use crate::support::made::write_bolt_log;
+use crate::support::stores::write_bolt_log;
 use crate::support::{
     copy_tree, dumps, etcd, findings, pairs, quick_or_ci, raftlog, result_of, run_json, text,
 };

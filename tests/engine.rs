@@ -1,8 +1,8 @@
 //! Tests FastLog under faults and load that its unit tests do not cover: other processes, threads
 //! that wait for each other, many groups, the smallest and the largest entries.
 
+mod directory_removed;
 mod gate;
-mod gone;
 mod purging;
 mod threads;
 

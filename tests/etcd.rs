@@ -807,7 +807,7 @@ fn snapshots_and_the_key_value_store_are_checked_with_the_log() {
 
 #[test]
 fn backup_compare_and_simulate_accept_a_log_of_etcd() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let dir = tempfile::tempdir().expect("directory");

@@ -19,7 +19,7 @@ use crate::support::codes::{
     SERVER_REFUSES, STATE_MACHINE_DIFFERS, WRONG_HARD_STATE,
 };
 use crate::support::etcd::INSTALLED;
-use crate::support::etcd_made::{WalBuilder, bytes, numbers, write_snap};
+use crate::support::etcd_builder::{WalBuilder, bytes, numbers, write_snap};
 use crate::support::{findings, raftlog, result_of, run_json, text};
 
 /// Runs `verify --json`. Returns its exit code, the codes of its warnings and errors, and its
@@ -259,7 +259,7 @@ fn a_key_value_store_older_than_the_snapshot_is_an_error() {
 
 #[test]
 fn an_entry_too_large_for_raft_wal_is_refused_before_anything_is_written() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let temp = tempfile::tempdir().expect("directory");
@@ -282,7 +282,7 @@ fn an_entry_too_large_for_raft_wal_is_refused_before_anything_is_written() {
 
 #[test]
 fn opening_a_large_log_can_be_interrupted() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let temp = tempfile::tempdir().expect("directory");

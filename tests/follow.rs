@@ -23,7 +23,7 @@ use crate::support::etcd::{self, Frame, frames};
 use crate::support::following::{Following, follow_in_process};
 use crate::support::go::{interop, interop_etcd, output_of};
 use crate::support::raft_wal::{TWO_SEGMENTS, shortened_copy, unpacked};
-use crate::support::{is_left_to_ci, raftlog, result_of};
+use crate::support::{raftlog, result_of, skip_if_quick};
 
 /// The term of the entries that the command `cut` of `tests/interop` writes.
 const TERM_AFTER_CONFLICT: u64 = 1 << 20;
@@ -526,7 +526,7 @@ fn unreadable_bytes_after_the_last_entry_are_reported_once() {
 /// The real binary waits for five real seconds before it prints the message.
 #[test]
 fn the_binary_reports_unreadable_bytes_unless_it_is_quiet() {
-    if is_left_to_ci() {
+    if skip_if_quick() {
         return;
     }
     let dir = tempfile::tempdir().expect("directory");
@@ -546,7 +546,7 @@ fn the_binary_reports_unreadable_bytes_unless_it_is_quiet() {
 fn a_boltdb_log_cannot_be_followed() {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("raft.db");
-    support::made::write_bolt_log(&path, &[(1, 1)]);
+    support::stores::write_bolt_log(&path, &[(1, 1)]);
     let text = path.to_str().expect("UTF-8");
     let (code, out, err) = result_of(&raftlog(["inspect", "--entries", "--follow", text]));
     assert_eq!((code, out.as_str()), (15, ""), "{err}");

@@ -142,7 +142,7 @@ fn next_number(number: u64) -> u64 {
 
 #[test]
 fn a_failed_call_is_reported_and_leaves_nothing() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     for job in &JOBS {

@@ -89,7 +89,7 @@ const EXIT_CODES: [i32; 4] = [0, 1, 3, 4];
 
 #[test]
 fn a_log_larger_than_the_memory_limit_is_read_within_the_limit() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let dir = tempfile::tempdir().expect("directory");

@@ -102,7 +102,7 @@ fn a_migration_recovers_a_complete_log_that_raft_wal_refuses() {
 
 #[test]
 fn every_bundled_directory_survives_a_conversion_to_every_format_and_back() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let dir = tempfile::tempdir().expect("directory");
@@ -140,7 +140,7 @@ fn boltdb_files_survive_a_conversion_to_raft_wal_and_back() {
 fn a_log_with_a_hole_is_refused_if_no_snapshot_covers_the_hole() {
     let dir = tempfile::tempdir().expect("directory");
     let holed = dir.path().join("holed.db");
-    support::made::write_bolt_log(&holed, &[(1, 1), (2, 1), (7, 2), (8, 2)]);
+    support::stores::write_bolt_log(&holed, &[(1, 1), (2, 1), (7, 2), (8, 2)]);
     let target = dir.path().join("target");
     let (_, err) = expect_exit(12, &["migrate", text(&holed), text(&target), "--to", "raft-wal"]);
     assert!(err.contains("indexes 3 to 6 are missing in the log and in its snapshots"), "{err}");
@@ -203,7 +203,7 @@ fn a_torn_tail_is_a_warning_and_damage_before_it_stops_a_migration() {
 #[test]
 fn a_torn_write_in_a_converted_segment_is_not_an_incomplete_copy() {
     let dir = tempfile::tempdir().expect("directory");
-    support::made::write_bolt_log(&dir.path().join("raft.db"), &[(1, 1), (2, 1), (3, 1)]);
+    support::stores::write_bolt_log(&dir.path().join("raft.db"), &[(1, 1), (2, 1), (3, 1)]);
     let wal =
         migrate_with_warnings(&dir.path().join("raft.db"), dir.path().join("wal"), "raft-wal", &[]);
     let tail = wal.join("00000000000000000001-0000000000000000.wal");

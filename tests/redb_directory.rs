@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::support;
 use crate::support::codes::LEFTOVER;
-use crate::support::redb_made::{file_format, openraft_json, write_redb, write_redb_format_2};
+use crate::support::redb_builder::{file_format, openraft_json, write_redb, write_redb_format_2};
 use crate::support::text;
 
 /// Runs the real binary, which must exit with one of these codes. Returns stdout and stderr.

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::support;
 use crate::support::codes::{FALLING_TERM, UNKNOWN_MEMBERS};
-use crate::support::redb_made::{Rows, openraft_json, openraft_vote, write_redb};
+use crate::support::redb_builder::{Rows, openraft_json, openraft_vote, write_redb};
 use crate::support::{run_json, text};
 
 /// Writes a log of openraft that begins at `first`, lacks the indexes in `without`, and has the

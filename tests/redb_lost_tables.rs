@@ -15,8 +15,8 @@ use raftlog::vfs::os::{OsClock, OsFs};
 use serde_json::{Value, json};
 
 use crate::support;
-use crate::support::made::write_bolt_entries;
-use crate::support::redb_made::{Rows, TextRows, openraft_json, openraft_vote, write_redb};
+use crate::support::redb_builder::{Rows, TextRows, openraft_json, openraft_vote, write_redb};
+use crate::support::stores::write_bolt_entries;
 use crate::support::{run_json, text};
 
 /// Entries and term of each group.

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use crate::support;
-use crate::support::redb_made::{Rows, TextRows, openraft_json, write_redb};
+use crate::support::redb_builder::{Rows, TextRows, openraft_json, write_redb};
 use crate::support::text;
 
 /// Far more time than a command needs.

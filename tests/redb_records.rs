@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::support;
 use crate::support::codes::IMPOSSIBLE_VALUE;
-use crate::support::redb_made::{Rows, write_redb_format_2};
+use crate::support::redb_builder::{Rows, write_redb_format_2};
 use crate::support::text;
 
 /// The `result` in the JSON that a command prints.
@@ -84,7 +84,7 @@ fn a_snapshot_record_of_raft_rs_is_read_and_written_back_byte_for_byte() {
         ("raft_conf_state", vec![("conf_state", vec![10, 1, 7])]),
         ("raft_snapshot", vec![("snapshot", snapshot.clone())]),
     ];
-    support::redb_made::write_redb(&path, &[("raft_entries", rows)], &records);
+    support::redb_builder::write_redb(&path, &[("raft_entries", rows)], &records);
     let back = there_and_back(&path, &[]);
     for file in [&path, &back] {
         let group = &groups(file, &[])[0];
@@ -212,12 +212,12 @@ fn keys_of_type_string_are_read_and_written_back_with_that_type() {
     {
         let definition = redb::TableDefinition::<u64, &[u8]>::new("mine");
         let mut log = transaction.open_table(definition).expect("table");
-        for (index, value) in support::redb_made::openraft_json(12) {
+        for (index, value) in support::redb_builder::openraft_json(12) {
             log.insert(index, value.as_slice()).expect("row");
         }
         let definition = redb::TableDefinition::<String, &[u8]>::new("records");
         let mut meta = transaction.open_table(definition).expect("table");
-        let vote = support::redb_made::openraft_vote(3, 2);
+        let vote = support::redb_builder::openraft_vote(3, 2);
         meta.insert("vote".to_owned(), &*vote).expect("row");
     }
     transaction.commit().expect("commit");

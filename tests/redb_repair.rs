@@ -370,7 +370,7 @@ fn a_file_without_its_first_page_is_repaired_in_its_own_format() {
         let (code, said) = support::run_json(&[&arguments[..], &[text(&out)]].concat());
         assert_eq!(code, 4, "{name}: {said:#}");
         assert_eq!(entries(&out), entries(&sound), "{name}");
-        assert_eq!(support::redb_made::file_format(&out), format, "{name}");
+        assert_eq!(support::redb_builder::file_format(&out), format, "{name}");
     }
 }
 

@@ -21,7 +21,7 @@ use serde_json::Value;
 
 use crate::support;
 use crate::support::codes::UNKNOWN_MEMBERS;
-use crate::support::redb_made::Rows;
+use crate::support::redb_builder::Rows;
 use crate::support::{migrate, migrate_with_warnings, run_json, text};
 
 fn open_with(path: &Path, redb: RedbSchema) -> Result<Opened, StoreError> {
@@ -259,7 +259,7 @@ fn verify_finds_the_memberships_that_inspect_shows() {
 /// Writes a file with these tables, and a table with a vote in term 3.
 fn write_with_vote(path: &Path, tables: &[(&str, &Rows)]) {
     let tables: Vec<(&str, Rows)> = tables.iter().map(|(n, rows)| (*n, rows.to_vec())).collect();
-    support::redb_made::write_redb(path, &tables, &[("state", vec![("vote", vec![3, 1, 1])])]);
+    support::redb_builder::write_redb(path, &tables, &[("state", vec![("vote", vec![3, 1, 1])])]);
 }
 
 /// Blank entries in the encoding postcard, with term 3.
@@ -274,7 +274,7 @@ fn entries_in_postcard_are_only_found_with_a_vote() {
         let path = dir.path().join(format!("{rows}-{has_vote}.redb"));
         match has_vote {
             true => write_with_vote(&path, &[("whatever", &blanks(rows))]),
-            false => support::redb_made::write_redb(&path, &[("whatever", blanks(rows))], &[]),
+            false => support::redb_builder::write_redb(&path, &[("whatever", blanks(rows))], &[]),
         }
         match open_with(&path, RedbSchema::default()) {
             Ok(opened) => {
@@ -415,7 +415,7 @@ fn contents(opened: &Opened) -> BTreeMap<GroupId, (LogState, Rows)> {
 
 #[test]
 fn every_log_is_written_back_in_its_own_schema_with_identical_values() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let dir = tempfile::tempdir().expect("directory");

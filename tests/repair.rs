@@ -134,7 +134,7 @@ fn a_sound_file_is_copied_completely() {
 
 #[test]
 fn a_damaged_page_loses_only_its_entries_and_they_are_reported() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     for number in [0, 1, 2, 7] {

@@ -116,7 +116,10 @@ impl Cluster {
     fn vault() -> Cluster {
         let temp = tempfile::tempdir().expect("directory");
         let path = temp.path().join("raft.db");
-        support::made::write_bolt_log(&path, &(1..=64).map(|index| (index, 3)).collect::<Vec<_>>());
+        support::stores::write_bolt_log(
+            &path,
+            &(1..=64).map(|index| (index, 3)).collect::<Vec<_>>(),
+        );
         Cluster::vault_with(&fs::read(path).expect("log"))
     }
 
@@ -417,7 +420,7 @@ fn device(path: &Path) -> u64 {
 
 #[test]
 fn converting_there_and_back_loses_only_append_times() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let cluster = Cluster::dkron();
@@ -438,7 +441,7 @@ fn converting_there_and_back_loses_only_append_times() {
 
 #[test]
 fn a_rollback_after_every_step_restores_the_old_logs() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let cluster = Cluster::dkron();
@@ -466,7 +469,7 @@ fn a_rollback_keeps_what_was_written_to_the_new_logs() {
 
 #[test]
 fn ghosts_that_would_stop_a_server_are_left_out_when_converting_back() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let cluster = Cluster::dkron();
@@ -514,7 +517,7 @@ fn write_snapshot(dir: &Path) {
 
 #[test]
 fn a_log_with_a_hole_that_a_snapshot_covers_is_converted() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     // Entries 1 to 20 and 24 to 30, as raft-fastlog writes them (see
@@ -591,7 +594,7 @@ fn assert_recovers_from_failures(
 
 #[test]
 fn a_script_recovers_if_a_command_fails() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     // Command 35 converts the log of n1, and command 66 puts the new log of n2 in its place.
@@ -600,7 +603,7 @@ fn a_script_recovers_if_a_command_fails() {
 
 #[test]
 fn a_conversion_from_a_file_to_a_directory_recovers_from_failures() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     // Command 35 converts the log of n1, and command 66 puts the new log of n2 in its place.
@@ -609,7 +612,7 @@ fn a_conversion_from_a_file_to_a_directory_recovers_from_failures() {
 
 #[test]
 fn a_failed_rollback_can_be_repeated() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     // The rollback ends if one of these commands fails.
@@ -626,7 +629,7 @@ fn a_failed_rollback_can_be_repeated() {
 
 #[test]
 fn logs_in_redb_are_converted_and_rolled_back() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let cluster = Cluster::redb();
@@ -641,7 +644,7 @@ fn logs_in_redb_are_converted_and_rolled_back() {
 
 #[test]
 fn the_script_ends_if_a_server_does_not_stop_or_start_or_is_not_healthy() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     for (variable, command, step) in [
@@ -660,7 +663,7 @@ fn the_script_ends_if_a_server_does_not_stop_or_start_or_is_not_healthy() {
 
 #[test]
 fn the_script_rolls_back_after_a_failure_if_on_failure_says_so() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let cluster = Cluster::dkron();
@@ -674,7 +677,7 @@ fn the_script_rolls_back_after_a_failure_if_on_failure_says_so() {
 
 #[test]
 fn an_interrupted_script_says_which_servers_run_and_how_to_go_on() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let cluster = Cluster::dkron();
@@ -843,7 +846,7 @@ fn plan_checks_settings_and_running_servers() {
 
 #[test]
 fn a_start_command_that_does_not_return_is_ended_and_reported() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let cluster = Cluster::dkron();
@@ -861,7 +864,7 @@ const ON_RAFT_WAL: [(Create, &str); 3] =
 
 #[test]
 fn logs_are_converted_to_raft_wal_and_rolled_back() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     for (create, server) in ON_RAFT_WAL.into_iter().skip(ci_or_deep(2, 0)) {
@@ -903,7 +906,7 @@ fn logs_are_converted_to_raft_wal_and_rolled_back() {
 
 #[test]
 fn a_conversion_to_raft_wal_recovers_from_failures() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     for (create, server) in ON_RAFT_WAL.into_iter().skip(ci_or_deep(2, 0)) {
@@ -914,7 +917,7 @@ fn a_conversion_to_raft_wal_recovers_from_failures() {
 
 #[test]
 fn the_step_switch_resumes_if_it_was_interrupted_between_its_two_renames() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     // Renames the old log of n2, as the step does first, and then runs the steps that are left.
@@ -938,7 +941,7 @@ fn the_step_switch_resumes_if_it_was_interrupted_between_its_two_renames() {
 
 #[test]
 fn the_step_switch_asks_which_log_to_keep_if_a_server_was_started_between_its_two_renames() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let left = ["switch", "start", "health"];
@@ -954,7 +957,7 @@ fn the_step_switch_asks_which_log_to_keep_if_a_server_was_started_between_its_tw
         fs::rename(dir.join("raft.db"), dir.join("raft.db.boltdb")).expect("renamed");
         // The server does not find its log and creates an empty one in `wal`.
         let empty = cluster.temp.path().join("empty.db");
-        support::made::write_bolt_log(&empty, &[]);
+        support::stores::write_bolt_log(&empty, &[]);
         migrate(&empty, dir.join("wal"), "raft-wal", &[]);
         let all_left = "freeze compare switch start health";
         let server = fs::File::options().write(true).open(dir.join("wal/wal-meta.db"));
@@ -991,7 +994,7 @@ fn the_step_switch_asks_which_log_to_keep_if_a_server_was_started_between_its_tw
 /// A server that was started between the two renames may end before it writes to its new log.
 #[test]
 fn an_empty_file_or_directory_between_the_two_renames_is_moved_away() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let to_fastlog = (Cluster::redb as Create, "redb-to-fastlog", "raft.db.redb", "fastlog");
@@ -1028,7 +1031,7 @@ fn an_empty_file_or_directory_between_the_two_renames_is_moved_away() {
 /// The old log of a group may have entries, but no commands.
 #[test]
 fn the_step_switch_refuses_an_empty_log_even_if_the_old_one_has_no_commands() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let temp = tempfile::tempdir().expect("directory");
@@ -1036,9 +1039,9 @@ fn the_step_switch_refuses_an_empty_log_even_if_the_old_one_has_no_commands() {
     let noop =
         |index| Entry { kind: EntryKind::Noop, ..Entry::command(LogIndex(index), Term(1), b"") };
     let noops = path("noops.db");
-    support::made::write_bolt_entries(&noops, &[noop(1), noop(2), noop(3)], None);
+    support::stores::write_bolt_entries(&noops, &[noop(1), noop(2), noop(3)], None);
     let empty = path("empty.db");
-    support::made::write_bolt_log(&empty, &[]);
+    support::stores::write_bolt_log(&empty, &[]);
     // Only the second group has commands.
     let groups = path("groups.fastlog");
     let [a, b] = [("a", &noops), ("b", &redb("redb-twins", "twin-dkron-3node-n1"))]
@@ -1067,7 +1070,7 @@ fn the_step_switch_refuses_an_empty_log_even_if_the_old_one_has_no_commands() {
 
 #[test]
 fn logs_are_converted_from_raft_wal_with_append_times_that_the_server_can_read() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let servers: [(Create, &str, &str); 3] = [
@@ -1101,13 +1104,13 @@ fn logs_are_converted_from_raft_wal_with_append_times_that_the_server_can_read()
 
 #[test]
 fn a_log_of_vault_without_its_first_entries_is_converted_and_rolled_back() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let temp = tempfile::tempdir().expect("directory");
     let path = temp.path().join("raft.db");
     // The first 39 entries are only in the database of Vault, which has applied entry 64.
-    support::made::write_bolt_log(&path, &(40..=70).map(|index| (index, 3)).collect::<Vec<_>>());
+    support::stores::write_bolt_log(&path, &(40..=70).map(|index| (index, 3)).collect::<Vec<_>>());
     let cluster = Cluster::vault_with(&fs::read(&path).expect("log"));
     cluster.succeed("vault-wal", &[]);
     cluster.assert_logs("raft-wal", 70);
@@ -1118,7 +1121,7 @@ fn a_log_of_vault_without_its_first_entries_is_converted_and_rolled_back() {
 
 #[test]
 fn a_rollback_does_not_replace_a_log_with_one_that_lost_its_entries() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let cluster = Cluster::nomad();
@@ -1145,14 +1148,14 @@ fn a_rollback_does_not_replace_a_log_with_one_that_lost_its_entries() {
 
 #[test]
 fn a_rollback_does_not_replace_a_log_with_a_shorter_one() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let temp = tempfile::tempdir().expect("directory");
     let made = |name: &str, last: u64, term: u64| {
         let path = temp.path().join(name);
         let one = |index| (index, if index == last { term } else { 1 });
-        support::made::write_bolt_log(&path, &(1..=last).map(one).collect::<Vec<_>>());
+        support::stores::write_bolt_log(&path, &(1..=last).map(one).collect::<Vec<_>>());
         path
     };
     let old = fs::read(made("old", 20, 1)).expect("log");
@@ -1191,7 +1194,7 @@ const SETTINGS: [(&str, &str); 3] = [
 
 #[test]
 fn an_empty_log_of_a_server_without_its_setting_is_noticed_and_never_used() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let servers = ON_RAFT_WAL.into_iter().zip(SETTINGS);
@@ -1200,7 +1203,7 @@ fn an_empty_log_of_a_server_without_its_setting_is_noticed_and_never_used() {
         let cluster = create();
         let last = cluster.log_ends()[0].1;
         let empty = cluster.temp.path().join("empty.db");
-        support::made::write_bolt_log(&empty, &[]);
+        support::stores::write_bolt_log(&empty, &[]);
         let variables =
             [("START", START_WITHOUT_SETTING), ("EMPTY", empty.to_str().expect("UTF-8"))];
         let (code, _, err) = cluster.run(&name, &[], &variables);
@@ -1246,7 +1249,7 @@ fn an_empty_log_of_a_server_without_its_setting_is_noticed_and_never_used() {
 
 #[test]
 fn a_rollback_to_raft_wal_notices_an_empty_log() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let cluster = Cluster::nomad();
@@ -1255,7 +1258,7 @@ fn a_rollback_to_raft_wal_notices_an_empty_log() {
     cluster.succeed("nomad-wal", &["clean"]);
     cluster.succeed("nomad-boltdb", &[]);
     let empty = cluster.temp.path().join("empty.db");
-    support::made::write_bolt_log(&empty, &[]);
+    support::stores::write_bolt_log(&empty, &[]);
     let variables =
         [("START_OLD", START_WITHOUT_SETTING), ("EMPTY", empty.to_str().expect("UTF-8"))];
     let (code, _, err) = cluster.run("nomad-boltdb", &["rollback"], &variables);
@@ -1267,13 +1270,13 @@ fn a_rollback_to_raft_wal_notices_an_empty_log() {
 
 #[test]
 fn a_rollback_keeps_the_log_with_all_commands_or_asks_which_log_to_keep() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let temp = tempfile::tempdir().expect("directory");
     let made = |name: &str, entries: &[(u64, u64)]| {
         let path = temp.path().join(name);
-        support::made::write_bolt_log(&path, entries);
+        support::stores::write_bolt_log(&path, entries);
         path
     };
     let terms = |last: u64, term: u64| (1..=last).map(|index| (index, term)).collect::<Vec<_>>();
@@ -1322,7 +1325,7 @@ fn cluster_that_restarted_empty() -> Cluster {
 
 #[test]
 fn writes_to_new_empty_logs_are_only_discarded_if_keep_is_set() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let cluster = cluster_that_restarted_empty();
@@ -1405,7 +1408,7 @@ fn plan_says_that_openbao_cannot_open_its_raft_wal() {
 
 #[test]
 fn an_empty_log_is_not_mistaken_for_the_log_before_the_conversion() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let cluster = Cluster::nomad();
@@ -1413,7 +1416,7 @@ fn an_empty_log_is_not_mistaken_for_the_log_before_the_conversion() {
     let wal = cluster.data("n1").join(cluster.raft).join("wal");
     let away = cluster.temp.path().join("away");
     fs::rename(&wal, &away).expect("moved");
-    support::made::write_bolt_log(&cluster.log("n1"), &[]);
+    support::stores::write_bolt_log(&cluster.log("n1"), &[]);
     for steps in [&["rollback"][..], &[]] {
         let (code, _, err) = cluster.run("nomad-wal", steps, &[]);
         assert_eq!(code, 12, "{err}");
@@ -1439,13 +1442,13 @@ fn the_scripts_say_what_the_configuration_of_a_server_needs() {
 
 #[test]
 fn a_hole_that_a_snapshot_covers_does_not_stop_a_conversion_to_raft_wal() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let temp = tempfile::tempdir().expect("directory");
     let path = temp.path().join("raft.db");
     let entries = (1..=20u64).chain(24..=30).map(|index| (index, 2));
-    support::made::write_bolt_log(&path, &entries.collect::<Vec<_>>());
+    support::stores::write_bolt_log(&path, &entries.collect::<Vec<_>>());
     let log = fs::read(&path).expect("log");
     for (raft, server) in [("raft", "consul"), ("server/raft", "nomad")] {
         let name = format!("{server}-wal");

@@ -12,7 +12,7 @@ use crate::support::codes::{
     DAMAGED_SNAPSHOT, FALLING_TERM, GAP_AFTER_SNAPSHOT, HOLE, LEFTOVER, OTHER_TERM,
     UNKNOWN_MEMBERS, WRONG_HARD_STATE,
 };
-use crate::support::made::{write_bolt_log, write_snapshot};
+use crate::support::stores::{write_bolt_log, write_snapshot};
 use crate::support::{etcd, findings, pairs, raftlog, result_of, run_json, text};
 
 /// Writes a data directory with the layout of hashicorp/raft. Each entry is given as its index and

@@ -22,6 +22,7 @@
     )
 )]
 
+mod as_directory;
 mod check;
 mod codec;
 mod content;
@@ -34,7 +35,6 @@ mod progress;
 mod read;
 mod restore;
 mod source;
-mod tree;
 
 use std::io::{self, Read, Write};
 use std::ops::ControlFlow;
@@ -48,6 +48,7 @@ use crate::model::{Fault, Findings, IoError};
 use crate::store::{Description, OpenOptions, Opened, StoreError};
 use crate::vfs::Owner;
 
+pub use as_directory::{UNPACKED_BYTES_MAX, unpacked};
 pub use check::{begins_as_backup, verify, verify_stream};
 pub use foreign::Foreign;
 pub use manifest::{
@@ -56,7 +57,6 @@ pub use manifest::{
 pub use pack::{backup, plan};
 pub use restore::restore;
 pub(crate) use source::path_of_candidate;
-pub use tree::{UNPACKED_BYTES_MAX, unpacked};
 
 /// Compression level of gzip: 0 (none) to 9.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

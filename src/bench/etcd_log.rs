@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::bench::limits::io_error;
+use crate::bench::job_limits::io_error;
 use crate::bytes::{crc32c_resumed, put_varint};
 use crate::model::{Entry, LogIndex, Term};
 use crate::store::StoreError;

@@ -10,10 +10,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::bench::jobs::list::{Job, Limit, PeerTarget, archive_path, choose_jobs};
-use crate::bench::limits::{
+use crate::bench::job_limits::{
     compressor, copy_and_sync, files_at, io_error, prepare_machine, read_and_crc, tar_and_compress,
 };
+use crate::bench::jobs::list::{Job, Limit, PeerTarget, archive_path, choose_jobs};
 use crate::bench::rounds::{Measured, check_free_space, repeat, tell};
 use crate::bench::{BenchResult, JobRow, LogShape, Machine, Pace, Peer, Spread};
 use crate::event::{Event, Observer};

@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use crate::bench::cell::{Cell, Engine};
 use crate::bench::engines::log_path;
-use crate::bench::limits::{io_error, prepare_machine};
+use crate::bench::job_limits::{io_error, prepare_machine};
 use crate::bench::measure::Outcome;
 use crate::bench::row::MeasuredCell;
 use crate::bench::{BenchResult, Error, LogShape, Machine};

@@ -101,15 +101,19 @@ fn dispatch(session: &Session, command: Command) -> Result<Exit> {
         session.with_flags(&StoreArgs { output, messages, ..StoreArgs::default() })
     };
     match command {
-        Command::Inspect(given) => inspect::run(&session.with_archives(&given.store), &given),
-        Command::Verify(given) => verify::run(&session.with_archives(&given.store), &given),
-        Command::Migrate(given) => migrate::run(&session.with_archives(&given.store), &given),
+        Command::Inspect(given) => {
+            inspect::run(&session.with_fastlog_archive(&given.store), &given)
+        }
+        Command::Verify(given) => verify::run(&session.with_fastlog_archive(&given.store), &given),
+        Command::Migrate(given) => {
+            migrate::run(&session.with_fastlog_archive(&given.store), &given)
+        }
         Command::Compact(given) => compact::run(&session.with_flags(&given.store), &given),
         Command::Backup(given) => archives::backup(&session.with_flags(&given.store), &given),
         Command::Restore(given) => {
             archives::restore(&with_output(given.output, given.messages), &given)
         }
-        Command::Diff(given) => diff::run(&session.with_archives(&given.store), &given),
+        Command::Diff(given) => diff::run(&session.with_fastlog_archive(&given.store), &given),
         Command::Simulate(given) => simulate::run(&session.with_flags(&given.store), &given),
         Command::Compare(given) => compare::run(&session.with_flags(&given.store), &given),
         Command::Recover(given) => recover::run(&session.with_flags(&given.compare.store), &given),

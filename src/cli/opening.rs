@@ -27,7 +27,7 @@ impl Session {
     pub fn open(&self, path: &Path, options: &OpenOptions) -> Result<Opened, StoreError> {
         let opened = self.retry_while_locked(is_locked, |lock_timeout| {
             let options = OpenOptions { lock_timeout, ..options.clone() };
-            self.with_opening_progress(|watch| match self.with_archives {
+            self.with_opening_progress(|watch| match self.with_fastlog_archive {
                 true => open_with_archive(&self.fs, &self.clock, path, &options, watch),
                 false => open_watched(&self.fs, &self.clock, path, &options, watch),
             })

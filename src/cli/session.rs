@@ -37,7 +37,7 @@ pub struct Session {
     /// The flags that many commands share. A command without them has their defaults.
     pub flags: StoreArgs,
     /// Whether a fastlog and its archive are read as one log.
-    pub with_archives: bool,
+    pub with_fastlog_archive: bool,
     arguments: Vec<OsString>,
     started: Duration,
 }
@@ -85,7 +85,7 @@ impl Session {
             out: Paint::of(Stream::Stdout, color),
             err: Paint::of(Stream::Stderr, color),
             flags: StoreArgs::default(),
-            with_archives: false,
+            with_fastlog_archive: false,
             arguments,
             started: now(),
         }
@@ -96,8 +96,8 @@ impl Session {
     }
 
     /// As [`Session::with_flags`], for a command that reads a fastlog and its archive as one log.
-    pub fn with_archives(&self, flags: &StoreArgs) -> Session {
-        Session { with_archives: true, ..self.with_flags(flags) }
+    pub fn with_fastlog_archive(&self, flags: &StoreArgs) -> Session {
+        Session { with_fastlog_archive: true, ..self.with_flags(flags) }
     }
 
     pub fn with_fs(&self, fs: Arc<dyn Fs>) -> Session {

@@ -6,10 +6,10 @@
 mod d_engine;
 mod etcd;
 mod hashicorp;
-mod legible;
 mod msgpack;
 mod openraft;
 mod program;
+mod readable;
 mod sofa;
 
 use std::collections::{BTreeSet, HashSet};
@@ -126,15 +126,15 @@ pub fn readable(
     payload: &[u8],
 ) -> Option<Decoded> {
     let decoded = decode(program, dialect, kind, payload, Values::Shown);
-    let decoded =
-        decoded.map(|decoded| Decoded { value: legible::without_base64(decoded.value), ..decoded });
-    decoded.or_else(|| legible::self_describing(payload).filter(|_| !may_hold_secrets(program)))
+    let decoded = decoded
+        .map(|decoded| Decoded { value: readable::without_base64(decoded.value), ..decoded });
+    decoded.or_else(|| readable::self_describing(payload).filter(|_| !may_hold_secrets(program)))
 }
 
 /// The fallback for a payload that [`readable`] does not decode: its text, or only its size if it
 /// may hold a secret.
 pub fn readable_text(program: Option<Program>, payload: &[u8]) -> String {
-    if may_hold_secrets(program) { legible::size_text(payload) } else { legible::text(payload) }
+    if may_hold_secrets(program) { readable::size_text(payload) } else { readable::text(payload) }
 }
 
 /// Whether requests of `program` may hold tokens, passwords or keys that only its decoder can find

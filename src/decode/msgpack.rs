@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use rmp::Marker;
 use serde_json::{Map, Value};
 
-use crate::decode::legible;
+use crate::decode::readable;
 
 /// Maximum nesting depth of arrays and maps. No known program exceeds it.
 const DEPTH_MAX: usize = 64;
@@ -183,11 +183,11 @@ impl<'b> Reader<'b> {
             Token::Text(bytes) if !self.is_go => std::str::from_utf8(bytes).ok()?.into(),
             Token::Bytes(_) | Token::Extension(..) if !self.is_go => return None,
             Token::Text(bytes) | Token::Bytes(bytes) => {
-                go_time(bytes).unwrap_or_else(|| legible::value(bytes).into())
+                go_time(bytes).unwrap_or_else(|| readable::value(bytes).into())
             }
             Token::Extension(kind, bytes) => {
                 let time = if kind == TIME { time(bytes) } else { None };
-                time.unwrap_or_else(|| legible::value(bytes).into())
+                time.unwrap_or_else(|| readable::value(bytes).into())
             }
         })
     }

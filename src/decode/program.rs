@@ -7,7 +7,7 @@ mod dgraph;
 mod dkron;
 mod messages;
 mod names;
-mod written;
+mod written_keys;
 
 use std::borrow::Cow;
 
@@ -17,7 +17,7 @@ use crate::bytes::{Field, fields};
 use crate::decode::{Decoded, Values, etcd};
 
 use messages::decode_message;
-pub(super) use written::{contains_key, writes};
+pub(super) use written_keys::{contains_key, writes};
 
 /// The program whose commands a log holds. The commands themselves do not say which one it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -22,7 +22,7 @@ pub(super) struct Fit {
     target: &'static Profile,
     /// Whether the target preserves the fields and encodings that are specific to the source's
     /// format: it stores them as opaque bytes (notes), or has the same schema as the source.
-    pub(super) keeps_form: bool,
+    pub(super) keeps_encoding: bool,
     /// Form in which append times are written, if the operator chose one.
     pub(super) time_form: Option<TimeForm>,
 }
@@ -34,14 +34,14 @@ impl Fit {
         time_form: Option<TimeForm>,
     ) -> Fit {
         let is_same_schema = state.schema.as_deref().is_some_and(|schema| schema == target.schema);
-        Fit { target, keeps_form: target.holds.notes || is_same_schema, time_form }
+        Fit { target, keeps_encoding: target.holds.notes || is_same_schema, time_form }
     }
 
     /// Whether the target holds every part of any entry, so that losses can be counted without
     /// reading contents.
     pub(super) fn holds_every_entry(&self) -> bool {
         let holds = &self.target.holds;
-        holds.terms && holds.appended_at && holds.extensions && self.keeps_form
+        holds.terms && holds.appended_at && holds.extensions && self.keeps_encoding
     }
 
     /// Calls `lose` for each part of `entry` that is lost.
@@ -56,7 +56,7 @@ impl Fit {
         if !holds.extensions && entry.extra.extensions.is_some() {
             lose(LossName::Extensions);
         }
-        if !self.keeps_form && !entry.extra.note.is_empty() {
+        if !self.keeps_encoding && !entry.extra.note.is_empty() {
             lose(LossName::UnknownFields);
         }
     }
@@ -75,7 +75,7 @@ impl Fit {
         let candidate = state.hard.vote.as_ref().and_then(|vote| vote.candidate.as_ref());
         let loses_candidate = candidate.is_some_and(|candidate| !self.holds_candidate(candidate));
         lose_if(loses_candidate, LossName::VoteCandidate);
-        lose_if(!self.keeps_form && !state.note.is_empty(), LossName::UnknownFields);
+        lose_if(!self.keeps_encoding && !state.note.is_empty(), LossName::UnknownFields);
         let lost_keys = state.stable.keys().filter(|key| !self.holds_key(key)).count();
         if lost_keys > 0 {
             lose(LossName::StableKeys, lost_keys as u64);
@@ -97,7 +97,7 @@ impl Fit {
         if !holds.extensions {
             entry.extra.extensions = None;
         }
-        if !self.keeps_form {
+        if !self.keeps_encoding {
             entry.extra.note = SharedBytes::default();
         }
         if let Some(form) = self.time_form.filter(|_| holds.time_form_matters) {
@@ -129,7 +129,7 @@ impl Fit {
             let is_binding = |vote: &Vote| vote.candidate.is_some() && vote.term.or(term) == term;
             state.hard.vote = state.hard.vote.filter(is_binding).map(|vote| Vote { term, ..vote });
         }
-        if !self.keeps_form {
+        if !self.keeps_encoding {
             state.note = SharedBytes::default();
             let mut foreign_keys = COMMON_KEYS.to_vec();
             foreign_keys.retain(|key| is_in_foreign_form(&state, key));
@@ -143,23 +143,27 @@ impl Fit {
     pub(super) fn entry_fields(&self) -> EntryFields {
         EntryFields {
             term: self.target.holds.terms,
-            kind_code: self.keeps_form,
+            kind_code: self.keeps_encoding,
             nil_payload: self.target.holds.nil_payload,
-            time_form: self.keeps_form,
-            note: self.keeps_form,
+            time_form: self.keeps_encoding,
+            note: self.keeps_encoding,
             ..EntryFields::EXACT
         }
     }
 
     /// The parts of the state that must be equal after the copy.
     pub(super) fn state_fields(&self) -> StateFields {
-        StateFields { stable_form: self.keeps_form, note: self.keeps_form, ..StateFields::EXACT }
+        StateFields {
+            stable_form: self.keeps_encoding,
+            note: self.keeps_encoding,
+            ..StateFields::EXACT
+        }
     }
 
     /// Whether the target may have stable keys that the source lacks. Some formats store the
     /// HardState (term, vote and commit index) in stable keys, and others elsewhere.
     pub(super) fn may_add_keys(&self) -> bool {
-        !self.keeps_form
+        !self.keeps_encoding
     }
 
     fn holds_candidate(&self, candidate: &Candidate) -> bool {

@@ -70,7 +70,7 @@ impl Group {
         }
         // The program of the source may write lower indexes than the program of the target, which
         // would treat them as damage.
-        let may_use_lowest = fit.keeps_form || source.index_usual_min >= target.index_usual_min;
+        let may_use_lowest = fit.keeps_encoding || source.index_usual_min >= target.index_usual_min;
         Group {
             written_as: if loses_name { GroupId::Unnamed } else { id.clone() },
             id,

@@ -138,11 +138,11 @@ impl<'p> Planner<'p> {
         let mut meter =
             Meter::start(Phase::Reading, None, Some(index_count(&self.groups)), observer)?;
         for group in &mut self.groups {
-            let keeps_form = group.fit.keeps_form;
+            let keeps_encoding = group.fit.keeps_encoding;
             let adjust = |surroundings: &mut Surroundings| {
                 // Some programs may write a lower term after a higher one. A target that does not
                 // preserve the source's schema is meant for other programs, which reject that.
-                surroundings.terms_may_fall &= keeps_form;
+                surroundings.terms_may_fall &= keeps_encoding;
                 // The library of the source refuses to append after a hole. But nothing is appended
                 // to the source here, and `Group` checks whether the target can hold the hole.
                 surroundings.is_gapless = false;

@@ -4,8 +4,8 @@
 #![allow(clippy::disallowed_methods)]
 
 mod any_source_to_any_target;
+mod free_space;
 mod memory_targets;
-mod plans;
 mod reading_ahead;
 
 use std::cell::RefCell;

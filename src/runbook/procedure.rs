@@ -4,7 +4,7 @@
 mod program;
 mod wal;
 
-use self::program::{DKRON, Program, SCHEDULER};
+use self::program::{ANY_REDB_PROGRAM, DKRON, Program};
 use crate::store::releases::Trouble;
 use crate::store::{Format, Product};
 
@@ -258,7 +258,7 @@ has started on its FastLog yet, `sh dkron-fastlog.sh rollback` is shorter and gi
 };
 
 static REDB_TO_FASTLOG: Procedure = Procedure {
-    program: &SCHEDULER,
+    program: &ANY_REDB_PROGRAM,
     from: ServerLog {
         format: Format::Redb,
         ending: "redb",

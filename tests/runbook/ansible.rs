@@ -67,7 +67,7 @@ impl Cluster {
 
 /// Whether the tests of the playbooks can run. If not, says why on stderr.
 fn can_run_playbooks() -> bool {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return false;
     }
     let has_ansible = Command::new("ansible-playbook").arg("--version").output().is_ok();
@@ -115,7 +115,7 @@ fn a_playbook_stops_all_hosts_if_one_created_an_empty_log() {
     }
     let cluster = Cluster::nomad();
     let last = cluster.log_ends()[0].1;
-    support::made::write_bolt_log(&cluster.temp.path().join("empty.db"), &[]);
+    support::stores::write_bolt_log(&cluster.temp.path().join("empty.db"), &[]);
     let (code, out, _) = result_of(&cluster.play("nomad-wal", START_WITHOUT_SETTING, &[]));
     assert_ne!(code, 0, "{out}");
     assert!(out.contains(&format!("configuration needs: {}", SETTINGS[1].1)), "{out}");

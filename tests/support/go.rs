@@ -12,7 +12,7 @@ use std::sync::OnceLock;
 
 use serde_json::Value;
 
-use super::{is_left_to_ci, result_of, text};
+use super::{result_of, skip_if_quick, text};
 
 /// The Go program in `tests/interop/`, built once; `None` if the test has to be skipped.
 pub fn interop() -> Option<&'static Path> {
@@ -27,7 +27,7 @@ pub fn interop_etcd() -> Option<&'static Path> {
 }
 
 fn build_once(built: &'static OnceLock<Option<PathBuf>>, name: &str) -> Option<&'static Path> {
-    if is_left_to_ci() {
+    if skip_if_quick() {
         return None;
     }
     let built = built.get_or_init(|| build(name));

@@ -25,15 +25,15 @@ pub mod bolt;
 pub mod codes;
 pub mod dumps;
 pub mod etcd;
-pub mod etcd_made;
+pub mod etcd_builder;
 pub mod following;
 pub mod go;
-pub mod made;
 pub mod raft_engine;
 pub mod raft_fastlog;
 pub mod raft_wal;
-pub mod redb_made;
+pub mod redb_builder;
 pub mod schema;
+pub mod stores;
 
 /// Copies the binary into `directory`, where another user may run it. `cp` makes the copy in a
 /// process of its own. If this process made it, a child that another test forks meanwhile would
@@ -67,7 +67,7 @@ pub fn level() -> Level {
 }
 
 /// Whether to skip a slow test, because the level is `quick`. If so, prints a note on stderr.
-pub fn is_left_to_ci() -> bool {
+pub fn skip_if_quick() -> bool {
     let is_left = level() == Level::Quick;
     if is_left {
         writeln!(std::io::stderr(), "skipped: needs RAFTLOG_TESTS=ci or deep").expect("stderr");

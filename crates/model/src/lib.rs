@@ -4,9 +4,9 @@
 
 pub mod bytes;
 mod code;
+mod deprecated;
 mod difference;
 mod durability;
-mod earlier_names;
 mod entry;
 pub mod event;
 mod fault;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::check::Check;
-use crate::disk::DiskTimes;
 use crate::engine::{self, QUEUE_ENTRIES};
+use crate::latency::DiskTimes;
 use crate::mode::{Flushing, Mode, Order};
 use crate::options::Stop;
 use crate::oracle::{Action, Actions, History, OpNumber, Wrong, row};

@@ -332,7 +332,7 @@ pub(crate) fn cut_power(
             return (counts, vec![finding(options, job, message, None)]);
         }
     };
-    let tries = |number| tries_at(options.few_tries(), options.seed, number);
+    let tries = |number| tries_at(options.reduced_sampling(), options.seed, number);
     let cuts = cut_everywhere(&moments, &job.paths(), &tries, watch);
     let broken = cuts.broken.map(|(point, image, problem)| {
         let (seed, image) = (options.seed, Some(image));
@@ -372,7 +372,7 @@ pub fn replay_job(options: &Options, job: &TargetJob, case: &Case) -> Result<Fou
     let (Some(moment), Some(judge)) = (moments.get(case.point), Judge::of(&moments, &paths)) else {
         return Err(no_such_case(format!("the job has {} moments", moments.len())));
     };
-    let (image, decisions) = image_of(&moment.disk, case, options.few_tries())?;
+    let (image, decisions) = image_of(&moment.disk, case, options.reduced_sampling())?;
     let judged = judge.check_source(&moment.disk);
     let judged = judged.and_then(|()| judge.has_target(&image, case.point + 1 == moments.len()));
     let (verdict, findings) = match judged {

@@ -14,12 +14,12 @@ mod case;
 mod check;
 mod cluster;
 mod describe;
-mod disk;
 mod driver;
 mod engine;
 mod explore;
 mod faults;
 mod jobs;
+mod latency;
 mod mode;
 mod options;
 pub mod oracle;
@@ -43,7 +43,6 @@ mod workload;
 pub use case::Case;
 pub use check::Check;
 pub use cluster::ClusterResult;
-pub use disk::{DiskModel, DiskTimes, measured};
 /// The former name of [`JobPaths`].
 #[doc(hidden)]
 pub use jobs::JobPaths as About;
@@ -51,6 +50,7 @@ pub use jobs::{
     Cuts, JobMoment, JobPaths, JobResult, Picture, TargetJob, cut_everywhere, keep, moments_of_job,
     picture, replay_job,
 };
+pub use latency::{DiskModel, DiskTimes, measured};
 pub use mode::{Flushing, Mode, Order};
 pub use options::{Engine, IMAGES, Options, Stop};
 pub use outcome::{

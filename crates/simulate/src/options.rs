@@ -7,10 +7,10 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::disk::DiskModel;
 use crate::engine;
 use crate::faults::{DeviceFault, FaultKind, steps_with_blocks};
 use crate::jobs::TargetJob;
+use crate::latency::DiskModel;
 use crate::mode::Mode;
 use crate::raft_fastlog;
 use crate::recording::Job;
@@ -238,13 +238,13 @@ impl Options {
     }
 
     /// A sixth of the samples of [`Options::tries`], for faults and jobs, which need many runs.
-    pub(crate) fn few_tries(&self) -> Tries {
+    pub(crate) fn reduced_sampling(&self) -> Tries {
         let samples = self.images.div_ceil(6).max(2);
         Tries { samples, exhaustive_max: samples * 8, ..self.tries() }
     }
 
     /// How many images of a moment are tried, and which, in a run with `fault` or without one.
     pub(crate) fn tries_of(&self, fault: Option<DeviceFault>) -> Tries {
-        if fault.is_some() { self.few_tries() } else { self.tries() }
+        if fault.is_some() { self.reduced_sampling() } else { self.tries() }
     }
 }

@@ -314,7 +314,7 @@ fn violation_finding(options: &Options, job: Job, violation: &Violation) -> Find
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::disk::DiskModel;
+    use crate::latency::DiskModel;
     use crate::mode::Order;
     use crate::run::simulate;
     use raftlog_model::Durability;

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use crate::disk::DiskTimes;
 use crate::engine;
+use crate::latency::DiskTimes;
 use crate::mode::Mode;
 use crate::oracle::Action;
 use raftlog_fastlog::policy::Ack;
@@ -87,7 +87,7 @@ pub fn pace(mode: &Mode, times: DiskTimes) -> Result<Pace, Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::disk::DiskModel;
+    use crate::latency::DiskModel;
     use crate::mode::{Flushing, Order};
     use raftlog_model::Durability::{self, High, Low, Mid};
 

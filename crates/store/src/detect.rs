@@ -4,11 +4,11 @@
 //! belongs. `content` recognises a file, and `directory` the log in a directory. `missing` explains
 //! why a server finds no log, and `beside` reports other files and logs beside a store.
 
-mod beside;
 mod content;
 mod directory;
 mod layout;
 mod missing;
+mod neighbours;
 mod product;
 mod redb_files;
 mod walk;
@@ -17,9 +17,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::detect::beside::{leftover_fault, other_logs_beside, run_leftover_faults};
 use crate::detect::directory::detect_directory;
 use crate::detect::missing::{compressed_part_faults, missing_log_fault};
+use crate::detect::neighbours::{leftover_fault, other_logs_beside, run_leftover_faults};
 use crate::detect::redb_files::is_in_copied_folder;
 use crate::detect::walk::{Candidate, directory_store, file_candidate};
 use crate::dgraph;
@@ -38,7 +38,7 @@ pub use product::{product_of_commands, product_of_requests};
 
 /// How many files of a directory are checked to recognise its format. The first ones may be
 /// damaged.
-pub(crate) const SEGMENTS_LOOKED_AT: usize = 8;
+pub(crate) const SEGMENTS_PROBED: usize = 8;
 /// The message for a path that does not exist.
 pub const NO_SUCH_PATH: &str = "no such file or directory";
 /// The message for renamed segments of etcd.

@@ -66,11 +66,11 @@ formats! {
     /// The file store of d-engine.
     DEngine => crate::d_engine::DEngineDriver,
     /// Pebble, as CockroachDB uses it; recognised but not read.
-    Pebble => crate::unread::PEBBLE,
+    Pebble => crate::other_formats::PEBBLE,
     /// Badger, as Dgraph before 20.11 used it; recognised but not read.
-    Badger => crate::unread::BADGER,
+    Badger => crate::other_formats::BADGER,
     /// LMDB, as Consul before 0.5.1 used it; recognised but not read.
-    Lmdb => crate::unread::LMDB,
+    Lmdb => crate::other_formats::LMDB,
 }
 
 impl Format {

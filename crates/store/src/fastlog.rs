@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::detect::{SEGMENTS_LOOKED_AT, has_bytes_at};
+use crate::detect::{SEGMENTS_PROBED, has_bytes_at};
 use crate::follow::{Follow, FollowVisit, Looked};
 use crate::target::{Partial, Sealed, Target};
 use crate::{
@@ -93,7 +93,7 @@ fn evidence_in(
     let is_segment = |path: &&std::path::PathBuf| {
         path.file_name().is_some_and(|name| name.to_string_lossy().ends_with(SEGMENT_SUFFIX))
     };
-    for path in names.iter().filter(is_segment).take(SEGMENTS_LOOKED_AT) {
+    for path in names.iter().filter(is_segment).take(SEGMENTS_PROBED) {
         if has_bytes_at(fs, path, 0, &SEGMENT_MAGIC)? {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
             evidence.push(format!("magic number of a FastLog segment in {name}"));

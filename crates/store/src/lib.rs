@@ -27,23 +27,24 @@ pub mod boltdb;
 mod btree;
 pub mod codec;
 pub mod d_engine;
+mod deprecated;
 pub mod detect;
 pub mod dgraph;
 mod driver;
-mod earlier_names;
 pub mod etcd_wal;
 pub mod fastlog;
 mod files;
 pub mod follow;
 mod grouped;
+mod identity;
 mod lock;
 #[cfg(any(feature = "memory", test))]
 pub mod memory;
 mod newer_log;
 pub mod open;
 mod opening;
+mod other_formats;
 mod ownership;
-mod pieces;
 mod profile;
 pub mod raft_engine;
 pub mod raft_fastlog;
@@ -53,13 +54,12 @@ pub mod redb;
 mod rejoin;
 pub mod releases;
 pub mod rocksdb;
-mod room;
 pub mod salvage;
 mod shell;
 pub mod snapshots;
+mod space_estimate;
+mod sparse_index;
 pub mod target;
-mod unread;
-mod whose;
 mod window;
 
 use std::ops::ControlFlow;
@@ -75,16 +75,16 @@ pub use self::redb::{RedbFormat, RedbOrigin, RedbSchema};
 pub use detect::{Description, Detected, Layout, Product};
 pub use driver::Format;
 pub use grouped::GroupedStore;
+pub use identity::Whose;
 pub use open::{Damaged, OpenOptions, Opened, SinkOptions};
 pub use opening::{OpeningStep, OpeningWatch, unwatched};
 pub use profile::{HASHICORP_MEMBERSHIPS, Holds, Profile, VoteForm};
 pub use raft_fastlog::Reading;
 pub use rejoin::{NO_LOG_LEFT, rejoin};
-pub use room::Room;
 #[doc(hidden)]
 pub use shell::{quoted, quoted_path, unused_name, with_suffix};
 pub use snapshots::{Snapshot, Snapshots};
-pub use whose::Whose;
+pub use space_estimate::Room;
 
 /// Why a store could not be read or written.
 #[derive(Debug, thiserror::Error)]

@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::bench::Error;
 use crate::bench::cell::Engine;
 use crate::bench::engines::{SYNC_INTERVAL, Setup, failed, log_path};
-use crate::bench::limits::read_and_crc;
+use crate::bench::job_limits::read_and_crc;
 use crate::model::{Durability, Entry, IndexRange, IoError, LogIndex};
 use crate::vfs::{Clock, OpenMode, VfsFile};
 

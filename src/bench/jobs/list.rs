@@ -4,7 +4,7 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use crate::bench::limits::compressor;
+use crate::bench::job_limits::compressor;
 
 /// The least work that a job needs, which its time is compared with.
 #[derive(Clone, Copy, PartialEq, Eq)]

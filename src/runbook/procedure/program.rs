@@ -88,7 +88,7 @@ pub(super) static VAULT: Program = Program {
 };
 
 /// Stands for any program that keeps its log in redb. `scheduler` is only an example name.
-pub(super) static SCHEDULER: Program = Program {
+pub(super) static ANY_REDB_PROGRAM: Program = Program {
     product: None,
     data: "/var/lib/scheduler",
     service: "scheduler",

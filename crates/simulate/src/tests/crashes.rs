@@ -9,11 +9,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::amount;
-use crate::disk::DiskTimes;
 use crate::driver::Run;
 use crate::engine::{self, judge, recover};
 use crate::explore::{Budget, Explorer};
 use crate::faults::{DeviceFault, Effect, FaultKind, effect_of, list_damage};
+use crate::latency::DiskTimes;
 use crate::mode::Mode;
 use crate::options::{Options, Stop};
 use crate::oracle::Action;

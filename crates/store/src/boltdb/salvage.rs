@@ -13,7 +13,7 @@
 //!
 //! [`Recovered`] decides which of these entries still belong to the log.
 
-mod mend;
+mod correct;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ use crate::bolt::{
     read_freelist, read_metas,
 };
 use crate::boltdb::entries::{EntryWalk, bounds, entry_at, index_of, zeroed_sectors};
-use crate::boltdb::salvage::mend::{mend_leaves, mend_names};
+use crate::boltdb::salvage::correct::{mend_leaves, mend_names};
 use crate::boltdb::source::read_stable;
 use crate::boltdb::{CONF, LOGS, PROFILE};
 use crate::btree::{self, NewestEntries, PageSet, Recovered, count_entries};
@@ -438,7 +438,7 @@ impl SearchResult {
             let newest = if is_used { &mut found.in_use } else { &mut found.orphans };
             let inline = leaf.as_ref().and_then(|leaf| inline_log(pages, leaf));
             for run in inline.iter().chain(&leaf).flat_map(|leaf| runs_in(pages, leaf)) {
-                let missing = run.filter(|index| recovered.known.may_miss(index));
+                let missing = run.filter(|index| recovered.known.may_be_missing(index));
                 missing.into_iter().for_each(|run| newest.add(run));
             }
             // The overflow pages of a leaf contain values, and a value may look like a page. So

@@ -130,7 +130,9 @@ impl Recovered {
     /// belong to the log.
     pub fn add_in_use<Leaf: Copy>(&mut self, found: NewestEntries<Leaf>) -> Vec<LeafRun<Leaf>> {
         let fits = |run: LeafRun<Leaf>| {
-            run.filter(|index| self.known.may_miss(index) && self.known.allows(index, run.term))
+            run.filter(|index| {
+                self.known.may_be_missing(index) && self.known.allows(index, run.term)
+            })
         };
         let added: Vec<LeafRun<Leaf>> = found.runs.into_values().flat_map(fits).collect();
         self.mark_known(&added);
@@ -155,7 +157,7 @@ impl Recovered {
         for run in runs {
             let is_ascending = run.term >= highest;
             let fits = |index| terms_may_fall || is_ascending && self.known.allows(index, run.term);
-            let fitting = run.filter(|index| fits(index) && self.known.may_miss(index));
+            let fitting = run.filter(|index| fits(index) && self.known.may_be_missing(index));
             if !fitting.is_empty() {
                 highest = run.term;
             }
@@ -186,7 +188,7 @@ impl Recovered {
         let last_of_term: BTreeMap<Term, LogIndex> =
             self.known.runs.iter().map(|(range, term)| (*term, range.last())).collect();
         let mut added = Vec::new();
-        let missing = |run: LeafRun<Leaf>| run.filter(|index| self.known.may_miss(index));
+        let missing = |run: LeafRun<Leaf>| run.filter(|index| self.known.may_be_missing(index));
         for run in found.runs.into_values().flat_map(missing) {
             let last = last_of_term.get(&run.term);
             let fits = |index| {

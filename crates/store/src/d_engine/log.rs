@@ -10,8 +10,8 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use crate::d_engine::format::{HEAD_BYTES, Head, LENGTH_BYTES, PAYLOAD_BYTES_MAX};
-use crate::pieces::{Builder, EntryReader, Piece, Pieces, Spot, StoredEntry};
 use crate::shell::quoted_path;
+use crate::sparse_index::{Builder, EntryReader, FilePosition, Piece, Pieces, StoredEntry};
 use crate::window::{Source, Window};
 use crate::{StoreError, broken, note};
 use raftlog_model::{Code, Fault, FaultKind, LogIndex, SharedBytes};
@@ -57,7 +57,7 @@ impl Log {
             }
             previous = Some(index);
             log.term = log.term.max(found.term);
-            log.put(pieces.add(index, Spot { file: 0, offset_bytes: at }, 1, ()));
+            log.put(pieces.add(index, FilePosition { file: 0, offset_bytes: at }, 1, ()));
         }
         log.put(pieces.end());
         log.end = entries.at;

@@ -10,7 +10,7 @@ use crate::d_engine::log::{self, Log};
 use crate::d_engine::{APPLIED_FILE, LOG_FILE, PROFILE, SAVED_KEY, STATE_FILE, old_state_fault};
 use crate::detect::bytes_at;
 use crate::lock::describe_writers;
-use crate::pieces::Walk;
+use crate::sparse_index::Walk;
 use crate::window::Source;
 use crate::{
     Checked, Entries, Format, Heads, Level, Located, LocatedHead, LogSource, Profile, Record,

@@ -5,13 +5,13 @@ use std::mem;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::detect::beside::{
+use crate::detect::missing::{
+    compressed_log_fault, empty_raft_db_fault, misplaced_log_fault, missing_log_fault,
+    nested_folder_fault, place_before_rename,
+};
+use crate::detect::neighbours::{
     describe_unrelated, leftover_fault, link_fault, run_leftover_fault, run_leftover_faults,
     total_bytes, unused_log_fault, who_opens,
-};
-use crate::detect::missing::{
-    compressed_log_fault, empty_log_fault, misplaced_log_fault, missing_log_fault,
-    nested_folder_fault, place_before_rename,
 };
 use crate::detect::redb_files::{
     SortedFiles, common_pattern, is_copy_beside, is_in_copied_folder, sort_files,
@@ -287,7 +287,7 @@ fn faults_beside(
         let fault = leftover_fault(&path, 0, &format!("skipped: {error}"));
         faults.push(fault.as_severity(Severity::Info));
     }
-    faults.extend(empty_log_fault(log, &contents.other_files));
+    faults.extend(empty_raft_db_fault(log, &contents.other_files));
     faults.extend(place_fault);
     // The store itself reports the files in its own directories.
     let is_own = |path: &Path| log.format.driver().owns(&log.path, path);

@@ -6,7 +6,7 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::detect::beside::leftover_fault;
+use crate::detect::neighbours::leftover_fault;
 use crate::detect::redb_files::is_in_copied_folder;
 use crate::detect::walk::{Candidate, OtherFile};
 use crate::detect::{
@@ -192,8 +192,9 @@ pub(super) fn compressed_log_fault(fs: &dyn Fs, log: &Path) -> Option<Fault> {
 /// The command that unpacks the file `log`, if it is compressed but lacks the extension. If it is
 /// not compressed, it is the log, and compressed files beside it are copies.
 fn unpack_in_place(fs: &dyn Fs, log: &Path) -> Option<String> {
-    let is_packed = |one: &&Compression| matches!(has_bytes_at(fs, log, 0, one.magic), Ok(true));
-    let Compression { ending, unpack, .. } = COMPRESSIONS.iter().find(is_packed)?;
+    let is_compressed =
+        |one: &&Compression| matches!(has_bytes_at(fs, log, 0, one.magic), Ok(true));
+    let Compression { ending, unpack, .. } = COMPRESSIONS.iter().find(is_compressed)?;
     let packed = with_suffix(log, &format!(".{ending}"));
     let (from, to) = (quoted_path(log), quoted_path(&packed));
     let is_free = fs.symlink_metadata(&packed).is_err();
@@ -208,11 +209,12 @@ fn unpack_beside(fs: &dyn Fs, log: &Path) -> Option<String> {
         is_segment || ["raft.db", "wal-meta.db", "log.data"].iter().any(|log| name.ends_with(log))
     };
     let command = |compression: &Compression, dir: &PathBuf| {
-        let is_packed = |path: &PathBuf| {
+        let is_compressed = |path: &PathBuf| {
             path.extension().is_some_and(|end| end == compression.ending) && is_log(path)
         };
         let names = fs.list(dir).unwrap_or_default().into_iter();
-        let packed: Vec<String> = names.filter(is_packed).map(|path| quoted_path(&path)).collect();
+        let packed: Vec<String> =
+            names.filter(is_compressed).map(|path| quoted_path(&path)).collect();
         (!packed.is_empty()).then(|| format!("{} {}", compression.unpack, packed.join(" ")))
     };
     // d-engine has its log in `logs`.
@@ -318,7 +320,7 @@ pub(super) fn nested_folder_fault(fs: &dyn Fs, path: &Path, log: &Candidate) -> 
 
 /// The fault for an empty `raft.db` beside a raft-wal. Servers would open it instead of the
 /// raft-wal.
-pub(super) fn empty_log_fault(log: &Candidate, other_files: &[OtherFile]) -> Option<Fault> {
+pub(super) fn empty_raft_db_fault(log: &Candidate, other_files: &[OtherFile]) -> Option<Fault> {
     let is_empty_log = |one: &&OtherFile| {
         one.size_bytes == 0
             && is_named_like_log(&one.path)

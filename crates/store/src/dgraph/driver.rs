@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::detect::{Content, SEGMENTS_LOOKED_AT, bytes_at};
+use crate::detect::{Content, SEGMENTS_PROBED, bytes_at};
 use crate::dgraph::format::{META_FILE, SLOT_BYTES, Slot, is_numbered};
 use crate::dgraph::{DgraphStore, LOG_OF_ALPHA, PROFILE, source};
 use crate::driver::{Driver, FileStart, Opening};
@@ -54,7 +54,7 @@ impl Driver for DgraphDriver {
     ) -> Result<Option<Vec<String>>, StoreError> {
         let meta = names.iter().find(|path| path.ends_with(META_FILE));
         // Several files are checked, because the first may be damaged.
-        for path in names.iter().filter(|path| is_numbered(path)).take(SEGMENTS_LOOKED_AT) {
+        for path in names.iter().filter(|path| is_numbered(path)).take(SEGMENTS_PROBED) {
             let first = bytes_at(fs, path, 0, SLOT_BYTES)?.and_then(|slot| Slot::read(&slot));
             if first.is_some_and(|slot| slot.can_be_first()) {
                 let name = path.file_name().unwrap_or_default().to_string_lossy();

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::detect::{Content, SEGMENTS_LOOKED_AT, content};
+use crate::detect::{Content, SEGMENTS_PROBED, content};
 use crate::driver::{Driver, FileStart, Opening};
 use crate::etcd_wal::{EtcdWalSalvage, EtcdWalStore, PROFILE, is_segment, segment_paths};
 use crate::salvage::Salvage;
@@ -46,7 +46,7 @@ impl Driver for EtcdWalDriver {
     ) -> Result<Option<Vec<String>>, StoreError> {
         // Several segments are checked, because the first may be damaged.
         let mut has_data = false;
-        for (_, path) in segment_paths(fs, dir)?.into_iter().take(SEGMENTS_LOOKED_AT) {
+        for (_, path) in segment_paths(fs, dir)?.into_iter().take(SEGMENTS_PROBED) {
             match content(fs, &path)? {
                 Content::Part(Format::EtcdWal, evidence) => return Ok(Some(vec![evidence])),
                 _ => has_data |= fs.metadata(&path).is_ok_and(|found| found.size_bytes > 0),

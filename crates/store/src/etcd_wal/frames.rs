@@ -15,7 +15,7 @@ use crate::etcd_wal::format::{
 };
 use crate::etcd_wal::replay::EntryFacts;
 use crate::etcd_wal::segments::Segment;
-use crate::pieces::{EntryReader, Piece, StoredEntry};
+use crate::sparse_index::{EntryReader, Piece, StoredEntry};
 use crate::window::{Source, Window};
 use raftlog_model::SharedBytes;
 use raftlog_model::bytes::u64_at;

@@ -5,7 +5,7 @@
 use crate::etcd_wal::frames::EntryFrames;
 use crate::etcd_wal::replay::{EntryFacts, LocatedMarker, Replay, replay};
 use crate::etcd_wal::segments::Segment;
-use crate::pieces::{Hole, PieceFacts, Pieces, Spot, Walk};
+use crate::sparse_index::{FilePosition, Hole, PieceFacts, Pieces, Walk};
 use crate::{OpeningWatch, StoreError, broken, indexes};
 use raftlog_model::{Code, Fault, IndexRange, LogIndex, Place, Term};
 
@@ -80,7 +80,7 @@ impl Log {
         Ok(0)
     }
 
-    fn place(&self, spot: Spot) -> Option<Place> {
+    fn place(&self, spot: FilePosition) -> Option<Place> {
         Some(self.segments.get(spot.file)?.source.place(spot.offset_bytes, 0))
     }
 

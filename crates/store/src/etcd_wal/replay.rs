@@ -4,7 +4,7 @@
 //! etcd may write an index again. The new entry replaces the old one and all entries with a higher
 //! index. A marker is the record that etcd writes when it makes a snapshot.
 //!
-//! Entries with consecutive indexes are indexed together as a piece (`crate::pieces`). If very many
+//! Entries with consecutive indexes are indexed together as a piece (`crate::sparse_index`). If very many
 //! entries were replaced, pieces are joined to save memory. A joined piece contains the replaced
 //! entries too, and a reader has to skip them.
 
@@ -22,7 +22,7 @@ use crate::etcd_wal::format::{
 use crate::etcd_wal::frames::{Frame, Frames, Stop};
 use crate::etcd_wal::segments::Segment;
 use crate::etcd_wal::tail;
-use crate::pieces::{Builder, Piece, PieceFacts, Pieces, Spot};
+use crate::sparse_index::{Builder, FilePosition, Piece, PieceFacts, Pieces};
 use crate::{OpeningStep, OpeningWatch, StoreError, note};
 use raftlog_model::bytes::crc32c_resumed;
 use raftlog_model::{Code, Fault, FaultKind, HeadRun, IndexRange, Severity, SharedBytes, Term};
@@ -94,7 +94,7 @@ pub struct LocatedMarker {
     pub term: u64,
     /// The members at that index, as a ConfState; empty if the marker omits them.
     pub members: SharedBytes,
-    pub spot: Spot,
+    pub spot: FilePosition,
 }
 
 /// The index that the log has reached. etcd uses it in the name of the next segment.
@@ -164,7 +164,7 @@ pub struct Replay {
     pub written: Vec<(u64, Piece<EntryFacts>)>,
     pub state: Option<State>,
     /// Position of the frame with `state`.
-    pub state_at: Spot,
+    pub state_at: FilePosition,
     /// The member and the cluster to which the log belongs.
     pub metadata: Option<Metadata>,
     pub markers: Vec<LocatedMarker>,
@@ -203,7 +203,7 @@ impl Replay {
         let mut newest = Pieces::default();
         self.written.iter().for_each(|(index, piece)| newest.put(*index, *piece));
         let newest = newest.within(IndexRange::ALL).map(|(_, piece)| piece.spot());
-        let newest: BTreeSet<Spot> = newest.collect();
+        let newest: BTreeSet<FilePosition> = newest.collect();
         self.written.retain(|(_, piece)| newest.contains(&piece.spot()));
     }
 }
@@ -399,7 +399,7 @@ impl Replayer {
             let fault = Fault::new(Code::R115, kind).at(place());
             self.add_fault(fault.as_severity(Severity::Warning));
         } else if let Err(kind) =
-            self.process_record(Spot { file: segment, offset_bytes: frame.at }, frame, data)
+            self.process_record(FilePosition { file: segment, offset_bytes: frame.at }, frame, data)
         {
             self.add_damage(Fault::new(Code::R115, kind).at(place()));
         } else if frame.kind == STATE {
@@ -436,7 +436,12 @@ impl Replayer {
 
     /// Processes a record with a matching checksum.
     #[inline]
-    fn process_record(&mut self, spot: Spot, frame: &Frame, data: &[u8]) -> Result<(), FaultKind> {
+    fn process_record(
+        &mut self,
+        spot: FilePosition,
+        frame: &Frame,
+        data: &[u8],
+    ) -> Result<(), FaultKind> {
         let no_message = |what| FaultKind::Field {
             what,
             expected: "a valid protobuf message".to_owned(),

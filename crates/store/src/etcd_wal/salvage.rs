@@ -11,7 +11,7 @@
 //! A record with a single wrong byte is corrected in the copy, because the checksums prove what was
 //! written.
 
-mod mend;
+mod correct;
 
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -19,13 +19,13 @@ use std::sync::Arc;
 
 use crate::etcd_wal::db::{self, Database};
 use crate::etcd_wal::replay::{CHECKSUM_FRAME_BYTES, is_damage};
-use crate::etcd_wal::salvage::mend::mend_records;
+use crate::etcd_wal::salvage::correct::mend_records;
 use crate::etcd_wal::segments::open_segments;
 use crate::etcd_wal::source::{EtcdWalStore, OtherFiles};
 use crate::etcd_wal::start;
-use crate::pieces::Spot;
 use crate::releases::etcd_restore;
 use crate::salvage::{Mended, Outrun, Salvage, Salvaged, StateTaken};
+use crate::sparse_index::FilePosition;
 use crate::target::{Sealed, Target, remove_tree};
 use crate::window::{Source, Window};
 use crate::{
@@ -123,7 +123,7 @@ impl EtcdWalSalvage {
         if let Some(sound) = &sound {
             // `open_begin`: entries before the first copied one may be lost.
             salvaged.open_begin = misses_first_entries(fs.as_ref(), dir, sound, applied)?;
-            let ahead = database.and_then(|database| sound.fault_of_database(&database));
+            let ahead = database.and_then(|database| sound.database_ahead_fault(&database));
             let own = sound.opening_faults().iter().filter(|fault| !is_damage(fault)).cloned();
             // These errors are not caused by damage, so the copy has them too.
             let inherited = ahead.into_iter().chain(own);
@@ -176,9 +176,9 @@ fn open_alone(
 /// A summary of the damage to the whole log.
 struct Damage {
     /// Position of the first damage.
-    first: Option<Spot>,
+    first: Option<FilePosition>,
     /// End of the records in the newest segment.
-    end: Spot,
+    end: FilePosition,
     /// Whether records at the end may be lost, although none is damaged.
     may_lose_end: bool,
     /// The highest index that the log has certainly reached.
@@ -192,7 +192,7 @@ struct AfterSnapshot {
     /// Position of the first copied segment in the list of segments.
     first_segment: usize,
     /// The next damage, where the copied part ends.
-    damaged: Option<Spot>,
+    damaged: Option<FilePosition>,
     store: EtcdWalStore,
 }
 
@@ -225,7 +225,7 @@ impl AfterSnapshot {
 
 /// The number of segments in the part of the log up to `cut`. A segment that would keep only its
 /// leading checksum record is not counted, because etcd never leaves such a segment behind.
-fn segments_up_to(cut: Spot) -> usize {
+fn segments_up_to(cut: FilePosition) -> usize {
     cut.file + usize::from(cut.offset_bytes > CHECKSUM_FRAME_BYTES)
 }
 
@@ -278,7 +278,7 @@ impl Reader<'_, '_> {
     fn part(
         &mut self,
         first_segment: usize,
-        cut: Spot,
+        cut: FilePosition,
     ) -> Result<Option<EtcdWalStore>, StoreError> {
         let (mut segments, _) = open_segments(self.fs, self.dir)?;
         segments.truncate(segments_up_to(cut));
@@ -294,7 +294,7 @@ impl Reader<'_, '_> {
     }
 
     /// Records the segments after `cut` as dropped.
-    fn drop_segments(&mut self, cut: Spot) -> Result<(), StoreError> {
+    fn drop_segments(&mut self, cut: FilePosition) -> Result<(), StoreError> {
         let (segments, _) = open_segments(self.fs, self.dir)?;
         for (at, segment) in segments.iter().enumerate().skip(segments_up_to(cut)) {
             let found = match at == cut.file {
@@ -311,7 +311,10 @@ impl Reader<'_, '_> {
     ///
     /// etcd begins to read at the beginning of a segment, which also holds records from before the
     /// snapshot. If one of these is damaged, the snapshot is not usable.
-    fn part_after_snapshot(&mut self, end: Spot) -> Result<Option<AfterSnapshot>, StoreError> {
+    fn part_after_snapshot(
+        &mut self,
+        end: FilePosition,
+    ) -> Result<Option<AfterSnapshot>, StoreError> {
         let segments = (open_segments(self.fs, self.dir)?.0, OtherFiles::Snapshots);
         let store = EtcdWalStore::of(self.fs, self.dir, segments, None, self.watch)?;
         let starts = store.valid_snapshots()?.unwrap_or_default();
@@ -348,7 +351,7 @@ impl Reader<'_, '_> {
         &mut self,
         first_segment: usize,
         start: LogIndex,
-        end: Spot,
+        end: FilePosition,
     ) -> Result<Option<AfterSnapshot>, StoreError> {
         if first_segment == 0 {
             return Ok(None);
@@ -360,7 +363,7 @@ impl Reader<'_, '_> {
         let damaged = store.first_damage();
         drop(store);
         let Some(spot) = damaged else { return Ok(None) };
-        let cut = Spot { file: spot.file + first_segment, ..spot };
+        let cut = FilePosition { file: spot.file + first_segment, ..spot };
         let store = self.part(first_segment, cut)?;
         let store =
             store.filter(|store| store.is_complete_after(start) && store.bounds().is_some());
@@ -385,7 +388,7 @@ impl Reader<'_, '_> {
         }) else {
             return Ok(Some(store));
         };
-        let cut = Spot { file: spot.file + first_segment, ..spot };
+        let cut = FilePosition { file: spot.file + first_segment, ..spot };
         let sound = self.part(first_segment, cut)?;
         let last = sound.as_ref().and_then(EtcdWalStore::bounds).map(IndexRange::last);
         if let Some(last) = last.filter(|last| fault.index.is_some_and(|index| index <= *last)) {

@@ -1,7 +1,7 @@
 //! Lists every record of an etcd log in file order, and what follows the records of each segment.
 //!
 //! An entry is only live if no later record replaced it. The index of live entries stores runs of
-//! consecutive entries, called pieces (`crate::pieces`). An entry is live if the piece in which it
+//! consecutive entries, called pieces (`crate::sparse_index`). An entry is live if the piece in which it
 //! was written is the one that a lookup of its index returns.
 
 use std::ops::ControlFlow;
@@ -12,7 +12,7 @@ use crate::etcd_wal::format::{
 use crate::etcd_wal::frames::{EntryFrames, Frame, Frames};
 use crate::etcd_wal::log::Log;
 use crate::etcd_wal::replay::Rest;
-use crate::pieces::Spot;
+use crate::sparse_index::FilePosition;
 use crate::{Record, RecordChecksum, RecordSays, RecordStatus, StoreError, indexes};
 use raftlog_model::bytes::crc32c_resumed;
 use raftlog_model::{LogIndex, Term};
@@ -22,7 +22,7 @@ use raftlog_model::{LogIndex, Term};
 pub fn scan(
     log: &Log,
     start: u64,
-    damaged: &[(Spot, u64)],
+    damaged: &[(FilePosition, u64)],
     visit: &mut dyn FnMut(Record) -> ControlFlow<()>,
 ) -> Result<(), StoreError> {
     let mut checksum = None;
@@ -37,7 +37,7 @@ pub fn scan(
         while frames.at() < end.at {
             let Ok(frame) = frames.step()? else { break };
             let (spot, len_bytes) =
-                (Spot { file, offset_bytes: frame.at }, frame.length.frame_bytes());
+                (FilePosition { file, offset_bytes: frame.at }, frame.length.frame_bytes());
             if let Some(next) = written.next_if(|next| next.spot() == spot) {
                 piece = Some(spot);
                 let is_joined = next.facts.joined > 0;
@@ -93,7 +93,7 @@ fn describe(
     log: &Log,
     start: u64,
     (frame, data): (&Frame, &[u8]),
-    (spot, piece): (Spot, Option<Spot>),
+    (spot, piece): (FilePosition, Option<FilePosition>),
 ) {
     let kind = match frame.kind {
         METADATA => "metadata",

@@ -16,7 +16,7 @@ use crate::etcd_wal::server::{MemberFiles, refused_record};
 use crate::etcd_wal::start::{self, Start};
 use crate::etcd_wal::{CLUSTER_ID_KEY, NODE_ID_KEY, PROFILE};
 use crate::follow::Follow;
-use crate::pieces::Spot;
+use crate::sparse_index::FilePosition;
 use crate::{
     Checked, Entries, Format, HeadPiece, HeadRuns, Heads, Level, LocatedHead, LogSource,
     OpeningWatch, Profile, Record, RecordScan, SUPERSEDED_RECORDS, Space, Store, StoreError,
@@ -172,7 +172,7 @@ impl EtcdWalStore {
         let (fs, dir) = (Arc::clone(fs), dir.to_owned());
         let mut store = EtcdWalStore { fs, dir, log, start, database, faults, files, _lock: lock };
         let database_fault =
-            store.database.as_ref().and_then(|database| store.fault_of_database(database));
+            store.database.as_ref().and_then(|database| store.database_ahead_fault(database));
         store.faults.extend(database_fault);
         Ok(store)
     }
@@ -192,7 +192,7 @@ impl EtcdWalStore {
 
     /// The fault for a key-value store that has applied more entries than the log holds or marks as
     /// committed.
-    pub(super) fn fault_of_database(&self, database: &Database) -> Option<Fault> {
+    pub(super) fn database_ahead_fault(&self, database: &Database) -> Option<Fault> {
         let fault = database.fault_if_ahead(self.log.commit_index(), self.last().0);
         fault.map(|fault| fault.in_group(&GroupId::Unnamed))
     }
@@ -217,7 +217,7 @@ impl EtcdWalStore {
             && self.log.holes(None).is_empty()
     }
 
-    pub(super) fn first_damage(&self) -> Option<Spot> {
+    pub(super) fn first_damage(&self) -> Option<FilePosition> {
         let holes = self.log.holes(None);
         let damage = self.faults.iter().chain(&holes).filter(|fault| is_damage(fault));
         // The list of faults is capped, but it keeps the earliest ones and so includes the first.
@@ -261,16 +261,16 @@ impl EtcdWalStore {
     }
 
     /// The end of the records in the newest segment.
-    pub(super) fn end(&self) -> Spot {
+    pub(super) fn end(&self) -> FilePosition {
         let offset_bytes = self.log.replay.ends.last().map_or(0, |end| end.at);
-        Spot { file: self.log.segments.len().saturating_sub(1), offset_bytes }
+        FilePosition { file: self.log.segments.len().saturating_sub(1), offset_bytes }
     }
 
     /// Position of a fault in the segments.
-    pub(super) fn spot_of(&self, fault: &Fault) -> Option<Spot> {
+    pub(super) fn spot_of(&self, fault: &Fault) -> Option<FilePosition> {
         let place = fault.place.as_ref()?;
         let file = self.log.segments.iter().position(|one| one.source.path == place.file)?;
-        Some(Spot { file, offset_bytes: place.offset_bytes })
+        Some(FilePosition { file, offset_bytes: place.offset_bytes })
     }
 
     /// The fault for an interrupted write at the end of the log (R114). It points to the first
@@ -296,7 +296,7 @@ impl EtcdWalStore {
         let entries = IndexRange::new(first, last).map(IndexRange::words).unwrap_or_default();
         let found = format!("the last write is incomplete: it did not save the term of {entries}");
         let fault = note(Code::R114, found).at_index(first).at(place).in_group(&GroupId::Unnamed);
-        let is_after_state = |spot: Spot| {
+        let is_after_state = |spot: FilePosition| {
             let is_newest = spot.file == self.end().file;
             is_newest && (self.log.replay.state.is_none() || spot > self.log.replay.state_at)
         };

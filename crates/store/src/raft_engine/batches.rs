@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use crate::StoreError;
 use crate::raft_engine::format::{
-    BatchHead, CRC_BYTES, FileName, HEAD_BYTES, Header, Items, NO_SALT, unpack,
+    BatchHeader, CRC_BYTES, FileName, HEAD_BYTES, Header, Items, NO_SALT, unpack,
 };
 use crate::window::{Source, Window};
 use raftlog_model::bytes::{Crc32, u32_at};
@@ -47,7 +47,7 @@ impl LogFile {
 pub struct Batch {
     /// Its offset in the file.
     pub at: u64,
-    pub head: BatchHead,
+    pub head: BatchHeader,
     footer: SharedBytes,
     /// The decompressed entries, or the reason why they are damaged.
     pub block: Result<SharedBytes, FaultKind>,
@@ -124,7 +124,7 @@ impl<'s> Batches<'s> {
     }
 
     /// Whether a batch with this header, at `at`, ends inside the file.
-    pub fn is_inside(&self, at: u64, head: BatchHead) -> bool {
+    pub fn is_inside(&self, at: u64, head: BatchHeader) -> bool {
         head.len_bytes <= self.file.source.size_bytes.saturating_sub(at)
     }
 
@@ -140,7 +140,7 @@ impl<'s> Batches<'s> {
             0 => return Ok(()),
             alignment => self.at.checked_next_multiple_of(alignment),
         };
-        if BatchHead::read(self.window.at(self.at, 16)?).is_some() {
+        if BatchHeader::read(self.window.at(self.at, 16)?).is_some() {
             return Ok(());
         }
         let next = next.filter(|next| *next < self.file.source.size_bytes);
@@ -158,7 +158,7 @@ impl<'s> Batches<'s> {
     /// Reads the batch at the offset `at`, or returns why there is none.
     pub fn read(&mut self, at: u64) -> Result<Result<Batch, FaultKind>, StoreError> {
         let bytes = self.window.at(at, self.expected_bytes)?;
-        let Some(head) = BatchHead::read(bytes) else {
+        let Some(head) = BatchHeader::read(bytes) else {
             let begin = bytes.get(..16).unwrap_or(bytes);
             let found = match begin.iter().all(|byte| *byte == 0) {
                 true => "zeros".to_owned(),
@@ -174,7 +174,7 @@ impl<'s> Batches<'s> {
     pub fn read_as(
         &mut self,
         at: u64,
-        head: BatchHead,
+        head: BatchHeader,
     ) -> Result<Result<Batch, FaultKind>, StoreError> {
         let found_bytes = self.file.source.size_bytes.saturating_sub(at);
         if head.len_bytes > found_bytes {
@@ -204,7 +204,7 @@ impl<'s> Batches<'s> {
     pub fn block(
         &mut self,
         at: u64,
-        head: BatchHead,
+        head: BatchHeader,
     ) -> Result<Result<SharedBytes, FaultKind>, StoreError> {
         if head.footer_at == HEAD_BYTES {
             return Ok(Ok(SharedBytes::default()));
@@ -212,7 +212,7 @@ impl<'s> Batches<'s> {
         let footer_at = at.saturating_add(head.footer_at);
         let stored =
             self.checked_bytes(at + HEAD_BYTES..footer_at, "entries of a batch", NO_SALT)?;
-        Ok(match head.is_packed {
+        Ok(match head.is_compressed {
             true => stored.and_then(|stored| unpack(&stored)).map(SharedBytes::from),
             false => stored,
         })
@@ -228,7 +228,7 @@ impl<'s> Batches<'s> {
         loop {
             at = at.saturating_add(1);
             let bytes = window.at(at, 16)?;
-            let Some(shift) = bytes.windows(16).position(|head| BatchHead::read(head).is_some())
+            let Some(shift) = bytes.windows(16).position(|head| BatchHeader::read(head).is_some())
             else {
                 at = at.saturating_add((bytes.len() as u64).saturating_sub(16));
                 match at.saturating_add(16) < size_bytes {
@@ -237,7 +237,7 @@ impl<'s> Batches<'s> {
                 }
             };
             at = at.saturating_add(shift as u64);
-            let head = bytes.get(shift..).and_then(BatchHead::read);
+            let head = bytes.get(shift..).and_then(BatchHeader::read);
             let len_bytes = head.map_or(0, |head| head.len_bytes);
             if len_bytes > size_bytes.saturating_sub(at) {
                 continue;

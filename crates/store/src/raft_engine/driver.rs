@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::detect::{Content, SEGMENTS_LOOKED_AT, content};
+use crate::detect::{Content, SEGMENTS_PROBED, content};
 use crate::driver::{Driver, FileStart, LogRules, Opening};
 use crate::raft_engine::format::{FileName, MAGIC};
 use crate::raft_engine::source::{is_log_of_tikv, missing_data};
@@ -66,7 +66,7 @@ impl Driver for RaftEngineDriver {
             path.file_name().is_some_and(|name| FileName::read(&name.to_string_lossy()).is_some())
         };
         let mut has_nonempty_file = false;
-        for path in names.iter().filter(has_log_name).take(SEGMENTS_LOOKED_AT) {
+        for path in names.iter().filter(has_log_name).take(SEGMENTS_PROBED) {
             match content(fs, path)? {
                 Content::Part(Format::RaftEngine, evidence) => return Ok(Some(vec![evidence])),
                 _ => has_nonempty_file |= fs.metadata(path).is_ok_and(|found| found.size_bytes > 0),

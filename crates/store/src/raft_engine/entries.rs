@@ -10,12 +10,12 @@ use std::ops::Range;
 use std::sync::{Mutex, PoisonError};
 
 use crate::etcd_wal::format::EntryParts;
-use crate::pieces::until_disk_error;
 use crate::raft_engine::batches::{Batch, Batches, LogFile};
 use crate::raft_engine::format::{HEAD_BYTES, Item, encoded_entry_bytes};
 use crate::raft_engine::replay::{Region, Replay};
 use crate::raft_engine::slots::{Content, Slot};
 use crate::raft_engine::states::put_bytes;
+use crate::sparse_index::until_disk_error;
 use crate::window::Window;
 use crate::{HeadPiece, Located, LocatedHead, StoreError};
 use raftlog_model::bytes::{Field, fields, put_varint};
@@ -166,7 +166,7 @@ impl<'s> Reader<'s> {
         let (len_bytes, entries) = match found {
             Ok(batch) => {
                 let place = file.source.place(batch.at, batch.head.len_bytes);
-                if batch.head.is_packed
+                if batch.head.is_compressed
                     && let Ok(entries) = &batch.block
                 {
                     self.cache_for_later_regions((slot.file, &batch), &place, entries);

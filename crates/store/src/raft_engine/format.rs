@@ -136,31 +136,31 @@ impl Header {
 
 /// The first 16 bytes of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct BatchHead {
+pub struct BatchHeader {
     pub len_bytes: u64,
     /// Offset of the footer in the batch.
     pub footer_at: u64,
     /// Whether the entries are compressed.
-    pub is_packed: bool,
+    pub is_compressed: bool,
 }
 
-impl BatchHead {
+impl BatchHeader {
     /// Parses the header of a batch; `None` if the bytes cannot be one.
-    pub fn read(bytes: &[u8]) -> Option<BatchHead> {
+    pub fn read(bytes: &[u8]) -> Option<BatchHeader> {
         let (word, rest) = bytes.split_first_chunk::<8>()?;
         let word = u64::from_be_bytes(*word);
         let (len_bytes, footer_at) = (word >> 8, u64::from_be_bytes(*rest.first_chunk()?));
-        let is_packed = match word & 0xff {
+        let is_compressed = match word & 0xff {
             0 => false,
             1 => true,
             _ => return None,
         };
         let is_inside = footer_at >= HEAD_BYTES && footer_at.checked_add(CRC_BYTES)? < len_bytes;
-        is_inside.then_some(BatchHead { len_bytes, footer_at, is_packed })
+        is_inside.then_some(BatchHeader { len_bytes, footer_at, is_compressed })
     }
 
     pub fn bytes(self) -> [u8; 16] {
-        let word = self.len_bytes << 8 | u64::from(self.is_packed);
+        let word = self.len_bytes << 8 | u64::from(self.is_compressed);
         let mut bytes = [0; 16];
         let (first, second) = bytes.split_at_mut(8);
         first.copy_from_slice(&word.to_be_bytes());

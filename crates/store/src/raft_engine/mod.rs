@@ -18,7 +18,7 @@ mod salvage;
 mod sink;
 mod slots;
 mod source;
-pub(crate) mod start;
+pub(crate) mod startup_checks;
 pub(crate) mod states;
 mod tail;
 

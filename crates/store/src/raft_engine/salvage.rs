@@ -11,7 +11,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::raft_engine::batches::{Batches, LogFile, Step};
-use crate::raft_engine::format::{BatchHead, CRC_BYTES, HEAD_BYTES, MAGIC, NO_SALT};
+use crate::raft_engine::format::{BatchHeader, CRC_BYTES, HEAD_BYTES, MAGIC, NO_SALT};
 use crate::raft_engine::replay::{AfterDamage, Doubts, Region};
 use crate::raft_engine::slots::Content;
 use crate::raft_engine::source::RaftEngineStore;
@@ -209,7 +209,7 @@ fn find_wrong_byte(
     salt: u32,
 ) -> Result<Option<(u64, u8)>, StoreError> {
     let bytes = batches.head_bytes(at)?;
-    if let Some(head) = BatchHead::read(&bytes).filter(|head| batches.is_inside(at, *head)) {
+    if let Some(head) = BatchHeader::read(&bytes).filter(|head| batches.is_inside(at, *head)) {
         // The entries and the items have a checksum each.
         let parts = [(HEAD_BYTES, head.footer_at, NO_SALT), (head.footer_at, head.len_bytes, salt)];
         let mut wrong = Vec::new();
@@ -238,7 +238,7 @@ fn find_wrong_byte(
     for (byte, bits) in (0..16).flat_map(|byte| (0..8).map(move |bit| (byte, 1u8 << bit))) {
         let mut bytes = bytes;
         bytes.get_mut(byte).into_iter().for_each(|byte| *byte ^= bits);
-        let head = BatchHead::read(&bytes).filter(|head| head.len_bytes <= BATCH_BYTES_MAX);
+        let head = BatchHeader::read(&bytes).filter(|head| head.len_bytes <= BATCH_BYTES_MAX);
         if let Some(head) = head
             && let Ok(batch) = batches.read_as(at, head)?
             && batch.block.is_ok()

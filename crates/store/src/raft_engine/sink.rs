@@ -8,7 +8,7 @@ use std::path::PathBuf;
 
 use crate::raft_engine::PROFILE;
 use crate::raft_engine::format::{
-    BLOCK_BYTES_MAX, BatchHead, CRC_BYTES, FileName, HEAD_BYTES, MAGIC, Queue,
+    BLOCK_BYTES_MAX, BatchHeader, CRC_BYTES, FileName, HEAD_BYTES, MAGIC, Queue,
 };
 use crate::raft_engine::states::{
     ExtraState, LOCAL_STATE, LocalState, RAFTLOG_STATE, put_bytes, put_number, state_of,
@@ -111,7 +111,7 @@ impl RaftEngineSink {
         let block_bytes = if block.is_empty() { 0 } else { block.len() as u64 + CRC_BYTES };
         let footer_at = HEAD_BYTES + block_bytes;
         let len_bytes = footer_at + footer.len() as u64;
-        let head = BatchHead { len_bytes, footer_at, is_packed: false };
+        let head = BatchHeader { len_bytes, footer_at, is_compressed: false };
         let crc = crc32(block).to_le_bytes();
         let crc = if block.is_empty() { &[][..] } else { &crc };
         self.write(&[&head.bytes(), block, crc, &footer].concat())

@@ -49,7 +49,7 @@ pub struct Slot {
     pub code: u32,
     pub content: Content,
     /// Whether the batch is compressed.
-    pub is_packed: bool,
+    pub is_compressed: bool,
 }
 
 impl Slot {
@@ -66,7 +66,7 @@ impl Slot {
             payload_len: 0,
             code: 0,
             content: Content::Unreadable,
-            is_packed: batch.head.is_packed,
+            is_compressed: batch.head.is_compressed,
         };
         let block = batch.block.as_ref().ok();
         let bytes = block.and_then(|block| block.get(slot.range()));
@@ -85,7 +85,7 @@ impl Slot {
 
     /// Whether the entry is stored uncompressed and undamaged.
     pub fn is_plain(&self) -> bool {
-        !self.is_packed && self.content != Content::Unreadable
+        !self.is_compressed && self.content != Content::Unreadable
     }
 
     /// Offset of the entry in the file. Only valid if [`Slot::is_plain`].
@@ -115,7 +115,7 @@ impl Slot {
             Content::Data => 0,
             Content::Nothing => 2,
             Content::Unreadable => 4,
-        } | u64::from(self.is_packed);
+        } | u64::from(self.is_compressed);
         let [at, len, head, file, code] =
             [self.at, self.len, head, self.file, self.code].map(u64::from);
         Numbers([self.batch_at, at, len, head, self.term, file, code, flags])
@@ -150,7 +150,7 @@ impl Numbers {
                 1 => Content::Nothing,
                 _ => Content::Unreadable,
             },
-            is_packed: flags & 1 == 1,
+            is_compressed: flags & 1 == 1,
         }
     }
 }
@@ -419,8 +419,8 @@ mod tests {
         (places, lengths).prop_map(
             |((batch_at, term, file, at), (len, payload_len, code, flags))| {
                 let content = [Content::Data, Content::Nothing, Content::Unreadable];
-                let (content, is_packed) = (content[usize::from(flags) / 2], flags % 2 == 1);
-                Slot { batch_at, term, file, at, len, payload_len, code, content, is_packed }
+                let (content, is_compressed) = (content[usize::from(flags) / 2], flags % 2 == 1);
+                Slot { batch_at, term, file, at, len, payload_len, code, content, is_compressed }
             },
         )
     }
@@ -508,7 +508,7 @@ mod tests {
             payload_len: 980,
             code: 0,
             content: Content::Data,
-            is_packed: false,
+            is_compressed: false,
         };
         let mut slots = Slots::default();
         slots.make_room(1);

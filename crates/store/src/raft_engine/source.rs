@@ -14,7 +14,9 @@ use crate::raft_engine::entries::{Log, Reader, unreadable};
 use crate::raft_engine::format::{FileName, Item, Queue, VERSION};
 use crate::raft_engine::replay::{AfterDamage, Region, replay};
 use crate::raft_engine::slots::Content;
-use crate::raft_engine::start::{Applied, LookedUp, TikvDatabase, refusal, wrong_last_entry};
+use crate::raft_engine::startup_checks::{
+    Applied, LookedUp, TikvDatabase, refusal, wrong_last_entry,
+};
 use crate::raft_engine::states::{
     ExtraState, LOCAL_STATE, RAFTLOG_STATE, STORE_IDENT, snapshot_of, state_of, store_ident,
 };

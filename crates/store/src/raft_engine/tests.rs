@@ -7,7 +7,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::format::{BatchHead, MAGIC};
+use super::format::{BatchHeader, MAGIC};
 use super::states::{put_bytes, put_number};
 use super::*;
 use crate::salvage::Salvage;
@@ -26,7 +26,7 @@ struct BatchBuilder {
     /// Number of items.
     count: u64,
     /// Whether the entries are compressed.
-    is_packed: bool,
+    is_compressed: bool,
 }
 
 impl BatchBuilder {
@@ -81,7 +81,7 @@ impl BatchBuilder {
     /// Encodes the batch for the file with this number.
     fn bytes(&self, number: u32) -> Vec<u8> {
         let mut block = self.block.clone();
-        if self.is_packed {
+        if self.is_compressed {
             block = (block.len() as u32).to_le_bytes().to_vec();
             block.extend_from_slice(&lz4_flex::block::compress(&self.block));
         }
@@ -94,7 +94,7 @@ impl BatchBuilder {
         footer.extend_from_slice(&(crc32(&footer) ^ number).to_le_bytes());
         let footer_at = 16 + block.len() as u64;
         let len_bytes = footer_at + footer.len() as u64;
-        let head = BatchHead { len_bytes, footer_at, is_packed: self.is_packed };
+        let head = BatchHeader { len_bytes, footer_at, is_compressed: self.is_compressed };
         [&head.bytes()[..], &block, &footer].concat()
     }
 }
@@ -207,7 +207,7 @@ fn a_set_of_batches_is_only_applied_when_complete() {
 #[test]
 fn compressed_entries_are_read_one_by_one() {
     let packed =
-        BatchBuilder { is_packed: true, ..batch().entries(1, 1..=40, 3).entries(2, 5..=9, 3) };
+        BatchBuilder { is_compressed: true, ..batch().entries(1, 1..=40, 3).entries(2, 5..=9, 3) };
     let store = Dir::new(&[("1.raftlog", &[packed])]).open();
     assert_eq!(entries(&store, "1"), indexes(1..=40, 3));
     let one = IndexRange::single(LogIndex(8));
@@ -220,7 +220,7 @@ fn compressed_entries_are_read_one_by_one() {
 fn a_compressed_batch_is_read_once_for_all_of_its_regions() {
     let batch =
         (2..=9).fold(batch().entries(1, 1..=9, 3), |batch, region| batch.entries(region, 5..=9, 3));
-    let dir = Dir::new(&[("1.raftlog", &[BatchBuilder { is_packed: true, ..batch }])]);
+    let dir = Dir::new(&[("1.raftlog", &[BatchBuilder { is_compressed: true, ..batch }])]);
     let store = dir.open();
     assert_eq!(entries(&store, "1"), indexes(1..=9, 3));
     // Overwrite the batch in the file, so that it cannot be read again.

@@ -31,7 +31,7 @@
 //! before it uses the length.
 
 use crate::codec::{kind_code, kind_of};
-use crate::pieces::StoredEntry;
+use crate::sparse_index::StoredEntry;
 use raftlog_model::bytes::u64_at;
 use raftlog_model::{Entry, FaultKind};
 

@@ -4,10 +4,10 @@
 //! On a healthy server, each compaction leaves one ghost before the start of the log. Such a ghost
 //! is harmless, so its fault is only a warning.
 
-use crate::pieces::{Pieces, Walk};
 use crate::raft_fastlog::Reading;
 use crate::raft_fastlog::records::Records;
 use crate::raft_fastlog::replay::Replay;
+use crate::sparse_index::{Pieces, Walk};
 use crate::window::Source;
 use crate::{StoreError, broken, indexes, note};
 use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, Severity, Term};

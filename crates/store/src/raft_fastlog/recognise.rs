@@ -1,9 +1,9 @@
 //! Recognises a raft-fastlog file by its first records, as it has no magic number.
 
 use crate::StoreError;
-use crate::pieces::StoredEntry;
 use crate::raft_fastlog::format::KIND_CODES;
 use crate::raft_fastlog::records::{Item, Records, Stop};
+use crate::sparse_index::StoredEntry;
 use crate::window::Source;
 
 /// Maximum number of records and entries that are examined.

@@ -4,11 +4,11 @@
 use std::ops::{ControlFlow, Range};
 
 use crate::StoreError;
-use crate::pieces::{EntryReader, Piece, StoredEntry};
 use crate::raft_fastlog::format::{
     DATA_BYTES_MAX, DELETE_KEY, DELETE_RANGE, DELETE_RANGE_BYTES, ENTRIES, ENTRIES_HEAD_BYTES,
     ENTRY_HEAD_BYTES, NUMBER_BYTES, SET, read_entry,
 };
+use crate::sparse_index::{EntryReader, Piece, StoredEntry};
 use crate::window::{Source, Window};
 use raftlog_model::SharedBytes;
 use raftlog_model::bytes::{first_nonzero, u64_at};

@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
 
 use crate::StoreError;
-use crate::pieces::{Builder, Piece, Pieces, Spot};
 use crate::raft_fastlog::format::{DELETE_RANGE_BYTES, ENTRIES_HEAD_BYTES, NUMBER_BYTES};
 use crate::raft_fastlog::records::{Item, Records, Stop};
+use crate::sparse_index::{Builder, FilePosition, Piece, Pieces};
 use crate::window::Source;
 use raftlog_model::{Code, Fault, FaultKind, GroupId, SharedBytes};
 
@@ -129,7 +129,7 @@ impl Replay {
                 Ok(Item::Entry(entry)) => {
                     self.counts.entries += 1;
                     self.counts.framing_bytes += NUMBER_BYTES;
-                    let spot = Spot { file: 0, offset_bytes: entry.offset_bytes };
+                    let spot = FilePosition { file: 0, offset_bytes: entry.offset_bytes };
                     let piece = self.entries.add(entry.index, spot, records.entries_left() + 1, ());
                     self.add_piece(piece);
                 }

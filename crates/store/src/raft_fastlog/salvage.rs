@@ -15,7 +15,6 @@ use std::ops::{ControlFlow, Range};
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::pieces::StoredEntry;
 use crate::raft_fastlog::format::{
     DATA_BYTES_MAX, ENTRIES_HEAD_BYTES, ENTRY_HEAD_BYTES, put_delete_key_head, put_entries_head,
 };
@@ -26,6 +25,7 @@ use crate::raft_fastlog::search::{
 };
 use crate::raft_fastlog::{RaftFastlogStore, Reading};
 use crate::salvage::{Mended, Salvage, Salvaged, StateTaken, add_run};
+use crate::sparse_index::StoredEntry;
 use crate::window::Source;
 use crate::{
     Entries, Format, LogSource, OpeningStep, OpeningWatch, Store, StoreError, StoreFile, indexes,

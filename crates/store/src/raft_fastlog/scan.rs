@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::ops::{ControlFlow, Range};
 
-use crate::pieces::{Builder, Pieces, Spot};
 use crate::raft_fastlog::records::{Item, Records};
 use crate::raft_fastlog::replay::Replay;
+use crate::sparse_index::{Builder, FilePosition, Pieces};
 use crate::window::Source;
 use crate::{Record, RecordStatus, StoreError, indexes};
 
@@ -84,7 +84,7 @@ fn read_entries(
         let Ok(Item::Entry(entry)) = records.step()? else {
             break;
         };
-        let spot = Spot { file: 0, offset_bytes: entry.offset_bytes };
+        let spot = FilePosition { file: 0, offset_bytes: entry.offset_bytes };
         let _ended = entries.add(entry.index, spot, records.entries_left() + 1, ());
         let (own_spot, live_spot) = (entries.spot(), begin_of(live, entry.index));
         is_live |= live_spot == own_spot;

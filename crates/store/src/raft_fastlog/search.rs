@@ -5,11 +5,11 @@
 use std::ops::ControlFlow;
 
 use crate::StoreError;
-use crate::pieces::StoredEntry;
 use crate::raft_fastlog::format::{
     DELETE_RANGE, ENTRIES, ENTRIES_HEAD_BYTES, ENTRY_HEAD_BYTES, MARKERS, SET, read_entry,
 };
 use crate::raft_fastlog::recognise::{NUMBERS_END, is_usual};
+use crate::sparse_index::StoredEntry;
 use crate::window::{Source, Window};
 use raftlog_model::bytes::u64_at;
 

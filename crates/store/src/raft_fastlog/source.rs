@@ -6,10 +6,10 @@ use std::path::Path;
 
 use crate::codec::{hard_state, integer_fault, stable_value};
 use crate::lock::describe_writers;
-use crate::pieces::{Pieces, Walk, join_runs};
 use crate::raft_fastlog::records::Records;
 use crate::raft_fastlog::replay::{Replay, replay};
 use crate::raft_fastlog::{ORDER, PROFILE, Reading, ghosts, scan, tail};
+use crate::sparse_index::{Pieces, Walk, join_runs};
 use crate::window::Source;
 use crate::{
     Checked, Entries, Format, HeadPiece, HeadRuns, Heads, Level, LogSource, OpeningStep,

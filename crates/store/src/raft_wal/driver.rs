@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
-use crate::detect::{Content, SEGMENTS_LOOKED_AT, content};
+use crate::detect::{Content, SEGMENTS_PROBED, content};
 use crate::driver::{Driver, FileStart, Opening};
 use crate::raft_wal::format::BEGINNING;
 use crate::raft_wal::{META_FILE, PROFILE, RaftWalSalvage, RaftWalSink, RaftWalStore};
@@ -53,7 +53,7 @@ impl Driver for RaftWalDriver {
         let is_part = |content: &Content| matches!(content, Content::Part(Format::RaftWal, _));
         let mut segment = None;
         let is_segment = |path: &&PathBuf| path.extension().is_some_and(|suffix| suffix == "wal");
-        for path in names.iter().filter(is_segment).take(SEGMENTS_LOOKED_AT) {
+        for path in names.iter().filter(is_segment).take(SEGMENTS_PROBED) {
             if !segment.as_ref().is_some_and(is_part) {
                 segment = Some(content(fs, path)?);
             }

@@ -5,12 +5,12 @@ use std::iter::from_fn;
 use std::ops::ControlFlow;
 
 use crate::codec::decode_wal;
-use crate::pieces::until_disk_error;
-use crate::raft_wal::format::{FRAME_HEAD_BYTES, FrameHead, PAYLOAD_BYTES_MAX};
+use crate::raft_wal::format::{FRAME_HEAD_BYTES, FrameHeader, PAYLOAD_BYTES_MAX};
 use crate::raft_wal::frames::{Batch, EntryFrame, Frames, Position};
 use crate::raft_wal::segment::{HeaderState, Segment};
 use crate::raft_wal::source::survey_once;
 use crate::raft_wal::survey::{batch_fault, too_large, wrong_index};
+use crate::sparse_index::until_disk_error;
 use crate::window::Source;
 use crate::{Located, StoreError};
 use raftlog_model::{Code, Fault, FaultKind, IndexRange, LogIndex, Place};
@@ -122,7 +122,7 @@ impl<'s> SegmentReader<'s> {
             let payload_at = self.at.saturating_add(FRAME_HEAD_BYTES);
             // `max` only guards against an endless loop: a batch has no frame with the length 0.
             self.at = self.at.saturating_add(head.frame_bytes().max(FRAME_HEAD_BYTES));
-            let FrameHead::Entry(payload_bytes) = head else {
+            let FrameHeader::Entry(payload_bytes) = head else {
                 continue;
             };
             let ordinal = self.ordinal;

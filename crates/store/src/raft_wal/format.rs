@@ -103,7 +103,7 @@ pub fn later_version(bytes: &[u8]) -> Option<u8> {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FrameHead {
+pub enum FrameHeader {
     /// An entry, with the length of its payload.
     Entry(u32),
     /// The offsets of all entries of the segment, with the total length of these offsets.
@@ -115,37 +115,37 @@ pub enum FrameHead {
     UnknownType(u8),
 }
 
-impl FrameHead {
-    pub fn read(bytes: &[u8; 8]) -> FrameHead {
+impl FrameHeader {
+    pub fn read(bytes: &[u8; 8]) -> FrameHeader {
         let [kind, _, _, _, rest @ ..] = bytes;
         let number = u32::from_le_bytes(*rest);
         match *kind {
-            ENTRY => FrameHead::Entry(number),
-            INDEX => FrameHead::Index(number),
-            COMMIT => FrameHead::Commit(number),
-            0 if bytes == &[0; 8] => FrameHead::Zeros,
-            other => FrameHead::UnknownType(other),
+            ENTRY => FrameHeader::Entry(number),
+            INDEX => FrameHeader::Index(number),
+            COMMIT => FrameHeader::Commit(number),
+            0 if bytes == &[0; 8] => FrameHeader::Zeros,
+            other => FrameHeader::UnknownType(other),
         }
     }
 
     /// Length of the whole frame; 0 if there is no frame.
     pub fn frame_bytes(self) -> u64 {
         match self {
-            FrameHead::Entry(len) | FrameHead::Index(len) => {
+            FrameHeader::Entry(len) | FrameHeader::Index(len) => {
                 FRAME_HEAD_BYTES + u64::from(len).next_multiple_of(8)
             }
-            FrameHead::Commit(_) => FRAME_HEAD_BYTES,
-            FrameHead::Zeros | FrameHead::UnknownType(_) => 0,
+            FrameHeader::Commit(_) => FRAME_HEAD_BYTES,
+            FrameHeader::Zeros | FrameHeader::UnknownType(_) => 0,
         }
     }
 
     pub fn bytes(self) -> [u8; 8] {
         let (kind, number) = match self {
-            FrameHead::Entry(len) => (ENTRY, len),
-            FrameHead::Index(len) => (INDEX, len),
-            FrameHead::Commit(crc) => (COMMIT, crc),
-            FrameHead::Zeros => (0, 0),
-            FrameHead::UnknownType(kind) => (kind, 0),
+            FrameHeader::Entry(len) => (ENTRY, len),
+            FrameHeader::Index(len) => (INDEX, len),
+            FrameHeader::Commit(crc) => (COMMIT, crc),
+            FrameHeader::Zeros => (0, 0),
+            FrameHeader::UnknownType(kind) => (kind, 0),
         };
         let [a, b, c, d] = number.to_le_bytes();
         [kind, 0, 0, 0, a, b, c, d]
@@ -186,17 +186,19 @@ mod tests {
             other[at] ^= 1;
             assert_eq!(Header::read(&other), None, "byte {at}");
         }
-        for head in [FrameHead::Entry(21), FrameHead::Index(800), FrameHead::Commit(0x5166_5a32)] {
-            assert_eq!(FrameHead::read(&head.bytes()), head);
+        for head in
+            [FrameHeader::Entry(21), FrameHeader::Index(800), FrameHeader::Commit(0x5166_5a32)]
+        {
+            assert_eq!(FrameHeader::read(&head.bytes()), head);
         }
-        assert_eq!(FrameHead::read(&[0; 8]), FrameHead::Zeros);
-        assert_eq!(FrameHead::read(&[0, 0, 0, 0, 1, 0, 0, 0]), FrameHead::UnknownType(0));
-        assert_eq!(FrameHead::read(&[4, 0, 0, 0, 1, 0, 0, 0]), FrameHead::UnknownType(4));
+        assert_eq!(FrameHeader::read(&[0; 8]), FrameHeader::Zeros);
+        assert_eq!(FrameHeader::read(&[0, 0, 0, 0, 1, 0, 0, 0]), FrameHeader::UnknownType(0));
+        assert_eq!(FrameHeader::read(&[4, 0, 0, 0, 1, 0, 0, 0]), FrameHeader::UnknownType(4));
     }
 
     #[test]
     fn frames_end_at_a_multiple_of_eight() {
-        let bytes = [21, 24, 25, 0, u32::MAX].map(|len| FrameHead::Entry(len).frame_bytes());
+        let bytes = [21, 24, 25, 0, u32::MAX].map(|len| FrameHeader::Entry(len).frame_bytes());
         assert_eq!(bytes, [32, 32, 40, 8, (1 << 32) + 8]);
         assert_eq!([0, 1, 2, 3].map(index_frame_bytes), [8, 16, 16, 24]);
     }

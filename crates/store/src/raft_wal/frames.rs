@@ -3,7 +3,7 @@
 //! end.
 
 use crate::StoreError;
-use crate::raft_wal::format::{FRAME_HEAD_BYTES, FrameHead, HEADER_BYTES};
+use crate::raft_wal::format::{FRAME_HEAD_BYTES, FrameHeader, HEADER_BYTES};
 use crate::window::{Source, Window};
 use raftlog_model::bytes::crc32c_resumed;
 use raftlog_model::{Code, Fault, FaultKind, Place};
@@ -161,9 +161,9 @@ impl<'s> Frames<'s> {
             let is_past_end = end > self.window.source().size_bytes;
             let payload_at = at.saturating_add(FRAME_HEAD_BYTES);
             match head {
-                FrameHead::Zeros => break Stop::Unwritten,
-                FrameHead::UnknownType(kind) => break Stop::UnknownType(kind),
-                FrameHead::Commit(stored) => {
+                FrameHeader::Zeros => break Stop::Unwritten,
+                FrameHeader::UnknownType(kind) => break Stop::UnknownType(kind),
+                FrameHeader::Commit(stored) => {
                     let (commit_at, found) = (at, self.checksum(start, at)?);
                     let entries = ordinal.saturating_sub(first_ordinal);
                     let batch =
@@ -171,14 +171,14 @@ impl<'s> Frames<'s> {
                     self.next = batch.next_position();
                     return Ok(Ok(batch));
                 }
-                FrameHead::Entry(payload_bytes) => {
+                FrameHeader::Entry(payload_bytes) => {
                     let frame = EntryFrame { ordinal, payload_at, payload_bytes, keep_from: start };
                     ordinal = ordinal.saturating_add(1);
                     if !is_past_end {
                         visit(&mut self.window, frame)?;
                     }
                 }
-                FrameHead::Index(len_bytes) => {
+                FrameHeader::Index(len_bytes) => {
                     index = Some(IndexFrame { at: payload_at, len_bytes });
                 }
             }
@@ -194,9 +194,9 @@ impl<'s> Frames<'s> {
     /// The header of the frame at `at`; `None` if the file ends before it. The bytes from `keep` on
     /// stay in memory, unless there are too many.
     #[inline]
-    pub fn head(&mut self, keep: u64, at: u64) -> Result<Option<FrameHead>, StoreError> {
+    pub fn head(&mut self, keep: u64, at: u64) -> Result<Option<FrameHeader>, StoreError> {
         let bytes = self.window.at_keeping(keep, at, 8)?;
-        Ok(bytes.first_chunk().map(FrameHead::read))
+        Ok(bytes.first_chunk().map(FrameHeader::read))
     }
 
     /// The checksum of the bytes from `start` to `end`.

@@ -7,14 +7,14 @@
 //! newest snapshot, and raft-wal refuses an entry that does not follow the last one. So a log that
 //! ended before the snapshot would never accept an entry again.
 
-mod mend;
+mod correct;
 
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 
 use crate::raft_wal::META_FILE;
-use crate::raft_wal::salvage::mend::{mend_list, mend_segment};
+use crate::raft_wal::salvage::correct::{mend_list, mend_segment};
 use crate::raft_wal::source::RaftWalStore;
 use crate::salvage::{
     Mended, Salvage, Salvaged, StateTaken, add_run, indexes_not_kept, usable_run,

@@ -6,7 +6,7 @@
 
 use std::ops::ControlFlow::{self, Break, Continue};
 
-use crate::raft_wal::format::{FRAME_HEAD_BYTES, FrameHead, HEADER_BYTES};
+use crate::raft_wal::format::{FRAME_HEAD_BYTES, FrameHeader, HEADER_BYTES};
 use crate::raft_wal::frames::{Batch, End, Frames};
 use crate::raft_wal::segment::{HeaderState, Segment};
 use crate::raft_wal::source::{RaftWalStore, survey_once};
@@ -112,13 +112,13 @@ fn scan_batch(
         };
         let len_bytes = head.frame_bytes().max(FRAME_HEAD_BYTES);
         let kind = match head {
-            FrameHead::Entry(_) => "entry",
-            FrameHead::Index(_) => "index",
+            FrameHeader::Entry(_) => "entry",
+            FrameHeader::Index(_) => "index",
             _ => "commit",
         };
         let record = Record::new(segment.place(at, len_bytes), kind);
         let mut record = Record { checksum, status, ..record };
-        if let FrameHead::Entry(_) = head {
+        if let FrameHeader::Entry(_) = head {
             let index = LogIndex(segment.index_of(ordinal));
             ordinal = ordinal.saturating_add(1);
             (record.range, record.entries) = (Some(IndexRange::single(index)), 1);

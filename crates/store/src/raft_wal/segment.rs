@@ -8,8 +8,8 @@ use data_encoding::HEXLOWER;
 
 use crate::raft_wal::PROFILE;
 use crate::raft_wal::format::{
-    BEGINNING, CODEC, FRAME_HEAD_BYTES, FrameHead, HEADER_BYTES, Header, OFFSET_BYTES, SegmentName,
-    later_version,
+    BEGINNING, CODEC, FRAME_HEAD_BYTES, FrameHeader, HEADER_BYTES, Header, OFFSET_BYTES,
+    SegmentName, later_version,
 };
 use crate::raft_wal::frames::Frames;
 use crate::raft_wal::meta::SegmentInfo;
@@ -153,10 +153,10 @@ impl Segment {
         else {
             return Ok(false);
         };
-        let head = Window::new(file).at(index_at, 8)?.first_chunk().map(FrameHead::read);
+        let head = Window::new(file).at(index_at, 8)?.first_chunk().map(FrameHeader::read);
         let entries = max.saturating_sub(previous.name.base).saturating_add(1);
         let offsets_bytes = entries.saturating_mul(OFFSET_BYTES);
-        Ok(matches!(head, Some(FrameHead::Index(len)) if u64::from(len) == offsets_bytes))
+        Ok(matches!(head, Some(FrameHeader::Index(len)) if u64::from(len) == offsets_bytes))
     }
 
     /// The fault for entries that this tail has lost although its file exists (R116). `vote_term`

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use crate::bolt::{BucketValue, PAGE_BYTES_USUAL, Writer, unfit_key};
 use crate::codec::{encode_wal, stable_to_store};
 use crate::raft_wal::format::{
-    CODEC, FRAME_HEAD_BYTES, FrameHead, Header, OFFSET_BYTES, PAYLOAD_BYTES_MAX,
+    CODEC, FRAME_HEAD_BYTES, FrameHeader, Header, OFFSET_BYTES, PAYLOAD_BYTES_MAX,
     SEGMENT_BYTES_USUAL, SegmentName, index_frame_bytes,
 };
 use crate::raft_wal::meta::{META_BUCKET, META_KEY, STABLE_BUCKET, SegmentInfo, State};
@@ -74,7 +74,7 @@ impl OpenSegment {
         let batch = self.buffer.get(self.batch_at..).unwrap_or_default();
         if !batch.is_empty() {
             let crc = crc32c_resumed(0, batch);
-            self.buffer.extend_from_slice(&FrameHead::Commit(crc).bytes());
+            self.buffer.extend_from_slice(&FrameHeader::Commit(crc).bytes());
             self.batch_at = self.buffer.len();
         }
     }
@@ -177,7 +177,7 @@ impl RaftWalSink {
     fn seal_segment(&mut self, mut open: OpenSegment) -> Result<(), StoreError> {
         let entries = open.offsets.len() as u64;
         let index_bytes = u32::try_from(entries.saturating_mul(OFFSET_BYTES)).unwrap_or(u32::MAX);
-        open.buffer.extend_from_slice(&FrameHead::Index(index_bytes).bytes());
+        open.buffer.extend_from_slice(&FrameHeader::Index(index_bytes).bytes());
         open.info.index_start = open.len_bytes();
         for offset in &open.offsets {
             open.buffer.extend_from_slice(&offset.to_le_bytes());
@@ -216,13 +216,13 @@ impl RaftWalSink {
             StoreError::from(fault)
         };
         let frame = &mut open.newest;
-        frame.extend_from_slice(&FrameHead::Zeros.bytes());
+        frame.extend_from_slice(&FrameHeader::Zeros.bytes());
         encode_wal(entry, frame).map_err(invalid)?;
         let len_bytes = (frame.len() as u64).saturating_sub(FRAME_HEAD_BYTES);
         if len_bytes > PAYLOAD_BYTES_MAX {
             return Err(invalid(too_large(len_bytes)));
         }
-        let head = FrameHead::Entry(u32::try_from(len_bytes).unwrap_or(u32::MAX)).bytes();
+        let head = FrameHeader::Entry(u32::try_from(len_bytes).unwrap_or(u32::MAX)).bytes();
         if let Some(place) = frame.first_chunk_mut() {
             *place = head;
         }

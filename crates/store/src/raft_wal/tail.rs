@@ -11,7 +11,7 @@
 //! Then raftlog also reads this batch and those after it.
 
 use crate::codec::wal_begin;
-use crate::raft_wal::format::{FRAME_HEAD_BYTES, FrameHead};
+use crate::raft_wal::format::{FRAME_HEAD_BYTES, FrameHeader};
 use crate::raft_wal::frames::{Batch, End, Frames, Position, Stop};
 use crate::raft_wal::segment::Segment;
 use crate::{StoreError, broken, indexes, io_error, note};
@@ -65,8 +65,8 @@ pub fn examine_rest(
             written_to = at.saturating_add(written as u64);
             let heads = bytes.chunks_exact(8).zip((at..).step_by(8));
             entries.extend(heads.filter_map(|(head, at)| {
-                let head = FrameHead::read(head.first_chunk()?);
-                matches!(head, FrameHead::Entry(_)).then_some(at)
+                let head = FrameHeader::read(head.first_chunk()?);
+                matches!(head, FrameHeader::Entry(_)).then_some(at)
             }));
         }
         for start in entries {

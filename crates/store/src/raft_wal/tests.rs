@@ -9,7 +9,7 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::format::{CODEC, FrameHead, Header, SegmentName};
+use super::format::{CODEC, FrameHeader, Header, SegmentName};
 use super::meta::{META_BUCKET, META_KEY, STABLE_BUCKET, SegmentInfo, State, ZERO_TIME};
 use super::*;
 use crate::bolt::{PAGE_BYTES_USUAL, Writer};
@@ -187,7 +187,7 @@ impl RawSegment {
                 let mut payload = Vec::new();
                 encode_wal(&entry, &mut payload).expect("encodes");
                 let len = u32::try_from(payload.len()).expect("small");
-                raw.bytes.extend_from_slice(&FrameHead::Entry(len).bytes());
+                raw.bytes.extend_from_slice(&FrameHeader::Entry(len).bytes());
                 raw.bytes.extend_from_slice(&payload);
                 raw.bytes.resize(raw.bytes.len().next_multiple_of(8), 0);
             }
@@ -203,7 +203,7 @@ impl RawSegment {
 
     fn add_index(&mut self) {
         let len = u32::try_from(self.offsets.len() * 4).expect("small");
-        self.bytes.extend_from_slice(&FrameHead::Index(len).bytes());
+        self.bytes.extend_from_slice(&FrameHeader::Index(len).bytes());
         self.index_start = self.bytes.len() as u64;
         for offset in &self.offsets {
             self.bytes.extend_from_slice(&offset.to_le_bytes());
@@ -213,7 +213,7 @@ impl RawSegment {
 
     fn commit(&mut self, start: usize) {
         let crc = crc32c_resumed(0, &self.bytes[start..]);
-        self.bytes.extend_from_slice(&FrameHead::Commit(crc).bytes());
+        self.bytes.extend_from_slice(&FrameHeader::Commit(crc).bytes());
     }
 
     /// The item of the segment in the list.
@@ -359,7 +359,7 @@ fn a_later_version_of_the_format_is_unsupported_and_not_damage() {
     assert_eq!(codes(&open(&bytes).expect("opened")), [Code::R115, Code::R115]);
     let commit_at = tail.starts[1] - 8;
     let crc = crc32c_resumed(0, &bytes[..commit_at]);
-    bytes[commit_at..commit_at + 8].copy_from_slice(&FrameHead::Commit(crc).bytes());
+    bytes[commit_at..commit_at + 8].copy_from_slice(&FrameHeader::Commit(crc).bytes());
     let refused = open(&bytes).err().expect("refused").to_string();
     assert!(refused.contains("version 1 of its format"), "{refused}");
 }

@@ -21,13 +21,13 @@
 //! If the list of tables is damaged, raftlog searches for an older one in the same way.
 
 mod commits;
+mod correct;
 mod directory;
 mod in_use;
-mod limits;
-mod mend;
+mod log_bounds;
 mod names;
 mod old_pages;
-mod reach;
+mod reachable;
 mod unlisted_logs;
 mod unlisted_tables;
 
@@ -48,7 +48,7 @@ use crate::redb::origin::{self, RedbOrigin};
 use crate::redb::pages::Pages;
 use crate::redb::salvage::commits::FoundTables;
 use crate::redb::salvage::old_pages::purged_index_below;
-use crate::redb::salvage::reach::{LeafRun, foreign_checksums, read_run, runs_of_log};
+use crate::redb::salvage::reachable::{LeafRun, foreign_checksums, read_run, runs_of_log};
 use crate::redb::schema::{GroupLog, GroupTables};
 use crate::redb::source::FileLayout;
 use crate::redb::stable;
@@ -109,7 +109,7 @@ impl RedbSalvage {
         let size_bytes = file.size().map_err(io_error("access", path))?;
         let mut bytes = [0; HEADER_BYTES];
         let read = file.read_at(0, &mut bytes).map_err(io_error("read", path))?;
-        let (header, slots) = mend::read_header(bytes.get(..read).unwrap_or_default());
+        let (header, slots) = correct::read_header(bytes.get(..read).unwrap_or_default());
         let commits = header.as_ref().map(commits::commits).unwrap_or_default();
         // If both slots are damaged, the fields next to them cannot be trusted either.
         let geometry = match header.filter(|_| !commits.is_empty()) {
@@ -124,7 +124,7 @@ impl RedbSalvage {
             return RedbSalvage::without_commit(pages, given, lock);
         };
         let mut mended: Vec<Place> = slots.into_iter().map(|at| pages.place(at, 1)).collect();
-        mended.extend(mend::mend(&mut pages, newest)?);
+        mended.extend(correct::mend(&mut pages, newest)?);
         let found = commits::find_tables(&pages, newest, commits.get(1), given)?;
         let has_last_commit = header.as_ref().is_some_and(|header| !may_lack_newest(header));
         let renewed = header.map(|header| header_faults(&header, &pages)).unwrap_or_default();
@@ -392,7 +392,7 @@ impl Search<'_> {
         for table in &self.found.parts {
             let part = GroupLog { table: table.clone(), ..log.clone() };
             for run in runs_of_log(self.pages, &part)?.0 {
-                let missing = run.filter(|index| recovered.known.may_miss(index));
+                let missing = run.filter(|index| recovered.known.may_be_missing(index));
                 missing.into_iter().for_each(|run| newest.add(run));
             }
         }

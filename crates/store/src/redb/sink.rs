@@ -6,9 +6,9 @@
 //! has a temporary name.
 
 mod backend;
-mod classes;
 mod directory;
 mod target_schema;
+mod type_classes;
 mod writer;
 
 pub use directory::RedbDirectorySink;
@@ -177,7 +177,7 @@ impl RedbSink {
         self.check_closed()?;
         let file = self.file.file();
         // The types that the database recorded are unknown to older releases of redb.
-        classes::use_older_types(file).map_err(io_error("write", self.partial.path()))?;
+        type_classes::use_older_types(file).map_err(io_error("write", self.partial.path()))?;
         file.sync().map_err(io_error("sync", self.partial.path()))?;
         file.size().map_err(io_error("access", self.partial.path()))
     }

@@ -9,7 +9,9 @@ use std::sync::Arc;
 use crate::codec::ValueCodec;
 use crate::d_engine::old_state_fault;
 use crate::detect::bytes_at;
-use crate::raft_engine::start::{Applied, LookedUp, TikvDatabase, refusal, wrong_last_entry};
+use crate::raft_engine::startup_checks::{
+    Applied, LookedUp, TikvDatabase, refusal, wrong_last_entry,
+};
 use crate::raft_engine::states::{LocalState, snapshot_of};
 use crate::redb::{describe_group, interpret, record_fault};
 use crate::rocksdb::database::{Database, Row, Rows, sample};

@@ -81,7 +81,7 @@ impl KnownEntries {
     }
 
     /// Whether an entry at `index` may be missing because of damage.
-    pub(crate) fn may_miss(&self, index: LogIndex) -> bool {
+    pub(crate) fn may_be_missing(&self, index: LogIndex) -> bool {
         let after = self.damaged.partition_point(|(from, _)| *from <= index);
         let nearest = after.checked_sub(1).and_then(|at| self.damaged.get(at));
         let is_damaged = nearest.is_some_and(|(_, end)| end.is_none_or(|end| index < end));

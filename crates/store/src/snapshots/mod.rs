@@ -377,7 +377,7 @@ impl Snapshots {
         let count = self.list.len() as u64;
         let faults = self.renamed_directory.iter().chain(&self.faults).cloned().collect();
         let mut checked = Checked { faults, in_view: self.in_view, count, ..Checked::default() };
-        let mut can_be_put_back = false;
+        let mut suggests_fix = false;
         for snapshot in &self.list {
             let mut fault = None;
             if let Some(proof) = &snapshot.proof {
@@ -388,7 +388,7 @@ impl Snapshots {
                 if result.stopped {
                     return Ok(checked);
                 }
-                can_be_put_back |= result.can_be_put_back;
+                suggests_fix |= result.suggests_fix;
                 fault = result.fault;
             }
             if fault.is_none() && checked.newest.is_none() {
@@ -402,7 +402,7 @@ impl Snapshots {
         let broken = checked.faults.iter_mut().find(|fault| fault.code == Code::R109);
         // If no snapshot is valid, add advice to the first fault, unless a fault already suggests a
         // command that restores a snapshot.
-        if let (None, Some(broken), false) = (&checked.newest, broken, can_be_put_back) {
+        if let (None, Some(broken), false) = (&checked.newest, broken, suggests_fix) {
             let file = broken.place.as_ref().map(|place| &*place.file);
             if file.is_some_and(|file| file.ends_with(vault::STATE)) {
                 broken.kind = self.with_advice_for_vault(&broken.kind);
@@ -528,7 +528,7 @@ impl Snapshots {
                 },
             };
             let fault = Some(Fault::new(Code::R109, kind).at(place.clone()));
-            CheckResult { fault, can_be_put_back: is_id_a_name, ..CheckResult::default() }
+            CheckResult { fault, suggests_fix: is_id_a_name, ..CheckResult::default() }
         });
         let state_description = StateDescription {
             id: name.to_owned(),

@@ -42,7 +42,7 @@ pub(super) struct CheckResult {
     /// The damage, if any. Its code is R109.
     pub(super) fault: Option<Fault>,
     /// Whether the fault names a command after which the server finds the snapshot again.
-    pub(super) can_be_put_back: bool,
+    pub(super) suggests_fix: bool,
     /// Whether `progress` stopped the check.
     pub(super) stopped: bool,
 }
@@ -76,7 +76,7 @@ impl StateDescription {
                         quoted_path(&compressed)
                     );
                     return Ok(CheckResult {
-                        can_be_put_back: true,
+                        suggests_fix: true,
                         ..failed(FaultKind::Note { found })
                     });
                 }

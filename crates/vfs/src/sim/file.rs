@@ -5,9 +5,9 @@
 
 use std::sync::Arc;
 
+use super::crash_contents::certain_content;
 use super::disk::{Attributes, CallNo, ChangeNo};
 use super::page::{Content, PAGE_BYTES, Page, PageNo, masked, page_of};
-use super::possible::certain_content;
 use super::profile::Profile;
 use crate::PRIVATE_FILE_MODE;
 

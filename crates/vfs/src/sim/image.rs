@@ -10,13 +10,13 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh3::xxh3_128;
 
-use super::dice::{Dice, Seed};
+use super::crash_contents::{PossibleContents, PossiblePage, Surviving, digest_at};
 use super::disk::{CallNo, ChangeNo, Disk, Ino, NameEvent, Node};
 use super::file::{Event, FileNode};
 use super::names::{KeptNames, Tree, TreeFile};
 use super::page::{Content, Page};
-use super::possible::{PossibleContents, PossiblePage, Surviving, digest_at};
 use super::profile::{Profile, Torn};
+use super::random::{Dice, Seed};
 use super::sample::{Draw, plan_draws, torn_page};
 
 /// Number of an image. For the same disk and [`Tries`] it always means the same image.

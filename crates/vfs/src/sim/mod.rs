@@ -40,7 +40,7 @@
 //! - After a failed sync of a file, the sizes of the file are still pending.
 
 mod clock;
-mod dice;
+mod crash_contents;
 mod disk;
 mod fault;
 mod file;
@@ -48,8 +48,8 @@ mod fs;
 mod image;
 mod names;
 mod page;
-mod possible;
 mod profile;
+mod random;
 mod sample;
 mod trace;
 
@@ -57,10 +57,10 @@ mod trace;
 mod tests;
 
 pub use clock::SimClock;
-pub use dice::{Dice, Seed};
 pub use disk::{CallNo, Disk};
 pub use fault::{Damage, Fault, FaultPlan, ReadNo, Refusal};
 pub use fs::SimFs;
 pub use image::{Choice, Decision, Image, ImageNo, Images, Tries};
 pub use profile::{Profile, Torn};
+pub use random::{Dice, Seed};
 pub use trace::{Moment, Operation, TracedCall};

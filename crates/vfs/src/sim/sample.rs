@@ -1,12 +1,12 @@
 //! Chooses images at random if there are too many to try all of them. An image is a state in which
 //! a power cut may leave the disk: it keeps some of the pending changes, and loses the others.
 
-use super::dice::{Dice, Seed};
+use super::crash_contents::{PossibleContents, PossiblePage, Surviving};
 use super::disk::{CallNo, ChangeNo};
 use super::image::Tries;
 use super::page::{PAGE_BYTES, Page, SECTOR_BYTES, page_of};
-use super::possible::{PossibleContents, PossiblePage, Surviving};
 use super::profile::Torn;
+use super::random::{Dice, Seed};
 
 /// Maximum number of calls that get a [`Draw::Only`] and a [`Draw::Except`] image of their own.
 const ALONE_MAX: usize = 64;

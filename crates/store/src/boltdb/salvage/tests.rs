@@ -98,7 +98,7 @@ fn entries_in_a_page_in_use_need_no_other_proof() {
 fn entries_that_were_compacted_before_the_damage_are_not_searched_for() {
     let mut compacted = recovered(&[(12, 20, 3)], &[(0, Some(12)), (15, Some(16))]);
     compacted.known.forget_damage_before(LogIndex(10));
-    let misses = [9, 10, 11, 15].map(|index| compacted.known.may_miss(LogIndex(index)));
+    let misses = [9, 10, 11, 15].map(|index| compacted.known.may_be_missing(LogIndex(index)));
     assert_eq!(misses, [false, true, true, false], "9 was compacted, and 15 is known");
     compacted.known.forget_damage_before(LogIndex(12));
     assert_eq!(missing(&compacted), (vec![], false, None));
@@ -137,7 +137,7 @@ fn adjacent_damaged_ranges_are_merged() {
     let recovered = recovered(&[], &[(3, Some(4)), (4, Some(5)), (9, Some(12)), (10, None)]);
     let index = LogIndex;
     assert_eq!(recovered.known.damaged, [(index(3), Some(index(5))), (index(9), None)]);
-    let misses = [4, 5, 999].map(|at| recovered.known.may_miss(index(at)));
+    let misses = [4, 5, 999].map(|at| recovered.known.may_be_missing(index(at)));
     assert_eq!(misses, [true, false, true]);
 }
 
@@ -188,7 +188,7 @@ fn the_search_for_wrong_bytes_does_not_read_a_crafted_file_again_and_again() {
     let (bytes, read) = (greedy_pages(600, 0), Arc::new(AtomicU64::new(0)));
     let size_bytes = bytes.len() as u64;
     let file = CountingFile { bytes, read_bytes: Arc::clone(&read) };
-    mend::wrong_bytes(&file, Path::new("raft.db"), (size_bytes, 4096)).expect("searched");
+    correct::wrong_bytes(&file, Path::new("raft.db"), (size_bytes, 4096)).expect("searched");
     let times = read.load(Ordering::Relaxed) / size_bytes;
     assert!(times <= READS_MAX, "the file was read {times} times");
 }

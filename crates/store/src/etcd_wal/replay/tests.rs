@@ -13,7 +13,7 @@ use crate::etcd_wal::log::Log;
 use crate::etcd_wal::scan::scan;
 use crate::etcd_wal::segments::open_segments;
 use crate::etcd_wal::tests::WalBuilder;
-use crate::pieces::Walk;
+use crate::sparse_index::Walk;
 use crate::{RecordStatus, unwatched};
 use raftlog_model::{IndexRange, LogIndex};
 use raftlog_vfs::Fs;
@@ -182,7 +182,7 @@ proptest! {
 }
 
 /// The index of every entry that a reader sees after `start`, with the start of its piece.
-fn pieces_seen_after(replay: &Replay, start: u64) -> Vec<(u64, Spot)> {
+fn pieces_seen_after(replay: &Replay, start: u64) -> Vec<(u64, FilePosition)> {
     let log = replay.entries_after(start, FIRST_SEGMENT);
     let pieces = log.within(IndexRange::ALL);
     pieces
@@ -197,7 +197,7 @@ proptest! {
     ) {
         let mut replay = Replay::default();
         for (at, (first, count)) in written.into_iter().enumerate() {
-            let spot = Spot { file: 0, offset_bytes: at as u64 };
+            let spot = FilePosition { file: 0, offset_bytes: at as u64 };
             let mut piece = Builder::default();
             for index in first..first + count {
                 piece.add(index, spot, 1, EntryFacts { run: None, damage_before: None, joined: 0 });

@@ -12,7 +12,7 @@ use crate::redb::layout::Layout;
 use crate::redb::page::unproven_leaf;
 use crate::redb::pages::{Pages, Visit};
 use crate::redb::salvage::names::{complete_tables, layout_by_contents};
-use crate::redb::salvage::reach::runs_in;
+use crate::redb::salvage::reachable::runs_in;
 use crate::redb::salvage::unlisted_logs::{LogForm, find_logs};
 use crate::redb::salvage::unlisted_tables::{UnlistedTables, best_versions, listed_tables};
 use crate::redb::schema::AssignedTables;

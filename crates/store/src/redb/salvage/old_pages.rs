@@ -13,7 +13,7 @@ use crate::redb::layout::RecordTables;
 use crate::redb::page::{Node, Shape, unproven_leaf};
 use crate::redb::pages::Pages;
 use crate::redb::salvage::commits::tables_in_page;
-use crate::redb::salvage::reach::{checksum_of, runs_in};
+use crate::redb::salvage::reachable::{checksum_of, runs_in};
 use crate::redb::schema::{AssignedTables, GroupLog};
 use crate::redb::stable::state_of_keys;
 use crate::redb::tables::{CONF_PAGE_NAME, LOG_PAGE_NAME, TABLE_TREE, Table};
@@ -129,7 +129,7 @@ pub fn newest_entries(
                 Err(error) => return Err(error),
             };
             for run in runs_in(&leaf, log) {
-                let missing = run.filter(|index| recovered.known.may_miss(index));
+                let missing = run.filter(|index| recovered.known.may_be_missing(index));
                 missing.into_iter().for_each(|run| found.add(run));
             }
         }

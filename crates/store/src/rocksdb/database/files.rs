@@ -119,7 +119,7 @@ impl Files {
     /// The numbers and names of the column families in RocksDB's info logs, including dropped ones.
     /// Such a message contains `Column family [logs] (ID 1)`. A file that cannot be read is
     /// skipped, because the database does not need it.
-    pub fn families_in_messages(&self, fs: &dyn Fs) -> BTreeMap<u32, String> {
+    pub fn families_in_info_logs(&self, fs: &dyn Fs) -> BTreeMap<u32, String> {
         let family = |line: &str| {
             // Both `Column family` and `column family` occur.
             let (name, rest) = line.split_once("olumn family [")?.1.split_once("] (ID ")?;

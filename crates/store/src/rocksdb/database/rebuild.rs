@@ -41,7 +41,7 @@ pub fn rebuild(
             Err(error) => return Err(error),
         }
     }
-    let mut known = files.families_in_messages(fs);
+    let mut known = files.families_in_info_logs(fs);
     let mut families = BTreeMap::<u32, Family>::new();
     let mut faults = Vec::new();
     for (number, path) in &files.tables {

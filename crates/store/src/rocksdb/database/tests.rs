@@ -189,6 +189,6 @@ fn an_unreadable_info_log_is_skipped() {
     }
     let files = Files::list(&fs, Path::new("/")).unwrap();
     fs.set_faults(FaultPlan::new().at_read(ReadNo(0)));
-    assert_eq!(files.families_in_messages(&fs), BTreeMap::from([(2, "logs".to_owned())]));
+    assert_eq!(files.families_in_info_logs(&fs), BTreeMap::from([(2, "logs".to_owned())]));
     assert_eq!(fs.faults_hit(), 1);
 }

@@ -1,6 +1,6 @@
 //! Tests of the simulated disk.
 
 mod histories;
-mod laws;
+mod invariants;
 
 use super::*;

@@ -8,7 +8,7 @@ use redb::{Key, TableDefinition};
 use serde_json::{Value, json};
 
 use crate::support;
-use crate::support::redb_made::openraft_vote;
+use crate::support::redb_builder::openraft_vote;
 use crate::support::{run_json, text};
 
 /// A file to which a test adds tables.

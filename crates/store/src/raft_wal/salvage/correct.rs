@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use crate::bolt::mend_metas;
-use crate::raft_wal::format::{FrameHead, HEADER_BYTES};
+use crate::raft_wal::format::{FrameHeader, HEADER_BYTES};
 use crate::raft_wal::frames::{Batch, Frames, Position};
 use crate::raft_wal::meta::{State, read_meta};
 use crate::salvage::Mended;
@@ -153,8 +153,8 @@ fn wrong_head(frames: &mut Frames<'_>, start: u64) -> Result<Option<(u64, u8)>, 
 /// or of bytes that are not a frame.
 fn heads(bytes: &[u8], first: usize) -> impl Iterator<Item = usize> {
     std::iter::successors(Some(first), |at| {
-        let head = FrameHead::read(bytes.get(*at..)?.first_chunk()?);
-        let continues = matches!(head, FrameHead::Entry(_) | FrameHead::Index(_));
+        let head = FrameHeader::read(bytes.get(*at..)?.first_chunk()?);
+        let continues = matches!(head, FrameHeader::Entry(_) | FrameHeader::Index(_));
         let end = at.checked_add(usize::try_from(head.frame_bytes()).ok()?)?;
         (continues && end < bytes.len()).then_some(end)
     })
@@ -163,8 +163,8 @@ fn heads(bytes: &[u8], first: usize) -> impl Iterator<Item = usize> {
 /// Whether a batch ends with a commit that has the right checksum.
 fn is_sound(bytes: &[u8], first: usize) -> bool {
     let commit_at = heads(bytes, first).last().unwrap_or_default();
-    let head = bytes.get(commit_at..).and_then(|bytes| bytes.first_chunk()).map(FrameHead::read);
+    let head = bytes.get(commit_at..).and_then(|bytes| bytes.first_chunk()).map(FrameHeader::read);
     let covered = bytes.get(..commit_at).unwrap_or_default();
     commit_at > first
-        && matches!(head, Some(FrameHead::Commit(stored)) if stored == crc32c_resumed(0, covered))
+        && matches!(head, Some(FrameHeader::Commit(stored)) if stored == crc32c_resumed(0, covered))
 }

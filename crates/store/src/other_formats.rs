@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::detect::{Content, SEGMENTS_LOOKED_AT, has_bytes_at};
+use crate::detect::{Content, SEGMENTS_PROBED, has_bytes_at};
 use crate::driver::{Driver, FileStart, Opening};
 use crate::salvage::Salvage;
 use crate::{Format, Profile, SinkOptions, Store, StoreError, io_error};
@@ -153,7 +153,7 @@ impl Driver for Unread {
                 path.file_name()
                     .is_some_and(|name| (signature.matches_name)(&name.to_string_lossy()))
             };
-            for path in paths.iter().filter(matches_name).take(SEGMENTS_LOOKED_AT) {
+            for path in paths.iter().filter(matches_name).take(SEGMENTS_PROBED) {
                 if let Some(evidence) = self.evidence(fs, path)? {
                     return Ok(Some(vec![evidence]));
                 }

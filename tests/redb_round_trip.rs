@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::support;
-use crate::support::redb_made::{file_format, openraft_json, write_redb, write_redb_format_2};
+use crate::support::redb_builder::{file_format, openraft_json, write_redb, write_redb_format_2};
 use crate::support::text;
 
 /// Runs the real binary, which must succeed. Returns stdout and stderr.

@@ -126,7 +126,7 @@ fn verify_checks_the_log_in_a_data_directory_packed_with_tar() {
 
 #[test]
 fn packed_files_that_are_too_large_for_the_memory_are_refused_with_the_limit() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let dir = tempfile::tempdir().unwrap();

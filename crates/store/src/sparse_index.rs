@@ -26,7 +26,7 @@ const PIECE_ENTRIES: u16 = 1024;
 
 /// A byte position in the files of a log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Spot {
+pub struct FilePosition {
     /// Position of the file in the list of files.
     pub file: usize,
     /// Offset in the file.
@@ -79,8 +79,8 @@ impl PieceFacts for () {
 
 impl<A: PieceFacts> Piece<A> {
     /// The position at which a reader starts.
-    pub fn spot(&self) -> Spot {
-        Spot { file: self.file as usize, offset_bytes: self.offset_bytes }
+    pub fn spot(&self) -> FilePosition {
+        FilePosition { file: self.file as usize, offset_bytes: self.offset_bytes }
     }
 
     /// Index of the last entry, if the first one has the index `first`.
@@ -137,7 +137,7 @@ impl<A: PieceFacts> Builder<A> {
     pub fn add(
         &mut self,
         index: u64,
-        spot: Spot,
+        spot: FilePosition,
         left_in_record: u64,
         facts: A,
     ) -> Option<(u64, Piece<A>)> {
@@ -169,7 +169,7 @@ impl<A: PieceFacts> Builder<A> {
     }
 
     /// Where the current piece begins.
-    pub fn spot(&self) -> Option<Spot> {
+    pub fn spot(&self) -> Option<FilePosition> {
         self.piece.as_ref().map(|(_, piece)| piece.spot())
     }
 }
@@ -180,7 +180,7 @@ pub struct Hole {
     pub first: u64,
     pub last: u64,
     /// Position of the entry after the hole.
-    pub next: Spot,
+    pub next: FilePosition,
 }
 
 /// The live entries, as pieces by the index of their first entry.
@@ -366,7 +366,7 @@ pub struct Walk<'s, A, R> {
     /// The indexes of the current piece that are still to be read.
     wanted: RangeInclusive<u64>,
     /// Where the reader jumped most recently, and how many entries it has read from there.
-    latest_jump: Option<(Spot, u64)>,
+    latest_jump: Option<(FilePosition, u64)>,
     is_ended: bool,
 }
 

@@ -11,7 +11,7 @@ use raftlog::fastlog::{Batch, FastLog, Options};
 use raftlog::model::{Entry, GroupId, LogIndex, Term};
 
 use crate::support;
-use crate::support::etcd_made::WalBuilder;
+use crate::support::etcd_builder::WalBuilder;
 use crate::support::following::{Following, follow_in_process};
 use crate::support::{raftlog, result_of, succeed, text};
 

@@ -11,7 +11,7 @@ use crate::support;
 use crate::support::codes::{
     COMMIT_PAST_END, DAMAGE, DAMAGED_SNAPSHOT, FALLING_TERM, OTHER_TERM, STATE_MACHINE_DIFFERS,
 };
-use crate::support::etcd_made::{WalBuilder, bytes, write_snap};
+use crate::support::etcd_builder::{WalBuilder, bytes, write_snap};
 use crate::support::{findings, inspect_entries, json, pairs, raftlog, result_of, text};
 
 /// The output of a command that must exit with `code`.

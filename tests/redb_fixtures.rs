@@ -238,7 +238,7 @@ fn stored_values(store: &dyn Store) -> BTreeMap<(GroupId, u64), Vec<u8>> {
 
 #[test]
 fn a_copy_in_either_file_format_has_the_same_values_byte_for_byte() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let step = support::ci_or_deep(4, 1);

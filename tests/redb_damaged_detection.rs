@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 
 use crate::support;
-use crate::support::redb_made::{
+use crate::support::redb_builder::{
     Rows, TextRows, openraft_json, openraft_postcard, openraft_vote, write_redb,
 };
 use crate::support::{run_json, text};
@@ -170,7 +170,7 @@ fn a_group_without_readable_entries_is_still_shown_as_a_group() {
 
 #[test]
 fn one_wrong_bit_in_any_page_is_corrected() {
-    if support::is_left_to_ci() {
+    if support::skip_if_quick() {
         return;
     }
     let dir = tempfile::tempdir().expect("directory");

@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::support;
 use crate::support::codes::UNDECODABLE;
 use crate::support::etcd::varint_of;
-use crate::support::redb_made::{
+use crate::support::redb_builder::{
     Rows, TextRows, openraft_json, openraft_postcard, openraft_vote, write_redb,
 };
 use crate::support::text;
