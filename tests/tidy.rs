@@ -16,7 +16,7 @@ const LEVELS: &[&[&str]] = &[
     &["node"],
     &["backup", "bench", "compare", "dual", "inspect", "migrate", "repair", "runbook", "verify"],
     &["report"],
-    &["cli", "earlier_names"],
+    &["cli", "deprecated"],
 ];
 
 fn root() -> &'static Path {
