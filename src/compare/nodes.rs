@@ -84,7 +84,8 @@ pub struct Cluster {
     pub groups: Vec<GroupVerdict>,
     /// `majority_through` of the only group. Null if there are several groups.
     pub majority_through: Option<LogIndex>,
-    /// The first `impossible` conflict of any group, or else the first conflict.
+    /// The most serious conflict of any group: the first `impossible` one, or else the first
+    /// `forked` one, or else the first one.
     pub conflict: Option<Conflict>,
     /// Fields of entries that were not compared, because the format of some node cannot hold them.
     pub not_comparable: Vec<String>,
@@ -433,7 +434,8 @@ fn compare_logs(
         cluster.majority_through = only.majority_through;
     }
     let conflicts = || cluster.groups.iter().filter_map(|verdict| verdict.conflict.as_ref());
-    let worst = conflicts().find(|one| one.kind == ConflictKind::Impossible);
+    let first_of = |kind: ConflictKind| conflicts().find(|one| one.kind == kind);
+    let worst = first_of(ConflictKind::Impossible).or_else(|| first_of(ConflictKind::Forked));
     cluster.conflict = worst.or_else(|| conflicts().next()).cloned();
     let unreadable = sides.iter().any(|side| side.unreadable);
     let mut findings = Findings::default();

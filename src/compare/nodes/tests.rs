@@ -283,3 +283,20 @@ fn entries_through_a_recorded_commit_index_are_certainly_committed() {
     node.group(&GroupId::Unnamed).0 = LogState { hard, ..LogState::default() };
     assert_eq!(through(&cluster(&[&node, &log(&[(1..=5, 1)])])), [Some(5), Some(5), Some(4)]);
 }
+
+#[test]
+fn two_histories_in_a_later_group_are_reported_before_a_harmless_conflict() {
+    let named = GroupId::named("g");
+    let node = |term: u64| {
+        let mut node = log(&[(1..=3, 1), (4..=4, term)]);
+        let mut committed = node.groups[&GroupId::Unnamed].clone();
+        committed.0.hard.commit = Some(LogIndex(4));
+        node.groups.insert(named.clone(), committed);
+        node
+    };
+    let found = cluster(&[&node(2), &node(3)]);
+    let kinds = found.groups.iter().filter_map(|group| Some(group.conflict.as_ref()?.kind));
+    assert_eq!(kinds.collect::<Vec<_>>(), [ConflictKind::Diverged, ConflictKind::Forked]);
+    let worst = found.conflict.expect("differs");
+    assert_eq!((worst.kind, worst.group), (ConflictKind::Forked, named));
+}
