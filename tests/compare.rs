@@ -956,6 +956,10 @@ fn without_a_majority_the_next_step_may_be_a_recovery() {
     let recover = format!("if the other voters are lost for good: raftlog recover {}\n", text(&n1));
     let (_, _, err) = result_of(&raftlog(["compare", text(&n1)]));
     assert!(err.contains(&recover), "{err}");
+    let (_, _, err) =
+        result_of(&raftlog(["compare", text(&n1), "--unnamed", "--redb-logs-table", "logs"]));
+    let with_flags = format!("{} --unnamed --redb-logs-table logs\n", recover.trim_end());
+    assert!(err.contains(&with_flags), "{err}");
     let (_, _, err) = result_of(&raftlog(["compare", text(&n1), text(&n2)]));
     assert!(!err.contains("raftlog recover"), "{err}");
 }

@@ -99,7 +99,7 @@ fn next_commands(
         Some(conflict) => inspect_commands(conflict, &flags),
         None => {
             let mut next = vec![verify_command(&outcome.cluster, &arguments.nodes, &flags)];
-            next.extend(recover_command(&outcome.cluster, &arguments.nodes, stores));
+            next.extend(recover_command(&outcome.cluster, arguments, stores, &flags));
             next
         }
     };
@@ -182,11 +182,17 @@ fn verify_command(cluster: &Cluster, given: &[PathBuf], flags: &str) -> String {
 
 /// The command for a cluster that lost its majority for good. `None` if a majority was given, or if
 /// raftlog cannot recover the cluster.
-fn recover_command(cluster: &Cluster, given: &[PathBuf], stores: &[OpenedNode]) -> Option<String> {
+fn recover_command(
+    cluster: &Cluster,
+    arguments: &Compare,
+    stores: &[OpenedNode],
+    flags: &str,
+) -> Option<String> {
     let mut products = stores.iter().flatten().filter_map(|opened| opened.description.product());
-    let paths: Vec<String> = given.iter().map(|path| quoted_path(path)).collect();
+    let paths: Vec<String> = arguments.nodes.iter().map(|path| quoted_path(path)).collect();
+    let (paths, group) = (paths.join(" "), group_flag(arguments.group.chosen().as_ref()));
     (lacks_majority(cluster) && products.any(is_supported)).then(|| {
-        format!("if the other voters are lost for good: raftlog recover {}", paths.join(" "))
+        format!("if the other voters are lost for good: raftlog recover {paths}{group}{flags}")
     })
 }
 
