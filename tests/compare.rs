@@ -452,10 +452,10 @@ fn only_voters_elect_and_are_elected() {
 }
 
 #[test]
-fn during_joint_consensus_a_majority_of_each_set_is_enough() {
+fn during_joint_consensus_a_majority_of_each_set_must_be_certain() {
     use redb::ReadableTable;
     let dir = tempfile::tempdir().expect("directory");
-    let node = |name: &str, last: u64| {
+    let node = |name: &str, last: u64, sets: [[u64; 3]; 2]| {
         let path = dir.path().join(format!("{name}.redb"));
         fs::copy(support::redb("redb-real", "real-tatara-full"), &path).expect("copied");
         let database = redb::Database::open(&path).expect("opens");
@@ -466,7 +466,7 @@ fn during_joint_consensus_a_majority_of_each_set_is_enough() {
         let mut entry: Value = serde_json::from_slice(&entry).expect("JSON");
         let nodes = json!({"1": {"addr": "a"}, "2": {"addr": "b"}, "3": {"addr": "c"},
             "4": {"addr": "d"}});
-        let membership = json!({"configs": [[1, 2, 3], [1, 2, 4]], "nodes": nodes});
+        let membership = json!({"configs": sets, "nodes": nodes});
         entry["payload"] = json!({ "Membership": membership });
         table.insert(160, entry.to_string().as_bytes()).expect("inserted");
         table.retain(|index, _| index <= last).expect("cut");
@@ -478,11 +478,23 @@ fn during_joint_consensus_a_majority_of_each_set_is_enough() {
         transaction.commit().expect("committed");
         path
     };
-    let nodes = [node("n1", 200), node("n2", 200), node("n3", 190), node("n4", 190)];
-    let (_, report, shown) = compare(&nodes.each_ref().map(PathBuf::as_path));
-    let group = &report["result"]["groups"][0];
-    assert_eq!((&group["majority"], &group["majority_through"]), (&2.into(), &200.into()));
+    // Nothing says which members these nodes are. `lasts` has the last index of each node.
+    let verdict = |sets: [[u64; 3]; 2], lasts: &[u64]| {
+        let named = |(at, last): (usize, &u64)| node(&format!("n{at}"), *last, sets);
+        let nodes: Vec<PathBuf> = lasts.iter().enumerate().map(named).collect();
+        let (_, report, shown) = compare(&nodes.iter().map(PathBuf::as_path).collect::<Vec<_>>());
+        (report["result"]["groups"][0].clone(), shown)
+    };
+    let overlapping = [[1, 2, 3], [1, 2, 4]];
+    let (_, shown) = verdict(overlapping, &[200, 200, 200, 190]);
     assert!(shown.contains("on a majority (2 of 4 servers): up to 200"), "{shown}");
+    // The two longer logs are a majority if they belong to 1 and 2, but not if to 3 and 4.
+    let (group, shown) = verdict(overlapping, &[200, 200, 190, 190]);
+    let through = json!([group["majority_through"], group["may_be_committed_through"]]);
+    assert_eq!(through, json!([190, 200]), "{shown}");
+    // Two nodes are never a majority of two sets without a common member.
+    let (group, shown) = verdict([[1, 2, 3], [4, 5, 6]], &[200, 200]);
+    assert_eq!(json!([group["majority_through"], group["may_lead"]]), json!([null, []]), "{shown}");
 }
 
 /// Changes the log of `node`, so that n3 is a member without a vote.

@@ -322,21 +322,37 @@ impl Cluster {
         joint.unwrap_or(self.server_count() / 2 + 1)
     }
 
-    /// Whether the nodes that `is_counted` selects are a majority by themselves.
+    /// Whether the nodes that `is_counted` selects are a majority by themselves, whichever members
+    /// the unidentified nodes are.
     pub fn is_majority(&self, is_counted: impl Fn(usize) -> bool) -> bool {
-        self.reaches_majority(&is_counted, self.count_doubtful_voters(&is_counted))
+        let doubtful = self.count_doubtful_voters(&is_counted);
+        self.reaches_majority(&is_counted, doubtful, &|set| self.unidentified_voters_outside(set))
     }
 
     /// Whether the nodes that `is_counted` selects could be a majority together with servers that
     /// were not given.
     pub fn can_be_majority(&self, is_counted: impl Fn(usize) -> bool) -> bool {
         let absent = self.server_count().saturating_sub(self.given_voter_count());
-        self.reaches_majority(&is_counted, self.count_doubtful(&is_counted) + absent)
+        self.reaches_majority(&is_counted, self.count_doubtful(&is_counted) + absent, &|_| 0)
+    }
+
+    /// Number of voters that are not in `set`, and that no given node is known to be. During joint
+    /// consensus, this many unidentified nodes may vote only in the other set.
+    fn unidentified_voters_outside(&self, set: &BTreeSet<&str>) -> usize {
+        let all: BTreeSet<&str> = self.voter_sets().into_iter().flatten().collect();
+        let is_identified = |id: &str| self.nodes.iter().any(|it| it.id.as_deref() == Some(id));
+        all.difference(set).filter(|id| !is_identified(id)).count()
     }
 
     /// Whether the known voters that `is_counted` selects are a majority together with
-    /// `other_count` other voters.
-    fn reaches_majority(&self, is_counted: &dyn Fn(usize) -> bool, other_count: usize) -> bool {
+    /// `other_count` other voters. `outside` says how many of the voters without a known id do not
+    /// count in a set.
+    fn reaches_majority(
+        &self,
+        is_counted: &dyn Fn(usize) -> bool,
+        other_count: usize,
+        outside: &dyn Fn(&BTreeSet<&str>) -> usize,
+    ) -> bool {
         let nodes: Vec<usize> = (0..self.nodes.len())
             .filter(|node| self.is_voter(*node) && is_counted(*node))
             .collect();
@@ -347,10 +363,11 @@ impl Cluster {
         let all: BTreeSet<&str> = sets.iter().flatten().copied().collect();
         // More voters may be given than the membership lists.
         let unlisted = self.server_count() - all.len();
+        let ids: Vec<&str> = nodes.iter().filter_map(|node| self.certain_id(*node)).collect();
+        let unidentified = nodes.len() - ids.len() + other_count;
         sets.iter().all(|set| {
-            let is_in_set =
-                |node: &&usize| self.certain_id(**node).is_none_or(|id| set.contains(id));
-            nodes.iter().filter(is_in_set).count() + other_count > (set.len() + unlisted) / 2
+            let identified = ids.iter().filter(|id| set.contains(*id)).count();
+            identified + unidentified.saturating_sub(outside(set)) > (set.len() + unlisted) / 2
         })
     }
 
