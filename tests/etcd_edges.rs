@@ -506,3 +506,42 @@ fn a_vote_has_the_same_form_as_member_ids() {
         assert!(out.contains("vote 1234 in term 7"), "{out}");
     }
 }
+
+/// Adds an entry of term 1 with a change of members of version 2. Each of `changes` is a type and
+/// a node: 0 adds a voter, 1 removes a member, and 3 makes it a learner.
+fn change_members(log: &mut WalBuilder, index: u64, transition: u64, changes: &[(u64, u64)]) {
+    let single = |(kind, node): &(u64, u64)| bytes(2, &numbers(&[(1, *kind), (2, *node)]));
+    let mut change = numbers(&[(1, transition)]);
+    change.extend(changes.iter().flat_map(single));
+    log.record(2, &[numbers(&[(1, 2), (2, 1), (3, index)]), bytes(4, &change)].concat());
+}
+
+#[test]
+fn old_voters_count_until_the_log_leaves_joint_consensus() {
+    // The transition 0 is automatic, and 2 is explicit. Each step is a transition and its changes.
+    let members_after = |steps: &[(u64, &[(u64, u64)])]| {
+        let mut log = WalBuilder::new();
+        (1..=3).for_each(|node| change_members(&mut log, node, 0, &[(0, node)]));
+        for (index, (transition, changes)) in (4..).zip(steps) {
+            change_members(&mut log, index, *transition, changes);
+        }
+        log.state(1, 1, 3 + steps.len() as u64);
+        let temp = tempfile::tempdir().expect("directory");
+        log.write(temp.path());
+        let (_, report) = run_json(&["inspect", text(temp.path())]);
+        let membership = &report["result"]["groups"][0]["membership"];
+        let servers = membership["servers"].as_array().expect("servers").iter();
+        let voters = servers.filter(|server| server["suffrage"] == "voter");
+        let mut voters: Vec<&str> = voters.filter_map(|server| server["id"].as_str()).collect();
+        voters.sort_unstable();
+        (voters.join(" "), membership["joint"].clone())
+    };
+    let replace: (u64, &[(u64, u64)]) = (0, &[(0, 4), (1, 2), (3, 3)]);
+    let joint = json!([["1", "2", "3"], ["1", "4"]]);
+    assert_eq!(members_after(&[replace]), ("1 2 3 4".to_owned(), joint));
+    assert_eq!(members_after(&[replace, (0, &[])]), ("1 4".to_owned(), json!([])));
+    // A single change enters joint consensus only if its transition asks for that.
+    assert_eq!(members_after(&[(0, &[(1, 3)])]), ("1 2".to_owned(), json!([])));
+    let joint = json!([["1", "2", "3"], ["1", "2"]]);
+    assert_eq!(members_after(&[(2, &[(1, 3)])]), ("1 2 3".to_owned(), joint));
+}

@@ -17,6 +17,8 @@ pub(super) use requests::{hidden_request, request, request_type};
 
 /// The name of the change that ends a joint membership. Its message is empty.
 const LEAVE: &str = "leave-joint";
+/// The name of the transition that uses joint consensus only for several changes at once.
+const AUTO: &str = "auto";
 
 /// Decodes a change of membership of version 1 or 2.
 pub(super) fn conf_change(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> Option<Value> {
@@ -120,7 +122,7 @@ fn decode_changes(dialect: Dialect, payload: &[u8]) -> Result<Option<Value>, NoM
     }
     let transition = match transition {
         0 if list.is_empty() => LEAVE,
-        0 => "auto",
+        0 => AUTO,
         1 => "joint-implicit",
         2 => "joint-explicit",
         _ => return Ok(None),
@@ -130,6 +132,26 @@ fn decode_changes(dialect: Dialect, payload: &[u8]) -> Result<Option<Value>, NoM
         add_context(context, object);
     }
     Ok(Some(decoded))
+}
+
+/// What a change of membership does to joint consensus.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum JointStep {
+    /// The voters before the change keep their vote until a later change leaves joint consensus.
+    Enter,
+    /// Only the new voters remain.
+    Leave,
+}
+
+/// Whether a change enters or leaves joint consensus. `None` if it takes effect in one step, as a
+/// single change does unless its transition asks for joint consensus.
+pub(crate) fn joint_step(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> Option<JointStep> {
+    let decoded = conf_change(dialect, kind, payload)?;
+    match (decoded["transition"].as_str()?, decoded["changes"].as_array()?.len()) {
+        (LEAVE, _) => Some(JointStep::Leave),
+        (AUTO, 1) => None,
+        _ => Some(JointStep::Enter),
+    }
 }
 
 /// Applies a change of membership to `servers`. Returns false if the change cannot be decoded. As

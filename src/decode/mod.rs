@@ -19,6 +19,7 @@ use serde_json::Value;
 
 use crate::model::{Dialect, Entry, EntryKind, Server};
 
+pub(crate) use etcd::{JointStep, joint_step};
 pub use program::{Program, RequestType, request_type};
 
 /// The servers of a cluster, in the order of the entry.

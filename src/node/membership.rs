@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::decode::{self, joint_majority};
+use crate::decode::{self, JointStep, joint_majority};
 use crate::model::{
     Dialect, EntryKind, GroupId, HeadRun, IndexRange, LogId, LogIndex, Server, Suffrage,
 };
@@ -38,6 +38,19 @@ impl Membership {
         (!servers.is_empty()).then_some(Membership { since, servers, joint: Vec::new() })
     }
 
+    /// The membership that changes lead to. During joint consensus, `outgoing` has the old voters.
+    /// They still vote, even if the changes removed them from `servers` or made them learners.
+    fn of_changes(since: LogId, servers: Vec<Server>, outgoing: Vec<Server>) -> Membership {
+        if outgoing.is_empty() {
+            return Membership { since, servers, joint: Vec::new() };
+        }
+        let ids = |all: &[Server]| all.iter().map(|one| one.id.clone()).collect::<Vec<_>>();
+        let joint = vec![ids(&outgoing), ids(&voters(&servers))];
+        let old_ids: BTreeSet<&String> = outgoing.iter().map(|one| &one.id).collect();
+        let others = servers.into_iter().filter(|one| !old_ids.contains(&one.id));
+        Membership { since, servers: outgoing.iter().cloned().chain(others).collect(), joint }
+    }
+
     /// The ids of the voters. There are two sets during joint consensus, and a majority of each
     /// must agree.
     pub fn voter_sets(&self) -> Vec<BTreeSet<&str>> {
@@ -64,6 +77,10 @@ impl Membership {
         decode::same_servers(&self.servers, &other.servers)
             && self.voter_sets() == other.voter_sets()
     }
+}
+
+fn voters(servers: &[Server]) -> Vec<Server> {
+    servers.iter().filter(|server| server.suffrage == Suffrage::Voter).cloned().collect()
 }
 
 /// A log, and how its memberships are encoded.
@@ -142,6 +159,8 @@ impl MembershipEntries {
         };
         let must_apply =
             |index: &&LogIndex| **index > after && commit.is_none_or(|at| **index <= at);
+        // The old voters during joint consensus.
+        let mut outgoing = Vec::new();
         for index in self.changes.iter().filter(must_apply) {
             for located in store.entries(group, IndexRange::single(*index))? {
                 let entry = match located {
@@ -153,12 +172,18 @@ impl MembershipEntries {
                 let apply = |servers: &mut Vec<Server>| {
                     decode::take_change_of(dialect, entry.kind, entry.payload_bytes(), servers)
                 };
+                match decode::joint_step(dialect, entry.kind, entry.payload_bytes()) {
+                    Some(JointStep::Enter) => outgoing = voters(&servers),
+                    Some(JointStep::Leave) => outgoing.clear(),
+                    None => {}
+                }
                 if !apply(&mut servers) {
                     // The change does not decode, so the current membership is not known.
                     return Ok(memberships);
                 }
                 if applied.is_some_and(|applied| entry.index <= applied) {
                     servers.clone_from(&members);
+                    outgoing.clear();
                     // If the database lacks a server that the entry adds, the change was refused.
                     let mut added = Vec::new();
                     apply(&mut added);
@@ -171,7 +196,7 @@ impl MembershipEntries {
             }
         }
         let since = since.filter(|_| !self.has_too_many_changes && !servers.is_empty());
-        memberships.extend(since.map(|since| Membership { since, servers, joint: Vec::new() }));
+        memberships.extend(since.map(|since| Membership::of_changes(since, servers, outgoing)));
         Ok(memberships)
     }
 }
