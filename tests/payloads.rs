@@ -2,9 +2,10 @@
 //! known servers, and `inspect --stats`, which counts these commands by type.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use serde_json::Value;
+use raftlog::model::{Entry, LogIndex, Term};
+use serde_json::{Value, json};
 
 use crate::support;
 use crate::support::bolt::unpack;
@@ -181,4 +182,23 @@ fn statistics_show_what_fills_a_log_and_which_releases_cannot_read_it() {
     let names: Vec<&Value> =
         etcd["by_request"].as_array().expect("rows").iter().map(|row| &row["request"]).collect();
     assert!(names.contains(&&"put".into()) && names.contains(&&"PUT".into()), "{names:?}");
+}
+
+#[test]
+fn a_payload_whose_size_is_a_power_of_two_is_counted_in_the_row_up_to_this_size() {
+    let temp = tempfile::tempdir().expect("directory");
+    let path = write_commands(temp.path(), &[&[0; 128], &[0; 129], &[0; 1024]]);
+    let rows = [(128, 1), (256, 1), (512, 0), (1024, 1)];
+    let rows = rows.map(|(size, entries)| json!({ "up_to_bytes": size, "entries": entries }));
+    assert_eq!(statistics(&path)["size_histogram"], json!(rows));
+}
+
+/// Writes a log of an unknown program with these commands into `dir`, and returns its path.
+fn write_commands(dir: &Path, payloads: &[&[u8]]) -> PathBuf {
+    let command =
+        |(index, payload): (u64, &&[u8])| Entry::command(LogIndex(index), Term(1), payload);
+    let entries: Vec<Entry> = (1..).zip(payloads).map(command).collect();
+    let path = dir.join("log.db");
+    support::stores::write_bolt_entries(&path, &entries, None);
+    path
 }

@@ -1,5 +1,7 @@
 //! The overview of a store, and its statistics.
 
+use std::collections::BTreeMap;
+
 use crate::event::Observer;
 use crate::histogram::Histogram;
 use crate::inspect::view::kind_counts;
@@ -94,13 +96,22 @@ pub fn look(
 #[derive(Default)]
 struct Counts {
     sizes: Histogram,
+    /// Entries by their size, rounded up to a power of two. `sizes` cannot provide this, because
+    /// its buckets hold a power of two together with larger sizes.
+    by_size: BTreeMap<u64, u64>,
     by_kind: [u64; EntryKind::ALL.len()],
     by_term: Vec<TermStats>,
 }
 
 impl Counts {
+    fn add_size(&mut self, bytes: u64) {
+        self.sizes.add(bytes);
+        *self.by_size.entry(bytes.checked_next_power_of_two().unwrap_or(u64::MAX)).or_default() +=
+            1;
+    }
+
     fn add_entry(&mut self, group: &GroupId, head: &EntryHead) {
-        self.sizes.add(head.payload_len_bytes);
+        self.add_size(head.payload_len_bytes);
         let kind = EntryKind::ALL.iter().position(|other| *other == head.kind);
         if let Some(count) = kind.and_then(|kind| self.by_kind.get_mut(kind)) {
             *count += 1;
@@ -138,7 +149,7 @@ impl Counts {
                 max: sizes.max,
                 total: sizes.total,
             },
-            size_histogram: by_power_of_two(sizes),
+            size_histogram: size_histogram(&self.by_size),
             by_term: self.by_term,
             file_bytes: space.file_bytes,
             live_bytes: space.live_bytes,
@@ -149,22 +160,17 @@ impl Counts {
     }
 }
 
-/// Counts entries in buckets whose largest payload sizes are powers of two. Empty buckets between
-/// the first and the last one are included.
-fn by_power_of_two(sizes: &Histogram) -> Vec<SizeBucket> {
+/// The rows for [`Counts::by_size`]. Empty buckets between the first and the last one are included.
+fn size_histogram(by_size: &BTreeMap<u64, u64>) -> Vec<SizeBucket> {
     let mut rows: Vec<SizeBucket> = Vec::new();
-    for (largest, entries) in sizes.buckets() {
-        let up_to_bytes = largest.checked_next_power_of_two().unwrap_or(u64::MAX);
+    for (&up_to_bytes, &entries) in by_size {
         while let Some(last) = rows.last()
             && last.up_to_bytes < up_to_bytes / 2
         {
             let next = last.up_to_bytes * 2;
             rows.push(SizeBucket { up_to_bytes: next, entries: 0 });
         }
-        match rows.last_mut() {
-            Some(last) if last.up_to_bytes == up_to_bytes => last.entries += entries,
-            _ => rows.push(SizeBucket { up_to_bytes, entries }),
-        }
+        rows.push(SizeBucket { up_to_bytes, entries });
     }
     rows
 }
@@ -175,11 +181,13 @@ mod tests {
 
     #[test]
     fn the_histogram_includes_empty_buckets_between_others() {
-        let mut sizes = Histogram::default();
-        assert_eq!(by_power_of_two(&sizes), []);
-        [0, 1, 2, 3, 4, 100, 100].into_iter().for_each(|size| sizes.add(size));
-        let rows: Vec<(u64, u64)> =
-            by_power_of_two(&sizes).iter().map(|row| (row.up_to_bytes, row.entries)).collect();
+        let mut counts = Counts::default();
+        assert_eq!(size_histogram(&counts.by_size), []);
+        [0, 1, 2, 3, 4, 100, 100].into_iter().for_each(|size| counts.add_size(size));
+        let rows: Vec<(u64, u64)> = size_histogram(&counts.by_size)
+            .iter()
+            .map(|row| (row.up_to_bytes, row.entries))
+            .collect();
         assert_eq!(rows, [(1, 2), (2, 1), (4, 2), (8, 0), (16, 0), (32, 0), (64, 0), (128, 2)]);
     }
 }
