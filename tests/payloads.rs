@@ -202,3 +202,12 @@ fn write_commands(dir: &Path, payloads: &[&[u8]]) -> PathBuf {
     support::stores::write_bolt_entries(&path, &entries, None);
     path
 }
+
+#[test]
+fn json_with_a_message_and_a_body_keeps_all_its_fields() {
+    let temp = tempfile::tempdir().expect("directory");
+    let path = write_commands(temp.path(), &[br#"{"message":"hi","body":"x","user":"a"}"#]);
+    let shown =
+        support::succeed(&["inspect", support::text(&path), "--entries", "--payload", "readable"]);
+    assert!(shown.contains(r#""user":"a""#), "{shown}");
+}

@@ -339,7 +339,7 @@ fn payload_text(payload: &PayloadView) -> String {
         Data::Decoded(value) => {
             let decoder = payload.decoder.map_or(String::new(), |decoder| format!("{decoder} "));
             // JSON has already escaped line breaks.
-            decoder + &words::harmless(&decoded_text(value))
+            decoder + &words::harmless(&decoded_text(payload.decoder, value))
         }
     });
     let extensions_hex = payload.extensions_hex.as_ref().and_then(Option::as_ref);
@@ -358,9 +358,9 @@ fn payload_text(payload: &PayloadView) -> String {
 
 /// Decoded contents as JSON. Consul and Nomad write every field of every struct, so empty ones are
 /// left out.
-fn decoded_text(value: &Value) -> String {
-    match (value["message"].as_str(), value.get("body")) {
-        (Some(message), Some(body)) => {
+fn decoded_text(decoder: Option<&str>, value: &Value) -> String {
+    match (decoder, value["message"].as_str(), value.get("body")) {
+        (Some("consul" | "nomad"), Some(message), Some(body)) => {
             let mut body = body.clone();
             remove_empty(&mut body);
             format!("{message} {body}")
