@@ -545,3 +545,18 @@ fn old_voters_count_until_the_log_leaves_joint_consensus() {
     let joint = json!([["1", "2", "3"], ["1", "2"]]);
     assert_eq!(members_after(&[(2, &[(1, 3)])]), ("1 2 3".to_owned(), joint));
 }
+
+#[test]
+fn a_vote_is_not_for_the_member_whose_hexadecimal_id_has_its_decimal_digits() {
+    let report_on_vote = |vote: u64| {
+        let mut log = WalBuilder::new();
+        change_members(&mut log, 1, 0, &[(0, 0x16)]);
+        log.state(1, vote, 1);
+        let temp = tempfile::tempdir().expect("directory");
+        log.write(temp.path());
+        verify(temp.path()).2
+    };
+    let report = report_on_vote(16);
+    assert!(report.contains("its last vote went to 10, which is not a member"), "{report}");
+    assert!(!report_on_vote(0x16).contains("its last vote went to"));
+}

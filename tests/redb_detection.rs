@@ -351,3 +351,20 @@ fn both_sets_of_voters_are_shown_during_joint_consensus() {
     let rule = "joint consensus: a majority of 1, 2, 3 and a majority of 3, 4 must agree";
     assert!(text.contains(rule), "{text}");
 }
+
+#[test]
+fn a_vote_is_not_for_the_member_whose_decimal_id_has_its_hexadecimal_digits() {
+    let report_on_vote = |node: u64| {
+        let dir = tempfile::tempdir().expect("directory");
+        let path = dir.path().join("log.redb");
+        let mut rows = openraft_json(5);
+        let id = r#"{"leader_id":{"term":3,"node_id":1},"index":6}"#;
+        let members = r#"{"Membership":{"configs":[[1,10]],"nodes":{}}}"#;
+        rows.push((6, format!(r#"{{"log_id":{id},"payload":{members}}}"#).into_bytes()));
+        write_redb(&path, &[("log", rows)], &[("meta", vec![("vote", openraft_vote(4, node))])]);
+        run(&["verify", "--json", text(&path)]).1
+    };
+    let report = report_on_vote(16);
+    assert!(report.contains("its last vote went to 16, which is not a member"), "{report}");
+    assert!(!report_on_vote(10).contains("its last vote went to"));
+}

@@ -190,11 +190,13 @@ impl Cluster {
             true => unidentified_count.saturating_sub(member_count),
             false => 0,
         };
+        // A log without a membership does not show how ids are written, and does not object.
+        let has_hex_ids = logs().all(Log::has_hex_ids);
         let later_candidacy = |id: Option<&String>, log: Option<&Log>| {
             let (id, term) = (id?, log?.state.hard.term?);
             let server = membership.as_ref()?.servers.iter().find(|server| server.id == *id)?;
             let votes = logs().filter_map(|other| other.state.hard.vote.as_ref());
-            let votes_for_node = votes.filter(|vote| is_vote_for(vote, server));
+            let votes_for_node = votes.filter(|vote| is_vote_for(vote, server, has_hex_ids));
             votes_for_node.filter_map(|vote| vote.term).max().filter(|voted| *voted > term)
         };
         let is_term_known = logs().any(|log| log.state.hard.term.is_some());

@@ -3,7 +3,7 @@
 //! on hashicorp/raft, and a server reads it at its next start.
 
 use crate::model::{Code, Fault, FaultKind, GroupId, Server, Severity};
-use crate::node::identity::{candidate_names, is_vote_for};
+use crate::node::identity::{candidate_name, is_vote_for};
 use crate::node::{Evidence, Identity, Log, Membership, Node, Recovery};
 use crate::store::{Product, Snapshots, rejoin};
 
@@ -72,8 +72,9 @@ fn not_a_member(node: &Node, members: &Membership) -> Option<Fault> {
 /// The finding that the node voted for a server that is not a member.
 fn vote_for_nonmember(log: &Log, members: &Membership) -> Option<Fault> {
     let vote = log.state.hard.vote.as_ref()?;
-    let [name, _] = candidate_names(vote)?;
-    let is_member = members.servers.iter().any(|server| is_vote_for(vote, server));
+    let has_hex_ids = log.has_hex_ids();
+    let name = candidate_name(vote, has_hex_ids)?;
+    let is_member = members.servers.iter().any(|server| is_vote_for(vote, server, has_hex_ids));
     let message = format!("its last vote went to {name}, which is not a member");
     let fault = membership_fault(message, one_of(&members.servers), &name);
     (!is_member).then(|| fault.as_severity(Severity::Info))

@@ -97,7 +97,8 @@ fn infer_identity(logs: &[Log], dir_names: &[&str]) -> Option<Identity> {
     let all: Vec<&Server> = servers.iter().chain(earlier).collect();
     let named = |name: &&str| all.iter().find(|server| server.id == **name).copied();
     let vote = log.state.hard.vote.as_ref();
-    let got_vote = |server: &Server| vote.is_some_and(|vote| is_vote_for(vote, server));
+    let got_vote =
+        |server: &Server| vote.is_some_and(|vote| is_vote_for(vote, server, log.has_hex_ids()));
     // The log records the members only up to its last entry. If the vote is from a later term, more
     // members may have joined in between.
     let knows_members_at_vote =
@@ -122,22 +123,21 @@ fn infer_identity(logs: &[Log], dir_names: &[&str]) -> Option<Identity> {
     Some(Identity { why: format!("node {id}: {why}"), id, evidence })
 }
 
-/// Two spellings of the id or address of a vote's candidate: a numeric id is given in hexadecimal
-/// and in decimal, because memberships use either. `None` for a vote without a candidate.
-pub(super) fn candidate_names(vote: &Vote) -> Option<[String; 2]> {
+/// The id or address of a vote's candidate, as the memberships write it: a numeric id in
+/// hexadecimal if they [have such ids](Log::has_hex_ids), and otherwise in decimal. `None` for a
+/// vote without a candidate.
+pub(super) fn candidate_name(vote: &Vote, has_hex_ids: bool) -> Option<String> {
     match vote.candidate.as_ref()? {
         Candidate::Id(0) => None,
-        Candidate::Id(id) => Some([format!("{id:x}"), id.to_string()]),
+        Candidate::Id(id) if has_hex_ids => Some(format!("{id:x}")),
+        Candidate::Id(id) => Some(id.to_string()),
         Candidate::Bytes(bytes) if bytes.is_empty() => None,
-        Candidate::Bytes(bytes) => {
-            let name = std::str::from_utf8(bytes).ok()?.to_owned();
-            Some([name.clone(), name])
-        }
+        Candidate::Bytes(bytes) => std::str::from_utf8(bytes).ok().map(str::to_owned),
     }
 }
 
 /// Whether a vote went to this server.
-pub(super) fn is_vote_for(vote: &Vote, server: &Server) -> bool {
-    let Some(names) = candidate_names(vote) else { return false };
-    [&server.id, &server.address].into_iter().any(|name| names.contains(name))
+pub(super) fn is_vote_for(vote: &Vote, server: &Server, has_hex_ids: bool) -> bool {
+    candidate_name(vote, has_hex_ids)
+        .is_some_and(|name| name == server.id || name == server.address)
 }

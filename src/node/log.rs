@@ -75,6 +75,16 @@ impl Log {
         proven.into_iter().flatten().max().filter(|index| index.0 >= min)
     }
 
+    /// Whether numeric ids of members are in hexadecimal, as those from changes of members and from
+    /// the snapshots of etcd and Dgraph are. They are in decimal in entries with a whole
+    /// membership, and in the regions of TiKV, where an address names a store.
+    pub(super) fn has_hex_ids(&self) -> bool {
+        let mut counts = EntryKind::ALL.into_iter().zip(self.by_kind);
+        let mut servers = self.membership.iter().flat_map(|membership| &membership.servers);
+        !counts.any(|(kind, count)| kind == EntryKind::Configuration && count > 0)
+            && !servers.any(|server| server.address.starts_with("store "))
+    }
+
     /// Indexes that are neither in the log nor in its snapshot, although the log has later entries.
     /// Unlike [`Log::holes`], gaps exclude holes that the snapshot covers completely, and include
     /// missing entries before the first one.
