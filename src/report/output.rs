@@ -1,5 +1,5 @@
-//! The writer to standard output. It buffers, flushes when a stream pauses, and stops quietly when
-//! the reader has closed the pipe.
+//! The writer to standard output. It buffers, flushes a slow stream regularly, and stops quietly
+//! when the reader has closed the pipe.
 
 use std::io::{self, Write};
 use std::ops::ControlFlow;
@@ -10,9 +10,9 @@ use std::time::Duration;
 /// The buffer is written out when it has this size.
 const BUFFER_BYTES: usize = 64 * 1024;
 
-/// The flusher is a thread that writes out the buffer when a stream pauses. It checks the buffer
-/// once in this interval, so it flushes after a pause of one to two intervals.
-const CHECK_INTERVAL: Duration = Duration::from_millis(50);
+/// The flusher is a thread that writes out the buffer once in this interval, so that the lines of a
+/// slow stream appear long before they fill the buffer.
+const FLUSH_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Why nothing more can be written.
 #[derive(Debug)]
@@ -34,8 +34,6 @@ struct State {
     buffer: Vec<u8>,
     sink: Box<dyn Write + Send>,
     stopped: Option<Stopped>,
-    /// How often something was added to the buffer.
-    appends: u64,
 }
 
 impl Output {
@@ -48,11 +46,11 @@ impl Output {
     pub fn to(sink: Box<dyn Write + Send>) -> Output {
         // The last text before the buffer is written out may exceed `BUFFER_BYTES`.
         let buffer = Vec::with_capacity(BUFFER_BYTES + 4096);
-        let state = State { buffer, sink, stopped: None, appends: 0 };
+        let state = State { buffer, sink, stopped: None };
         Output { state: Arc::new(Mutex::new(state)), flusher: None }
     }
 
-    /// Starts a thread that flushes the buffer at most 100 ms after the last write.
+    /// Starts a thread that flushes the buffer about 50 ms after a write, at the latest.
     ///
     /// # Errors
     /// When no thread can be started.
@@ -70,7 +68,6 @@ impl Output {
         let mut state = lock(&self.state);
         if state.stopped.is_none() {
             fill(&mut state.buffer);
-            state.appends += 1;
             if state.buffer.len() >= BUFFER_BYTES {
                 state.write_out();
             }
@@ -124,7 +121,7 @@ impl Write for Pipe {
         }
     }
 
-    /// The output flushes by itself when it is full or idle.
+    /// The output flushes by itself when it is full, or after a short time.
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }
@@ -135,13 +132,11 @@ fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
 }
 
 fn flush_until_ended(state: &Mutex<State>, ended: &Receiver<()>) {
-    let mut known_appends = 0;
-    while ended.recv_timeout(CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+    while ended.recv_timeout(FLUSH_INTERVAL) == Err(RecvTimeoutError::Timeout) {
         let mut state = lock(state);
-        if state.appends == known_appends && !state.buffer.is_empty() {
+        if !state.buffer.is_empty() {
             state.write_out();
         }
-        known_appends = state.appends;
     }
 }
 
@@ -203,6 +198,20 @@ mod tests {
         assert!(output.write("first\n").is_continue());
         let written = receiver.recv_timeout(Duration::from_secs(20)).expect("flushed when idle");
         assert_eq!(written, b"first\n");
+        assert!(output.finish().is_ok());
+    }
+
+    #[test]
+    fn written_text_appears_even_if_more_keeps_arriving() {
+        let (sender, receiver) = channel();
+        let mut output = Output::to(Box::new(TestSink(None, sender)));
+        output.flush_when_idle().expect("a thread");
+        // These bytes never fill the buffer, so only the flusher can write them out.
+        let has_appeared = (0..BUFFER_BYTES / 4).any(|_| {
+            assert!(output.write("x").is_continue());
+            receiver.recv_timeout(Duration::from_millis(1)).is_ok()
+        });
+        assert!(has_appeared);
         assert!(output.finish().is_ok());
     }
 
