@@ -1,6 +1,8 @@
 //! Shows the result of `compare` as text: how far the logs of a cluster's nodes agree, who can be
 //! elected, and what happens to each log when the cluster starts.
 
+use std::collections::BTreeSet;
+
 use crate::compare::nodes::{
     Cluster, Conflict, ConflictKind, GroupVerdict, NodeView, WhyNot, WhyNotKind,
 };
@@ -295,7 +297,8 @@ fn unknown_member_reason(node: &NodeView) -> Option<&str> {
 fn uncertain_members(nodes: &[&NodeView]) -> String {
     let mut reasons: Vec<&str> =
         nodes.iter().filter_map(|node| unknown_member_reason(node)).collect();
-    reasons.dedup();
+    let mut seen = BTreeSet::new();
+    reasons.retain(|reason| seen.insert(*reason));
     let line = |reason: &str| {
         let paths = nodes.iter().filter(|node| unknown_member_reason(node) == Some(reason));
         let paths: Vec<String> = paths.map(|node| words::harmless(&node.path)).collect();
@@ -402,5 +405,21 @@ fn conflict_text(conflict: &Conflict, paint: Paint) -> String {
             paint.bad("CONFLICT"),
             a.term
         ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_reason_why_a_member_is_unknown_is_printed_once() {
+        let node = |(path, reason): (&str, &str)| NodeView {
+            path: path.to_owned(),
+            why_not: Some(WhyNot { kind: WhyNotKind::UnknownMember, reason: reason.to_owned() }),
+            ..NodeView::default()
+        };
+        let nodes = [("n1", "B"), ("n2", "A"), ("n3", "B")].map(node);
+        assert_eq!(uncertain_members(&nodes.each_ref()), "n1, n3: B\nn2: A\n");
     }
 }
