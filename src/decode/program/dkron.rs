@@ -229,12 +229,11 @@ mod tests {
                 "last_success": null, "unknown_fields": [127],
             } })
         );
-        for len in 2..job.len() {
-            // If the cut is between two fields, the fields before it are shown.
-            if let Some(cut) = command(&job[..len]) {
-                assert_eq!(cut["command"], "SetJob");
-            }
-        }
+        // If the cut is between two fields, the fields before it are shown. Any other cut is
+        // refused. Each pair is such a length and the number of fields in the JSON.
+        let between_fields = [(1, 0), (5, 1), (7, 2), (25, 3), (29, 4), (33, 4), (42, 5), (45, 6)];
+        let shown = |len: usize| Some((len, command(&job[..len])?["job"].as_object()?.len()));
+        assert_eq!((0..job.len()).filter_map(shown).collect::<Vec<_>>(), between_fields);
     }
 
     #[test]
