@@ -727,7 +727,7 @@ fn without_an_api_a_server_is_healthy_if_it_locks_its_log() {
     };
     let (code, _, err) = run(&["health"]);
     assert_eq!(code, 1, "{err}");
-    assert!(err.contains("n1 is not well after 1 s"), "{err}");
+    assert!(err.contains("n1 is not healthy after 1 s"), "{err}");
     let locked = NODES.map(|node| {
         let options = fs::File::options().read(true).write(true).open(cluster.log(node));
         let file = options.expect("log");
@@ -819,6 +819,26 @@ fn a_server_is_healthy_if_its_api_names_a_leader_and_it_has_applied_its_log() {
         let (code, _, err) = cluster.run(name, &["start", "health"], &variables);
         assert_eq!(code, i32::from(!is_healthy), "{answer}: {err}");
     }
+}
+
+#[test]
+fn the_script_says_what_to_do_if_dkron_lists_no_jobs() {
+    let cluster = Cluster::dkron();
+    let address = api("[]");
+    let run = |step: &str, health: &str| {
+        let variables = ["ADDRESS_1", "ADDRESS_2", "ADDRESS_3"].map(|name| (name, &*address));
+        cluster.run("dkron-fastlog", &[step], &[&variables[..], &[("HEALTH", health)]].concat())
+    };
+    // With this lock, n1 seems to run, so `plan` checks its health.
+    let log = fs::File::options().write(true).open(cluster.log("n1")).expect("log");
+    rustix::fs::flock(&log, rustix::fs::FlockOperation::LockExclusive).expect("locked");
+    let advice = "If the cluster has no jobs, set HEALTH";
+    for step in ["plan", "health"] {
+        let (code, _, err) = run(step, "");
+        assert!(code == 1 && err.contains(advice), "{step}: {err}");
+    }
+    let (code, _, err) = run("health", "false");
+    assert!(code == 1 && !err.contains(advice), "{err}");
 }
 
 #[test]
