@@ -106,3 +106,14 @@ fn a_compressed_log_is_not_called_an_empty_directory() {
     let (code, out, err) = result_of(&raftlog(["verify", text(&path)]));
     assert!(code == 1 && out.contains("other files, but no log"), "{code} {out}{err}");
 }
+
+#[test]
+fn other_files_do_not_hide_a_snapshot() {
+    let dir = tempfile::tempdir().expect("directory");
+    let path = unpacked("d-engine", "node-file", dir.path());
+    for number in 0..1_030 {
+        fs::write(path.join(format!("snapshots/old-{number}")), "").expect("written");
+    }
+    let (_, report) = run_json(&["inspect", text(&path)]);
+    assert_eq!(report["result"]["groups"][0]["snapshot"]["index"], 100, "{report:#}");
+}

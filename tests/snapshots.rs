@@ -287,3 +287,18 @@ fn a_backup_includes_the_snapshots_and_their_findings() {
         fs::read(restored.join(older)).expect("state")
     );
 }
+
+/// hashicorp/raft never removes unfinished snapshots, and their names may sort first.
+#[test]
+fn the_newest_snapshot_is_found_among_very_many() {
+    let temp = tempfile::tempdir().expect("directory");
+    let dir = data_dir(&temp.path().join("data"), &range(9_001..=9_005, 2), Some((2, 9_000)));
+    for index in 1..=1_030 {
+        let unfinished = dir.join(format!("raft/snapshots/1-{index}-1.tmp"));
+        fs::create_dir(unfinished).expect("directory");
+        write_snapshot(&dir.join("raft"), (1, index), &["n1"]);
+    }
+    let (code, said) = run_json(&["verify", text(&dir)]);
+    assert_eq!(code, 3, "{:?}", findings(&said));
+    assert!(findings(&said).iter().all(|(code, _)| code == LEFTOVER), "{said}");
+}

@@ -50,7 +50,7 @@ const META: &str = "meta.json";
 const STATE: &str = "state.bin";
 /// Suffix of an unfinished snapshot's name.
 const UNFINISHED_SUFFIX: &str = ".tmp";
-/// Maximum number of snapshots that are read. Servers keep two or three.
+/// Maximum number of snapshots that are checked, the newest ones. Servers keep two or three.
 const SNAPSHOTS_MAX: usize = 1024;
 /// Maximum number of bytes that are read from a `meta.json` or `peers.json`. The JSON of a larger
 /// file is cut off, and therefore invalid.
@@ -231,8 +231,6 @@ impl Snapshots {
         if found.in_view && found.list.is_empty() && found.faults.is_empty() {
             found.renamed_directory = renamed_directory(found.fs.as_ref(), &found.dir);
         }
-        let order = |one: &Snapshot| (one.term, one.index, one.id.clone());
-        found.list.sort_by_key(|one| std::cmp::Reverse(order(one)));
         found.faults.extend(found.recovery().cloned());
         Ok(Some(found))
     }
@@ -277,7 +275,7 @@ impl Snapshots {
             return Ok(None);
         }
         let mut list = Vec::new();
-        for path in fs.list(&dir).map_err(io_error("list", &dir))?.into_iter().take(SNAPSHOTS_MAX) {
+        for path in fs.list(&dir).map_err(io_error("list", &dir))? {
             let id = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
             let numbers = id.strip_prefix("snapshot-").and_then(|id| id.strip_suffix(".tar.gz"));
             let numbers = numbers.and_then(|numbers| {
@@ -296,6 +294,7 @@ impl Snapshots {
             });
         }
         list.sort_by_key(|one| std::cmp::Reverse((one.term, one.index)));
+        list.truncate(SNAPSHOTS_MAX);
         Ok((!list.is_empty()).then(|| Snapshots {
             fs: Arc::clone(fs),
             dir,
@@ -457,7 +456,7 @@ impl Snapshots {
     fn read_snapshots(&mut self) -> Result<(), StoreError> {
         let fs = Arc::clone(&self.fs);
         let names = fs.list(&self.dir).map_err(io_error("list", &self.dir))?;
-        for path in names.into_iter().take(SNAPSHOTS_MAX) {
+        for path in names {
             let metadata = fs.symlink_metadata(&path).map_err(io_error("access", &path))?;
             if metadata.kind != FileKind::Dir {
                 continue;
@@ -469,11 +468,20 @@ impl Snapshots {
                 continue;
             }
             match self.read_snapshot(&path, &name)? {
-                Ok(snapshot) => self.list.push(snapshot),
+                Ok(snapshot) => self.insert(snapshot),
                 Err(fault) => self.faults.push(*fault),
             }
         }
         Ok(())
+    }
+
+    /// Adds a snapshot at its place in the order of hashicorp/raft. If there are too many, drops
+    /// the oldest one: a server only tries the newest few.
+    fn insert(&mut self, new: Snapshot) {
+        let order = (new.term, new.index, &new.id);
+        let at = self.list.partition_point(|one| (one.term, one.index, &one.id) > order);
+        self.list.insert(at, new);
+        self.list.truncate(SNAPSHOTS_MAX);
     }
 
     /// Reads the description of the snapshot in the directory `path`, whose last part is `name`.
