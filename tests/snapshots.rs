@@ -302,3 +302,26 @@ fn the_newest_snapshot_is_found_among_very_many() {
     assert_eq!(code, 3, "{:?}", findings(&said));
     assert!(findings(&said).iter().all(|(code, _)| code == LEFTOVER), "{said}");
 }
+
+#[test]
+fn a_description_that_hashicorp_raft_accepts_is_not_ignored() {
+    let temp = tempfile::tempdir().expect("directory");
+    let dir = data_dir(&temp.path().join("data"), &range(11..=15, 2), None);
+    write_snapshot(&dir.join("raft"), (2, 10), &["n1", "n2"]);
+    let path = dir.join("raft/snapshots/2-10-1795250426362/meta.json");
+    let written = fs::read_to_string(&path).expect("text");
+    let with_suffrage =
+        |code: &str| written.replace(r#"0,"ID":"n2""#, &format!(r#"{code},"ID":"n2""#));
+    for (bytes, has_nonvoter) in [
+        ([written.as_bytes(), b"x"].concat(), false),
+        ([b"{\"Unknown\":\"\xff\",", &written.as_bytes()[1..]].concat(), false),
+        (with_suffrage("4").into_bytes(), true),
+        (with_suffrage("-1").into_bytes(), true),
+    ] {
+        fs::write(&path, bytes).expect("written");
+        let (code, said) = run_json(&["verify", text(&dir)]);
+        assert_eq!((code, findings(&said)), (0, vec![]), "{said}");
+        let (_, shown, _) = result_of(&raftlog(["inspect", text(&dir)]));
+        assert_eq!(shown.contains("n2:8300 nonvoter"), has_nonvoter, "{shown}");
+    }
+}

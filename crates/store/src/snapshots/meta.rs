@@ -13,7 +13,8 @@
 //! ```
 //!
 //! hashicorp/raft uses the JSON decoder of Go, and this module follows it: the case of names does
-//! not matter, unknown fields are ignored, and missing numbers are zero.
+//! not matter, unknown fields and everything after the object are ignored, missing numbers are
+//! zero, and bytes that are not UTF-8 become U+FFFD.
 
 use data_encoding::BASE64;
 use serde_json::{Map, Value};
@@ -48,8 +49,9 @@ pub struct Meta {
 /// # Errors
 /// The reason why hashicorp/raft would ignore the snapshot.
 pub fn read(bytes: &[u8]) -> Result<Meta, String> {
-    let object: Map<String, Value> =
-        serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
+    let text = String::from_utf8_lossy(bytes);
+    let first = serde_json::Deserializer::from_str(&text).into_iter::<Map<String, Value>>().next();
+    let object = first.ok_or("it is empty")?.map_err(|error| error.to_string())?;
     let fields = Fields::of(object);
     let version = fields.number("version")?;
     if version > VERSION_MAX {
@@ -107,9 +109,13 @@ fn servers_in_configuration(fields: &Fields) -> Result<Vec<Server>, String> {
 fn server(value: &Value) -> Result<Server, String> {
     let Value::Object(object) = value else { return Err("a server is not an object".to_owned()) };
     let fields = Fields::of(object.clone());
-    let code = fields.number("suffrage")?;
-    let unknown = || format!("a server has the unknown suffrage {code}");
-    let suffrage = Suffrage::of_code(code).ok_or_else(unknown)?;
+    let code = match fields.get("suffrage") {
+        None | Some(Value::Null) => 0,
+        Some(value) => value.as_i64().ok_or("suffrage is not an integer")?,
+    };
+    // hashicorp/raft accepts any integer, and only the code of a voter gives a vote.
+    let known = u64::try_from(code).ok().and_then(Suffrage::of_code);
+    let suffrage = known.unwrap_or(Suffrage::Nonvoter);
     let (id, address) = (fields.text("id")?.to_owned(), fields.text("address")?.to_owned());
     Ok(Server { id, address, suffrage })
 }
@@ -209,7 +215,7 @@ mod tests {
             ("\"Index\":20", "\"Index\":-1", "index is not a number"),
             ("\"Index\":20", "\"Index\":\"20\"", "index is not a number"),
             ("mV3Ju98ZOfo=", "m", "CRC is not base64"),
-            ("\"Suffrage\":1", "\"Suffrage\":9", "suffrage 9"),
+            ("\"Suffrage\":1", "\"Suffrage\":1.5", "suffrage is not an integer"),
             ("\"ID\":\"n1\"", "\"ID\":1", "id is not text"),
             ("{\"Version\"", "{\"Version", "expected"),
         ] {
