@@ -325,3 +325,15 @@ fn a_description_that_hashicorp_raft_accepts_is_not_ignored() {
         assert_eq!(shown.contains("n2:8300 nonvoter"), has_nonvoter, "{shown}");
     }
 }
+
+#[test]
+fn a_server_takes_changed_names_from_a_peers_json_that_is_not_utf_8() {
+    let temp = tempfile::tempdir().expect("directory");
+    let dir = data_dir(&temp.path().join("data"), &range(11..=15, 2), Some((2, 10)));
+    let peers = b"[{\"id\":\"n1\",\"address\":\"m\xfcnchen:8300\"}]";
+    fs::write(dir.join("raft/peers.json"), peers).expect("written");
+    let (code, said) = run_json(&["verify", text(&dir)]);
+    assert_eq!((code, findings(&said)), (3, pairs(&[(UNKNOWN_MEMBERS, "warning")])), "{said}");
+    let message = said["findings"][0]["message"].as_str().expect("words");
+    assert!(message.contains("takes its membership") && message.contains("not UTF-8"), "{message}");
+}

@@ -88,12 +88,26 @@ pub(super) fn recovery_beside(
                      {voters}), applies the whole log and replaces it by a snapshot",
                     servers.len()
                 );
-                (found, Severity::Info, servers)
+                match replaced_bytes_warning(&servers) {
+                    Some(warning) => (format!("{found}. {warning}"), Severity::Warning, servers),
+                    None => (found, Severity::Info, servers),
+                }
             }
         }
     };
     let fault = note(Code::R110, found).at(place).as_severity(severity);
     Ok(Some(Recovery { fault, servers, is_refused }))
+}
+
+/// The warning for the first server whose id or address had bytes that are not UTF-8.
+fn replaced_bytes_warning(servers: &[Server]) -> Option<String> {
+    let is_changed = |text: &str| text.contains(char::REPLACEMENT_CHARACTER);
+    let changed = servers.iter().find(|one| is_changed(&one.id) || is_changed(&one.address))?;
+    Some(format!(
+        "The id or address of {} contains bytes that are not UTF-8. The server replaces them, and \
+         starts with a wrong name: save the file as plain UTF-8 first",
+        changed.id
+    ))
 }
 
 /// Parses the servers in a `peers.json` according to the `rules` of a server. The error says why
@@ -122,12 +136,6 @@ fn read(bytes: &[u8], rules: &PeersFile) -> Result<Vec<Server>, String> {
         }
         if !ids.insert(&server.id) || !addresses.insert(&server.address) {
             return Err(format!("{} or {} is in the list twice", server.id, server.address));
-        }
-        if server.id.contains('\u{fffd}') || server.address.contains('\u{fffd}') {
-            return Err(format!(
-                "the id or address of {} contains bytes that are not UTF-8",
-                server.id
-            ));
         }
     }
     if !servers.iter().any(|server| server.suffrage == Suffrage::Voter) {
@@ -188,7 +196,8 @@ mod tests {
             assert!(why.contains(words), "{text}: {why}");
         }
         assert!(read(b"\xff\xfe[\0\"\0", &LENIENT).is_err_and(|why| why.contains("UTF-16")));
-        assert!(read(b"[\"m\xfcnchen:1\"]", &LENIENT).is_err_and(|why| why.contains("not UTF-8")));
+        let replaced = read(b"[\"m\xfcnchen:1\"]", &LENIENT).expect("Go replaces the byte");
+        assert_eq!(replaced[0].id, "m\u{fffd}nchen:1");
     }
 
     #[test]
