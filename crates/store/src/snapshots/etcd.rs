@@ -14,6 +14,7 @@
 //! a file whose checksum is zero or whose data is missing. This module reads the data in chunks, so
 //! memory use does not depend on its size.
 
+use std::collections::BTreeSet;
 use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -331,7 +332,9 @@ pub fn members(conf_state: &[u8]) -> Vec<Server> {
             _ => {}
         }
     }
-    outgoing.retain(|id| !voters.contains(id));
+    // A damaged file may list very many ids.
+    let known: BTreeSet<u64> = voters.iter().copied().collect();
+    outgoing.retain(|id| !known.contains(id));
     let server = |suffrage| {
         move |id: &u64| Server { id: format!("{id:x}"), address: String::new(), suffrage }
     };
@@ -439,5 +442,17 @@ mod tests {
         assert_eq!(ids(&single), expected);
         let packed = [0x0a, 2, 1, 3, 0x12, 1, 2, 0x1a, 2, 0xac, 2];
         assert_eq!(ids(&packed), expected);
+    }
+
+    #[test]
+    fn very_many_members_do_not_slow_down_the_reader() {
+        let count = 500_000;
+        let mut conf_state = Vec::new();
+        for (tag, id) in [(0x0a, 1), (0x1a, 2)] {
+            conf_state.push(tag);
+            raftlog_model::bytes::put_varint(&mut conf_state, count as u64);
+            conf_state.extend(vec![id; count]);
+        }
+        assert_eq!(members(&conf_state).len(), 2 * count);
     }
 }
