@@ -574,3 +574,36 @@ fn a_database_with_blob_files_is_unsupported_and_not_damaged() {
     let said = verified(&unpack(("blobs", "blobs"), dir.path()), 15);
     assert!(said.contains("blob files") && !said.contains("R119"), "{said}");
 }
+
+/// A CRC-32C as RocksDB stores it.
+fn masked_crc(bytes: &[u8]) -> [u8; 4] {
+    crc32c::crc32c(bytes).rotate_right(15).wrapping_add(0xa282_ead8).to_le_bytes()
+}
+
+/// Appends a record to a small write-ahead log or MANIFEST.
+fn append_record(path: &Path, contents: &[u8]) {
+    let covered = [&[1], contents].concat();
+    let len = u16::try_from(contents.len()).expect("a small record").to_le_bytes();
+    let before = fs::read(path).expect("read");
+    fs::write(path, [&before[..], &masked_crc(&covered), &len, &covered].concat())
+        .expect("written");
+}
+
+/// Appends a write batch with one operation to the bundled write-ahead log in `dir`.
+fn append_batch(dir: &Path, operation: &[u8]) {
+    let batch = [&1_000u64.to_le_bytes()[..], &1u32.to_le_bytes(), operation].concat();
+    append_record(&dir.join("000004.log"), &batch);
+}
+
+#[test]
+fn an_unknown_operation_with_a_valid_checksum_is_unsupported_and_not_damage() {
+    // A wide column with its key and value, and the mark that begins a two-phase commit.
+    for operation in [&[22, 1, b'k', 1, b'v'][..], &[9]] {
+        let dir = tempfile::tempdir().expect("directory");
+        let log = unpack(JRAFT, dir.path());
+        append_batch(&log, operation);
+        let said = verified(&log, 15);
+        assert!(said.contains(&format!("type {}", operation[0])), "{said}");
+        assert!(said.contains("000004.log") && said.contains("byte 7373"), "{said}");
+    }
+}

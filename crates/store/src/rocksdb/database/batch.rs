@@ -40,11 +40,25 @@ pub struct Operation<'b> {
     pub value_at: usize,
 }
 
+/// Why the operations of a batch cannot be read.
+#[derive(Debug)]
+pub enum Unreadable {
+    Damage(FaultKind),
+    /// An operation of this type, such as a wide column or a mark of a two-phase commit.
+    UnknownOperation(u8),
+}
+
+impl<Damage: Into<FaultKind>> From<Damage> for Unreadable {
+    fn from(damage: Damage) -> Unreadable {
+        Unreadable::Damage(damage.into())
+    }
+}
+
 /// Parses the operations of a batch, in order.
 ///
 /// # Errors
 /// Describes the damage, or the operation that raftlog cannot read.
-pub fn operations(record: &[u8]) -> Result<Vec<Operation<'_>>, FaultKind> {
+pub fn operations(record: &[u8]) -> Result<Vec<Operation<'_>>, Unreadable> {
     let mut cursor = Cursor::new(record, 0);
     let first = cursor.u64_le("sequence number of a write batch")?;
     let count = cursor.u32_le("count of a write batch")?;
@@ -70,13 +84,7 @@ pub fn operations(record: &[u8]) -> Result<Vec<Operation<'_>>, FaultKind> {
             }
             // `kTypeNoop`, a placeholder that transactions write.
             13 => continue,
-            other => {
-                return Err(FaultKind::Field {
-                    what: "operation in a write batch",
-                    expected: "a put or a deletion".to_owned(),
-                    found: format!("of type {other}"),
-                });
-            }
+            other => return Err(Unreadable::UnknownOperation(other)),
         }
         let family = match has_family {
             true => cursor.varint("column family", Overlong::Accept)?,
@@ -99,6 +107,8 @@ pub fn operations(record: &[u8]) -> Result<Vec<Operation<'_>>, FaultKind> {
     let (expected, found) = (u64::from(count), operations.len() as u64);
     match expected == found {
         true => Ok(operations),
-        false => Err(FaultKind::Count { what: "operations of a write batch", expected, found }),
+        false => {
+            Err(FaultKind::Count { what: "operations of a write batch", expected, found }.into())
+        }
     }
 }

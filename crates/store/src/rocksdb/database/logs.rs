@@ -7,10 +7,11 @@ use std::ops::Bound;
 use std::path::Path;
 
 use crate::StoreError;
-use crate::rocksdb::database::batch::{Kind, Operation, operations};
+use crate::rocksdb::database::batch::{Kind, Operation, Unreadable, operations};
 use crate::rocksdb::database::ranges::Deletion;
 use crate::rocksdb::database::records::{BLOCK_BYTES, Ending, Records, Stop};
 use crate::rocksdb::database::row::{LoggedValue, StoredValue, Version};
+use crate::rocksdb::database::unsupported;
 use crate::window::Source;
 use raftlog_model::{FaultKind, IoError, SharedBytes};
 use raftlog_vfs::Fs;
@@ -117,7 +118,13 @@ impl Log {
         while let Some(record) = records.next()? {
             let found = match operations(&record.bytes) {
                 Ok(found) => found,
-                Err(kind) => {
+                // The checksum of the record is valid, so RocksDB wrote this operation.
+                Err(Unreadable::UnknownOperation(code)) => {
+                    let place = source.place(record.offset_bytes, 0);
+                    let (what, expected) = ("operation in a write batch", "a put or a deletion");
+                    return Err(unsupported(&place, what, expected, &format!("type {code}")));
+                }
+                Err(Unreadable::Damage(kind)) => {
                     let len = source.size_bytes.saturating_sub(record.offset_bytes);
                     let place = source.place(record.offset_bytes, len);
                     damage = Some(Ending::Damaged(Stop { place, kind }));

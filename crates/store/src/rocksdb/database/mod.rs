@@ -426,6 +426,21 @@ fn size_fault(table: &Table) -> Option<Fault> {
     (expected != found).then(|| Fault::new(Code::R119, kind).at(place))
 }
 
+/// The error for a feature that raftlog cannot read, in bytes with a valid checksum.
+fn unsupported(place: &Place, what: &str, expected: &str, found: &str) -> StoreError {
+    StoreError::Unsupported {
+        path: place.file.to_path_buf(),
+        what: format!(
+            "unsupported {what} at byte {}: expected {expected}, found {found}",
+            place.offset_bytes
+        ),
+        way_out:
+            "the checksum is valid, so this is no sign of damage. Read this database with the \
+                  program that wrote it"
+                .to_owned(),
+    }
+}
+
 fn unsupported_key_order(dir: &Path, family: &Family) -> StoreError {
     StoreError::Unsupported {
         path: dir.to_owned(),
