@@ -607,3 +607,62 @@ fn an_unknown_operation_with_a_valid_checksum_is_unsupported_and_not_damage() {
         assert!(said.contains("000004.log") && said.contains("byte 7373"), "{said}");
     }
 }
+
+/// Size of the footer of a table.
+const FOOTER_BYTES: usize = 53;
+
+/// Replaces the footer of a table with CRC-32C checksums. `start` follows the type of checksum.
+fn replace_footer(table: &mut [u8], start: &[u8], version: u8) -> usize {
+    let at = table.len() - FOOTER_BYTES;
+    table[at + 1..at + 41].fill(0);
+    table[at + 1..][..start.len()].copy_from_slice(start);
+    table[at + 41] = version;
+    at
+}
+
+#[test]
+fn a_table_with_an_unknown_feature_is_damaged_only_if_its_checksum_is_wrong() {
+    // Each change returns the offset of the checksum that covers it.
+    type Change = fn(&mut [u8]) -> usize;
+    let changes: [(&str, Change); 3] = [
+        ("found zlib", |table| {
+            let ends_block = |at: &usize| table[*at..][..4] == masked_crc(&table[..*at]);
+            let end = (1..table.len() - 4).find(ends_block).expect("the first block");
+            table[end - 1] = 2;
+            let crc = masked_crc(&table[..end]);
+            table[end..][..4].copy_from_slice(&crc);
+            end
+        }),
+        ("found a dictionary", |table| {
+            // A meta index with one row and one restart point, and its type of compression.
+            let restarts = [0, 0, 0, 0, 1, 0, 0, 0];
+            let block = [&[0, 24, 2], &b"rocksdb.compression_dict"[..], &[0, 0], &restarts, &[0]];
+            let block = block.concat();
+            table[..block.len() + 4].copy_from_slice(&[&block[..], &masked_crc(&block)].concat());
+            replace_footer(table, &[0, u8::try_from(block.len() - 1).expect("small")], 2);
+            block.len()
+        }),
+        ("found 7", |table| {
+            let at = replace_footer(table, &[0x3e, 0, 0x7a, 0], 7);
+            let crc = masked_crc(&table[at..]);
+            table[at + 5..][..4].copy_from_slice(&crc);
+            at + 5
+        }),
+    ];
+    for (words, change) in changes {
+        let dir = tempfile::tempdir().expect("directory");
+        let path = unpack(TIKV, dir.path());
+        let file = path.join("000009.sst");
+        let mut table = fs::read(&file).expect("read");
+        let checksum_at = change(&mut table);
+        fs::write(&file, &table).expect("written");
+        let said = verified(&path, 15);
+        assert!(said.contains(words) && said.contains("000009.sst"), "{said}");
+        let archive = dir.path().join("backup.tar.gz");
+        let (_, out, err) = result_of(&raftlog(["backup", text(&path), text(&archive)]));
+        assert!(archive.exists(), "{words}: {out}{err}");
+        table[checksum_at] ^= 1;
+        fs::write(&file, &table).expect("written");
+        assert!(verified(&path, 1).contains("R119"), "{words}");
+    }
+}

@@ -76,6 +76,21 @@ impl TikvDatabase {
     /// When its files cannot be read. Damage is not an error but listed in
     /// [`TikvDatabase::faults`].
     pub fn read(fs: &Arc<dyn Fs>, dir: &Path) -> Result<TikvDatabase, StoreError> {
+        match TikvDatabase::read_rows(fs, dir) {
+            // The log can be read without this database.
+            Err(StoreError::Unsupported { path, what, .. }) => {
+                let found = format!(
+                    "{}: {what}. So it is not known whether TiKV starts on every region",
+                    path.display()
+                );
+                let faults = vec![note(Code::R128, found)];
+                Ok(TikvDatabase { faults, ..TikvDatabase::default() })
+            }
+            read => read,
+        }
+    }
+
+    fn read_rows(fs: &Arc<dyn Fs>, dir: &Path) -> Result<TikvDatabase, StoreError> {
         let mut database = TikvDatabase::default();
         if fs.metadata(&dir.join(CURRENT)).is_err() {
             return Ok(database);
@@ -90,14 +105,6 @@ impl TikvDatabase {
             Ok(opened) => opened,
             Err(StoreError::Fault(fault)) => {
                 database.faults.push(*fault);
-                return Ok(database);
-            }
-            Err(StoreError::Unsupported { path, what, .. }) => {
-                let found = format!(
-                    "{}: {what}. So it is not known whether TiKV starts on every region",
-                    path.display()
-                );
-                database.faults.push(note(Code::R128, found));
                 return Ok(database);
             }
             Err(error) => return Err(error),

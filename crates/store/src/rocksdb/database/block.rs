@@ -6,6 +6,7 @@ use std::ops::Range;
 
 use crate::StoreError;
 use crate::rocksdb::database::checksum::{Checksum, low};
+use crate::rocksdb::database::unsupported;
 use crate::window::Source;
 use raftlog_model::bytes::{Cursor, Overlong, u32_at};
 use raftlog_model::{Code, Fault, FaultKind, IoError, Place, SharedBytes};
@@ -58,6 +59,22 @@ impl BlockChecksums {
             context => sum.wrapping_add(context ^ low(offset).wrapping_add(low(offset >> 32))),
         }
     }
+
+    /// The error for a feature that raftlog cannot read, in bytes whose checksum was verified. In a
+    /// table without checksums, these bytes may just as well be damage.
+    pub fn unknown_feature(
+        self,
+        place: Place,
+        what: &'static str,
+        expected: &str,
+        found: &str,
+    ) -> StoreError {
+        if self.checksum != Checksum::None {
+            return unsupported(&place, what, expected, found);
+        }
+        let (expected, found) = (expected.to_owned(), found.to_owned());
+        Fault::new(Code::R119, FaultKind::Field { what, expected, found }).at(place).into()
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -71,7 +88,8 @@ impl Block {
     /// Reads the block at `handle`.
     ///
     /// # Errors
-    /// `Fault` (R119) for a damaged block, `Io` when the file cannot be read.
+    /// `Fault` (R119) for a damaged block, `Unsupported` for another compression method, `Io` when
+    /// the file cannot be read.
     pub fn read(
         source: &Source,
         checksums: BlockChecksums,
@@ -101,6 +119,10 @@ impl Block {
             return Err(wrong(FaultKind::Checksum { what, expected, found }));
         }
         let compression = bytes.pop().unwrap_or(0);
+        if let Some(name) = unsupported_method(compression) {
+            let (what, expected) = ("compression of a block", "none, Snappy, LZ4 or Zstandard");
+            return Err(checksums.unknown_feature(place, what, expected, name));
+        }
         let is_uncompressed = compression == 0;
         let bytes =
             if is_uncompressed { bytes } else { decompress(compression, &bytes).map_err(wrong)? };
@@ -116,6 +138,17 @@ impl Block {
             place.len_bytes = range.len() as u64;
         }
         place
+    }
+}
+
+/// The name of the compression method with this number, if raftlog cannot read it.
+fn unsupported_method(compression: u8) -> Option<&'static str> {
+    match compression {
+        0 | 1 | 4 | 5 | 7 => None,
+        2 => Some("zlib"),
+        3 => Some("bzip2"),
+        6 => Some("xpress"),
+        _ => Some("a method that RocksDB 10 does not name"),
     }
 }
 
@@ -138,20 +171,6 @@ fn decompress(compression: u8, packed: &[u8]) -> Result<Vec<u8>, FaultKind> {
         check_len(len as u64, RATIO_MAX)?;
         let unpacked = snap::raw::Decoder::new().decompress_vec(packed);
         return unpacked.map_err(|error| invalid(error.to_string()));
-    }
-    let unsupported = match compression {
-        4 | 5 | 7 => None,
-        2 => Some("zlib"),
-        3 => Some("bzip2"),
-        6 => Some("xpress"),
-        _ => Some("a method that RocksDB 10 does not name"),
-    };
-    if let Some(name) = unsupported {
-        return Err(FaultKind::Field {
-            what: "compression of a block",
-            expected: "none, Snappy, LZ4 or Zstandard".to_owned(),
-            found: name.to_owned(),
-        });
     }
     let mut cursor = Cursor::new(packed, 0);
     let len = cursor.varint("length of an unpacked block", Overlong::Accept)?;

@@ -47,7 +47,12 @@ pub fn sample(fs: &dyn Fs, dir: &Path) -> Result<Sample, StoreError> {
             let Ok((table, _)) = Table::open(fs, files.table(file.number), file) else { continue };
             let mut rows = TableRows::new(fs, &table, &[])?;
             for _ in 0..ROWS_MAX {
-                let Some(found) = rows.next()? else { break };
+                let found = match rows.next() {
+                    // Other rows may show the layout. Opening the database then names the feature.
+                    Err(StoreError::Unsupported { .. }) => None,
+                    found => found?,
+                };
+                let Some(found) = found else { break };
                 let Found::Version(version) = found else { continue };
                 let StoredValue::InTable { buffer, range, .. } = version.stored else { continue };
                 if version.kind == Kind::Put {

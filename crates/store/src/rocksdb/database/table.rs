@@ -55,8 +55,8 @@ impl Table {
     /// Opens the table at `path`, and returns the key ranges that it deletes.
     ///
     /// # Errors
-    /// `Fault` (R119) if the metadata of the table is damaged or unsupported, `Io` if the file
-    /// cannot be read.
+    /// `Fault` (R119) if the metadata of the table is damaged, `Unsupported` for a feature that
+    /// raftlog cannot read, `Io` if the file cannot be read.
     pub fn open(
         fs: &dyn Fs,
         path: PathBuf,
@@ -70,6 +70,10 @@ impl Table {
         let place = source.place(at, read as u64);
         let wrong = |kind| StoreError::from(Fault::new(Code::R119, kind).at(place.clone()));
         let footer = Footer::read(footer.get(..read).unwrap_or_default(), at).map_err(wrong)?;
+        if !VERSIONS.contains(&footer.version) {
+            let (what, found) = ("format version of a table", footer.version.to_string());
+            return Err(footer.checksums.unknown_feature(place, what, "2 to 6", &found));
+        }
         let mut table = Table {
             file: file.clone(),
             path,
@@ -100,11 +104,9 @@ impl Table {
                 b"rocksdb.properties" => table.read_properties(&source, handle)?,
                 b"rocksdb.range_del" => deletions = table.read_deleted_ranges(&source, handle)?,
                 b"rocksdb.compression_dict" => {
-                    return Err(wrong(FaultKind::Field {
-                        what: "compression of a table",
-                        expected: "without a dictionary".to_owned(),
-                        found: "with a dictionary".to_owned(),
-                    }));
+                    let (place, what) = (handle.place(&source), "compression of a table");
+                    let (expected, found) = ("no dictionary", "a dictionary");
+                    return Err(table.checksums.unknown_feature(place, what, expected, found));
                 }
                 _ => {}
             }
@@ -225,6 +227,7 @@ fn split_key(key: &[u8]) -> Option<(&[u8], u64, Kind)> {
 }
 
 struct Footer {
+    version: u32,
     checksums: BlockChecksums,
     meta: Handle,
     index: Handle,
@@ -247,7 +250,9 @@ impl Footer {
             return Err(invalid("magic number of a table", expected, format!("{magic:016x}")));
         }
         let version = u32_at(bytes, FOOTER_BYTES - 12).unwrap_or(0);
-        if !VERSIONS.contains(&version) {
+        // From version 6 on, a footer has a checksum. It tells a newer version from damage.
+        let may_be_newer = version > *VERSIONS.end() && u32_at(bytes, 1) == Some(FOOTER_MARK);
+        if !VERSIONS.contains(&version) && !may_be_newer {
             return Err(invalid("format version of a table", "2 to 6", version.to_string()));
         }
         let mut cursor = Cursor::new(bytes, 0);
@@ -257,7 +262,7 @@ impl Footer {
         if version < 6 {
             let checksums = BlockChecksums { checksum, context: 0 };
             let (meta, index) = (Handle::read(&mut cursor)?, Handle::read(&mut cursor)?);
-            return Ok(Footer { checksums, meta, index });
+            return Ok(Footer { version, checksums, meta, index });
         }
         let mark = cursor.u32_le("mark of a footer")?;
         if mark != FOOTER_MARK {
@@ -284,7 +289,8 @@ impl Footer {
         let too_long =
             FaultKind::Bounds { what: "length of the meta index", value: len_bytes, limit };
         let offset_bytes = offset.checked_sub(len_with_trailer).ok_or(too_long)?;
-        Ok(Footer { checksums, meta: Handle { offset_bytes, len_bytes }, index: Handle::default() })
+        let meta = Handle { offset_bytes, len_bytes };
+        Ok(Footer { version, checksums, meta, index: Handle::default() })
     }
 }
 
