@@ -666,3 +666,27 @@ fn a_table_with_an_unknown_feature_is_damaged_only_if_its_checksum_is_wrong() {
         assert!(verified(&path, 1).contains("R119"), "{words}");
     }
 }
+
+/// The OPTIONS file of a copy still names the directory in which the original has its logs.
+#[test]
+fn a_copy_without_its_write_ahead_log_is_not_called_sound() {
+    let dir = tempfile::tempdir().expect("directory");
+    let [original, copy] = ["original", "copy"].map(|name| unpack(JRAFT, &dir.path().join(name)));
+    let options = copy.join("OPTIONS-000007");
+    let written = fs::read_to_string(&options).expect("options");
+    let set_log_dir = |dir: &Path| {
+        let changed = format!("[DBOptions]\n  wal_dir={}", text(dir));
+        fs::write(&options, written.replace("[DBOptions]", &changed)).expect("written");
+    };
+    set_log_dir(&original);
+    verified(&copy, 0);
+    let log_dir = dir.path().join("wal");
+    fs::create_dir(&log_dir).expect("directory");
+    fs::rename(copy.join("000004.log"), log_dir.join("000004.log")).expect("moved");
+    let said = verified(&copy, 1);
+    assert!(said.contains("R116") && said.contains(text(&original)), "{said}");
+    // A directory of their own may be where the server keeps its logs.
+    set_log_dir(&log_dir);
+    let said = verified(&copy, 3);
+    assert!(said.contains("70 entries") && said.contains(text(&log_dir)), "{said}");
+}

@@ -30,12 +30,22 @@ pub struct Files {
     pub manifests: BTreeMap<u64, PathBuf>,
     /// The newest OPTIONS file.
     options: Option<PathBuf>,
-    /// The directory of the logs according to the OPTIONS file, if no log was found.
-    pub empty_log_dir: Option<PathBuf>,
+    /// The directory of the logs according to the OPTIONS file, if `dir` has no log.
+    pub log_dir: Option<LogDir>,
     /// Files that belong to the database.
     pub live: Vec<StoreFile>,
     /// Files that the next start of the server removes.
     pub leftovers: Vec<StoreFile>,
+}
+
+/// A directory for logs outside the database.
+pub enum LogDir {
+    /// Its logs were listed.
+    Used(PathBuf),
+    /// It is missing, or has no log.
+    Empty(PathBuf),
+    /// It holds another database. The OPTIONS file of a copy still names the original.
+    OtherDatabase(PathBuf),
 }
 
 /// The number in the name of a table or log.
@@ -77,9 +87,8 @@ impl Files {
             live.push(StoreFile { path, size_bytes: found.size_bytes });
         }
         let options = options.map(|(_, path)| path);
-        let (empty_log_dir, leftovers, dir) = (None, Vec::new(), dir.to_owned());
-        let mut files =
-            Files { dir, logs, tables, manifests, options, empty_log_dir, live, leftovers };
+        let (log_dir, leftovers, dir) = (None, Vec::new(), dir.to_owned());
+        let mut files = Files { dir, logs, tables, manifests, options, log_dir, live, leftovers };
         if files.logs.is_empty() {
             files.read_log_dir(fs)?;
         }
@@ -99,14 +108,21 @@ impl Files {
         let dir = options.lines().find_map(|line| line.trim().strip_prefix("wal_dir="));
         let dir = dir.filter(|dir| !dir.is_empty()).map(PathBuf::from);
         let Some(dir) = dir.filter(|dir| *dir != self.dir) else { return Ok(()) };
-        for path in fs.list(&dir).unwrap_or_default() {
+        let names = fs.list(&dir).unwrap_or_default();
+        let has_log = names.iter().any(|path| number_in_name(path, &["log"]).is_some());
+        if has_log && names.iter().any(|path| path.ends_with(CURRENT)) {
+            self.log_dir = Some(LogDir::OtherDatabase(dir));
+            return Ok(());
+        }
+        for path in names {
             let Ok(found) = fs.metadata(&path) else { continue };
             if let (Some(number), FileKind::File) = (number_in_name(&path, &["log"]), found.kind) {
                 self.live.push(StoreFile { path: path.clone(), size_bytes: found.size_bytes });
                 self.logs.insert(number, path);
             }
         }
-        self.empty_log_dir = self.logs.is_empty().then_some(dir);
+        self.log_dir =
+            Some(if self.logs.is_empty() { LogDir::Empty(dir) } else { LogDir::Used(dir) });
         Ok(())
     }
 

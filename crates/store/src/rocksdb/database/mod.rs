@@ -30,14 +30,14 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 
-use self::files::Files;
+use self::files::{Files, LogDir};
 use self::logs::{Log, LoggedRows};
 use self::manifest::{Family, Manifest, TableFile};
 use self::ranges::DeletedRanges;
 use self::records::{Ending, Stop};
 use self::row::LostRange;
 use self::table::Table;
-use crate::{StoreError, StoreFile, broken};
+use crate::{StoreError, StoreFile, broken, note};
 use raftlog_model::{Code, Fault, FaultKind, Place, Severity};
 use raftlog_vfs::Fs;
 
@@ -136,6 +136,8 @@ impl Database {
         is_refused |= is_refused_for_logs;
         if logs.is_empty() && !requested.is_empty() {
             faults.push(missing_logs_fault(&manifest, &files));
+        } else if let Some(LogDir::Used(log_dir)) = &files.log_dir {
+            faults.push(logs_elsewhere_fault(dir, log_dir));
         }
         let mut families = BTreeMap::new();
         for (id, family, prefix) in requested {
@@ -368,31 +370,49 @@ fn missing_writes_fault(logs: &[Log], manifest: &Manifest) -> Option<Fault> {
 /// The fault for a database without a write-ahead log. RocksDB always keeps one.
 fn missing_logs_fault(manifest: &Manifest, files: &Files) -> Fault {
     let has_tables = manifest.families.values().any(|family| !family.tables.is_empty());
-    let found = match (&files.empty_log_dir, has_tables) {
-        (Some(dir), _) => format!(
+    let named_dir = files.log_dir.as_ref().filter(|dir| !matches!(dir, LogDir::Used(_)));
+    let found = match (named_dir, has_tables) {
+        (Some(LogDir::OtherDatabase(dir)), _) => format!(
+            "the write-ahead log is missing: the OPTIONS file says that it is in {}, but that is \
+             another database, probably the original of this copy. The newest entries are \
+             missing: copy the directory again, with its *.log files",
+            dir.display()
+        ),
+        (Some(LogDir::Empty(dir)), _) => format!(
             "the write-ahead log is missing: the OPTIONS file says that it is in {}, but no \
              log is there. The newest entries are missing",
             dir.display()
         ),
-        (None, true) => {
+        (_, true) => {
             "no write-ahead log (*.log) beside the tables. In a checkpoint that is usual; \
              otherwise the newest entries are missing"
                 .to_owned()
         }
-        (None, false) => "no write-ahead log (*.log) and no table: all entries are missing. If \
-                          the files are on another disk, mount it before the server starts. If \
-                          somebody deleted the .log files, restore them from a copy: they contain \
-                          the entries, not messages"
+        (_, false) => "no write-ahead log (*.log) and no table: all entries are missing. If the \
+                       files are on another disk, mount it before the server starts. If somebody \
+                       deleted the .log files, restore them from a copy: they contain the entries, \
+                       not messages"
             .to_owned(),
     };
     let expected = "a write-ahead log".to_owned();
-    let severity = if has_tables && files.empty_log_dir.is_none() {
-        Severity::Warning
-    } else {
-        Severity::Error
-    };
+    let severity =
+        if has_tables && named_dir.is_none() { Severity::Warning } else { Severity::Error };
     let place = Place { file: Arc::clone(&manifest.path), offset_bytes: 0, len_bytes: 0 };
     Fault::new(Code::R116, FaultKind::Rule { expected, found }).as_severity(severity).at(place)
+}
+
+/// The warning for a database in `dir` whose logs were read from `log_dir`. A copy of `dir` alone
+/// looks complete for as long as the logs of the original exist.
+fn logs_elsewhere_fault(dir: &Path, log_dir: &Path) -> Fault {
+    let found = format!(
+        "the newest entries are not in {}: raftlog read the write-ahead logs in {}, which the \
+         OPTIONS file names, and cannot check that they belong to this database. A copy or backup \
+         needs both directories",
+        dir.display(),
+        log_dir.display()
+    );
+    let place = Place { file: Arc::from(log_dir), offset_bytes: 0, len_bytes: 0 };
+    note(Code::R128, found).at(place).as_severity(Severity::Warning)
 }
 
 /// Opens a table and returns the ranges of keys that it deletes.
