@@ -690,3 +690,16 @@ fn a_copy_without_its_write_ahead_log_is_not_called_sound() {
     let said = verified(&copy, 3);
     assert!(said.contains("70 entries") && said.contains(text(&log_dir)), "{said}");
 }
+
+/// SOFAJRaft saves the first index at once, and deletes the rows below it later.
+#[test]
+fn rows_below_the_first_index_are_no_entries_even_if_no_other_row_is_left() {
+    let dir = tempfile::tempdir().expect("directory");
+    let log = unpack(JRAFT, dir.path());
+    // A put in column family 1.
+    let put = [&[5, 1, 18], &b"meta/firstLogIndex"[..], &[8], &71u64.to_be_bytes()];
+    append_batch(&log, &put.concat());
+    let store = opened(&log).store;
+    assert_eq!(store.state(&GroupId::Unnamed).expect("a state").bounds, None);
+    assert_eq!(store.entries(&GroupId::Unnamed, IndexRange::ALL).expect("entries").count(), 0);
+}

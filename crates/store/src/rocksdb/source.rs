@@ -81,6 +81,8 @@ pub struct RocksDbStore {
 struct Group {
     /// The number of the region; 0 if the database has only one log.
     region: u64,
+    /// The first index that the program has recorded; 0 if there is none.
+    recorded_first: u64,
     state: LogState,
     /// TiKV's `RaftLocalState` of the region: its hard state and last index.
     local: Option<LocalState>,
@@ -239,7 +241,7 @@ impl RocksDbStore {
             self.faults.extend(lost);
             self.faults.extend(missing_snapshot_fault(fs, dir, state.bounds));
         }
-        let group = Group { state, ..Group::default() };
+        let group = Group { recorded_first: first.0, state, ..Group::default() };
         self.groups.insert(GroupId::Unnamed, group);
         Ok(())
     }
@@ -397,7 +399,7 @@ impl RocksDbStore {
     ) -> Result<Option<EntryWalk<'_>>, StoreError> {
         let found = self.group(group)?;
         // Entries below the first index are deleted, although RocksDB still has them.
-        let first = found.state.bounds.map_or(LogIndex(0), IndexRange::first);
+        let first = found.state.bounds.map_or(LogIndex(found.recorded_first), IndexRange::first);
         let all = IndexRange::new(first, LogIndex(u64::MAX));
         let range = all.and_then(|all| all.intersection(range));
         Ok(range.map(|range| EntryWalk::new(self.log(found.region), group, range)))
