@@ -703,3 +703,17 @@ fn rows_below_the_first_index_are_no_entries_even_if_no_other_row_is_left() {
     assert_eq!(store.state(&GroupId::Unnamed).expect("a state").bounds, None);
     assert_eq!(store.entries(&GroupId::Unnamed, IndexRange::ALL).expect("entries").count(), 0);
 }
+
+#[test]
+fn a_lost_table_does_not_hide_newer_entries_of_d_engine() {
+    let dir = tempfile::tempdir().expect("directory");
+    let path = unpack(("d-engine-plain", "rocksdb-plain"), dir.path());
+    // A key with its length, and with the type and sequence number of an old put.
+    let key = |index: u64| [&[16][..], &index.to_be_bytes(), &[1, 0, 0, 0, 0, 0, 0, 0]].concat();
+    // Column family 1 gets table 99 in level 0, with the indexes 30 to 50. There is no such file.
+    let edit = [&[0xc8, 1, 1, 100, 0, 99, 100][..], &key(30), &key(50), &[0, 0]].concat();
+    append_record(&path.join("MANIFEST-000005"), &edit);
+    let (code, said) = run_json(&["inspect", text(&path)]);
+    assert_eq!((code, &said["result"]["groups"][0]["last_index"]), (1, &40.into()), "{said:#}");
+    assert!(verified(&path, 1).contains("000099.sst is missing"));
+}

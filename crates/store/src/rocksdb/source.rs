@@ -250,7 +250,9 @@ impl RocksDbStore {
     /// saves both only when a node is stopped.
     fn use_term_of_log(&mut self, state: &mut LogState) -> Result<(), StoreError> {
         let Some(last) = state.bounds.map(IndexRange::last) else { return Ok(()) };
-        let row = self.log(NO_REGION).rows(IndexRange::single(last)).next().transpose()?;
+        // An unreadable table or block with older rows may come first.
+        let mut rows = self.log(NO_REGION).rows(IndexRange::single(last));
+        let row = rows.find(|row| !matches!(row, Err(StoreError::Fault(_)))).transpose()?;
         let Some(row) = row else { return Ok(()) };
         let Some(term) = self.codec.proven_term(row.value(), last) else { return Ok(()) };
         if state.hard.term >= Some(term) {
