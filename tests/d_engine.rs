@@ -117,3 +117,22 @@ fn other_files_do_not_hide_a_snapshot() {
     let (_, report) = run_json(&["inspect", text(&path)]);
     assert_eq!(report["result"]["groups"][0]["snapshot"]["index"], 100, "{report:#}");
 }
+
+#[test]
+fn damage_at_the_end_does_not_get_the_advice_to_cut_it_off() {
+    let dir = tempfile::tempdir().expect("directory");
+    let path = unpacked("d-engine", "file-plain", dir.path());
+    let file = path.join("logs/log.data");
+    let whole = fs::read(&file).expect("read");
+    let mut flipped = whole.clone();
+    // The length of the last entry, which now seems to end after the file.
+    flipped[2_392 + 6] ^= 1;
+    for damaged in [flipped, [&whole[..], &[0xaa; 1_000]].concat()] {
+        fs::write(&file, damaged).expect("written");
+        let (code, out, _) = result_of(&raftlog(["verify", text(&path)]));
+        assert!(code == 1 && out.contains("R115") && !out.contains("truncate"), "{code} {out}");
+    }
+    fs::write(&file, &whole[..whole.len() - 1]).expect("written");
+    let (code, out, _) = result_of(&raftlog(["verify", text(&path)]));
+    assert!(code == 3 && out.contains("raftlog backup") && out.contains("truncate"), "{out}");
+}

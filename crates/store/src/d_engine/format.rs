@@ -44,29 +44,53 @@ impl Head {
     /// Parses an entry that begins with `bytes` and is `len` bytes long; `None` if it does not have
     /// the form that d-engine writes.
     pub fn read(bytes: &[u8], len: u64) -> Option<Head> {
+        Head::parse(bytes, len).ok()
+    }
+
+    /// Whether an entry that is `len` bytes long can begin with `bytes`, which may end anywhere.
+    pub fn may_begin_with(bytes: &[u8], len: u64) -> bool {
+        len <= PAYLOAD_BYTES_MAX + HEAD_BYTES as u64 && Head::parse(bytes, len) != Err(Bytes::Wrong)
+    }
+
+    fn parse(bytes: &[u8], len: u64) -> Result<Head, Bytes> {
         let offset_of = |rest: &[u8]| (bytes.len() - rest.len()) as u64;
+        let unexpected = |rest: &[u8]| if rest.is_empty() { Bytes::Missing } else { Bytes::Wrong };
         // A protobuf tag is the field number times 8, plus 2 if the field is length-delimited.
-        let [0x08, rest @ ..] = bytes else { return None };
-        let (index, rest) = split_varint(rest)?;
+        let [0x08, rest @ ..] = bytes else { return Err(unexpected(bytes)) };
+        let (index, rest) = number(rest)?;
         let (term, rest) = match rest {
-            [0x10, rest @ ..] => split_varint(rest)?,
+            [0x10, rest @ ..] => number(rest)?,
             rest => (0, rest),
         };
-        let [0x1a, rest @ ..] = rest else { return None };
-        let (message_bytes, rest) = split_varint(rest)?;
+        let [0x1a, rest @ ..] = rest else { return Err(unexpected(rest)) };
+        let (message_bytes, rest) = number(rest)?;
         if offset_of(rest).checked_add(message_bytes) != Some(len) {
-            return None;
+            return Err(Bytes::Wrong);
         }
         let (kind, rest) = match rest {
             [0x0a, rest @ ..] => (EntryKind::Noop, rest),
             [0x12, rest @ ..] => (EntryKind::Command, rest),
             [0x1a, rest @ ..] => (EntryKind::ConfChange, rest),
-            _ => return None,
+            _ => return Err(unexpected(rest)),
         };
-        let (payload_bytes, rest) = split_varint(rest)?;
+        let (payload_bytes, rest) = number(rest)?;
         let is_complete = offset_of(rest).checked_add(payload_bytes) == Some(len);
-        (is_complete && index > 0).then_some(Head { index, term, kind, payload_bytes })
+        let head = Head { index, term, kind, payload_bytes };
+        (is_complete && index > 0).then_some(head).ok_or(Bytes::Wrong)
     }
+}
+
+/// Why bytes are not the head of an entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Bytes {
+    Missing,
+    Wrong,
+}
+
+/// Splits a varint from the bytes after it.
+fn number(bytes: &[u8]) -> Result<(u64, &[u8]), Bytes> {
+    // Only the tenth byte can make a varint too large.
+    split_varint(bytes).ok_or(if bytes.len() < 10 { Bytes::Missing } else { Bytes::Wrong })
 }
 
 /// The saved term and vote.

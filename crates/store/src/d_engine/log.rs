@@ -14,6 +14,7 @@ use crate::shell::quoted_path;
 use crate::sparse_index::{Builder, EntryReader, FilePosition, Piece, Pieces, StoredEntry};
 use crate::window::{Source, Window};
 use crate::{StoreError, broken, note};
+use raftlog_model::bytes::first_nonzero;
 use raftlog_model::{Code, Fault, FaultKind, LogIndex, SharedBytes};
 
 /// Maximum number of out-of-order entries that are reported.
@@ -73,8 +74,7 @@ impl Log {
     }
 
     /// The fault that makes d-engine stop reading before the end of the file; `None` if it reads
-    /// all of it. If entries follow, they are lost (R115). Otherwise the last write is incomplete
-    /// (R114).
+    /// all of it. The rest is an incomplete write (R114), or it is damaged or hides entries (R115).
     fn stop_fault(&self, window: &mut Window<'_>) -> Result<Option<Fault>, StoreError> {
         let (end, size) = (self.end, window.source().size_bytes);
         if end == size {
@@ -91,11 +91,20 @@ impl Log {
                 broken(Code::R115, message, format!("entry {missing}"), None)
                     .at_index(LogIndex(missing))
             }
+            None if !is_incomplete_write(window, end)? => {
+                let message = format!(
+                    "the last {} bytes are neither an entry nor an incomplete write, so \
+                     acknowledged entries may be damaged. Do not start the node on this log, and \
+                     save it with `raftlog backup`",
+                    size - end
+                );
+                broken(Code::R115, message, "an entry, or the end of the file", None)
+            }
             None => {
                 let found = format!(
                     "the last write is incomplete. d-engine leaves these {} bytes in the file and \
-                     loses whatever it appends after them. Before you start the node, cut them \
-                     off: truncate -s {end} {}",
+                     loses whatever it appends after them. Before you start the node, save the log \
+                     with `raftlog backup`, and then cut them off: truncate -s {end} {}",
                     size - end,
                     quoted_path(&window.source().rest(end).file)
                 );
@@ -161,6 +170,34 @@ fn read_head(window: &mut Window<'_>, at: u64) -> Result<Option<(Head, u64)>, St
     Ok(head
         .filter(|head| len <= remaining && head.payload_bytes <= PAYLOAD_BYTES_MAX)
         .zip(Some(len)))
+}
+
+/// Whether the file ends with the beginning of one entry, from offset `at` on. Zeros at the end
+/// count as not written, because a power cut may leave a file with its new size but without its new
+/// bytes.
+fn is_incomplete_write(window: &mut Window<'_>, at: u64) -> Result<bool, StoreError> {
+    let need = usize::try_from(LENGTH_BYTES + HEAD_BYTES as u64).unwrap_or(usize::MAX);
+    let mut start: Vec<u8> = window.at(at, need)?.iter().take(need).copied().collect();
+    let mut written_bytes = window.source().size_bytes - at;
+    if is_zero_from(window, at + start.len() as u64)? {
+        start.truncate(start.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1));
+        written_bytes = start.len() as u64;
+    }
+    let Some((len, head)) = start.split_first_chunk::<8>() else { return Ok(true) };
+    let len = u64::from_be_bytes(*len);
+    Ok(written_bytes.saturating_sub(LENGTH_BYTES) < len && Head::may_begin_with(head, len))
+}
+
+/// Whether the file has only zeros from offset `at` on.
+fn is_zero_from(window: &mut Window<'_>, mut at: u64) -> Result<bool, StoreError> {
+    while at < window.source().size_bytes {
+        let bytes = window.at(at, 1)?;
+        if first_nonzero(bytes).is_some() {
+            return Ok(false);
+        }
+        at += bytes.len().max(1) as u64;
+    }
+    Ok(true)
 }
 
 /// The index of the first entry in `range` that `is_wanted` accepts.

@@ -231,7 +231,7 @@ impl RecordScan for DEngineStore {
         }
         let unread_bytes = self.source.size_bytes - self.log.end;
         if unread_bytes > 0 {
-            // R115 means that entries follow the offset at which d-engine stops reading.
+            // R115 means that the unread bytes are more than an incomplete write.
             let is_damaged = self.faults.iter().any(|fault| fault.code == Code::R115);
             let status = if is_damaged { RecordStatus::Damaged } else { RecordStatus::Torn };
             let place = self.source.place(self.log.end, unread_bytes);

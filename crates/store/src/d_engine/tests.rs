@@ -144,3 +144,24 @@ fn bytes_that_look_like_many_entries_do_not_slow_down_the_reader() {
         assert_eq!(read(&bytes, Some(&saved(2))).indexes, [1, 2, 3]);
     }
 }
+
+#[test]
+fn only_the_beginning_of_an_entry_and_zeros_are_an_incomplete_write() {
+    let codes = |tail: &[u8]| read(&[&log(3)[..], tail].concat(), Some(&saved(2))).codes;
+    let last = entry(4, 2, 2, &[b'x'; 200]);
+    let head_bytes = last.len() - 200;
+    for len in (1..=head_bytes).chain([100, last.len() - 1]) {
+        assert_eq!(codes(&last[..len]), [Code::R114], "cut at {len}");
+    }
+    // After a power cut, the file may have its new size without all of its new bytes.
+    for len in 0..head_bytes {
+        assert_eq!(codes(&[&last[..len], &[0; 300]].concat()), [Code::R114], "zeros from {len}");
+    }
+    // The index and the term may have any value.
+    for at in (0..head_bytes).filter(|at| ![9, 11].contains(at)) {
+        let mut flipped = last.clone();
+        flipped[at] ^= 1;
+        assert_eq!(codes(&flipped), [Code::R115], "flipped at {at}");
+    }
+    assert_eq!(codes(&[&[0; 100_000][..], &[1]].concat()), [Code::R115]);
+}
