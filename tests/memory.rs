@@ -237,3 +237,14 @@ fn a_frame_of_raft_wal_that_claims_to_be_large_takes_no_memory() {
     claim_overflow_pages(&path.join("wal-meta.db"));
     assert_small_memory(&path, "pages of the metadata", &EXIT_CODES);
 }
+
+#[test]
+fn a_log_of_d_engine_that_repeats_an_entry_is_read_within_the_limit() {
+    let dir = tempfile::tempdir().expect("directory");
+    fs::create_dir(dir.path().join("logs")).expect("directory");
+    // The length, and a no-op with index 1 and term 1.
+    let entry = [0, 0, 0, 0, 0, 0, 0, 8, 0x08, 1, 0x10, 1, 0x1a, 2, 0x0a, 0];
+    fs::write(dir.path().join("logs/log.data"), entry.repeat(400_000)).expect("written");
+    let (code, peak) = measure(&["verify", support::text(dir.path())], &dir.path().join("none"));
+    assert!(code == 1 && peak < RESIDENT_MAX_KIB, "exit code {code}, {peak} KiB");
+}

@@ -49,10 +49,12 @@ impl Log {
                 log.overwritten.insert(at);
             }
             if previous.is_some_and(|previous| previous >= index) {
-                let found = format!("entry {index} exists twice, or comes after later ones");
-                let expected = "an index above the previous one".to_owned();
-                let fault = Fault::new(Code::R103, FaultKind::Rule { expected, found });
-                log.faults.push(fault.at(source.place(at, entries.at - at)));
+                if log.faults.len() < FAULTS_MAX {
+                    let found = format!("entry {index} exists twice, or comes after later ones");
+                    let expected = "an index above the previous one".to_owned();
+                    let fault = Fault::new(Code::R103, FaultKind::Rule { expected, found });
+                    log.faults.push(fault.at(source.place(at, entries.at - at)));
+                }
                 log.put(pieces.end());
                 log.entries.remove(index..=u64::MAX, |_, _| {});
             }
@@ -62,7 +64,6 @@ impl Log {
         }
         log.put(pieces.end());
         log.end = entries.at;
-        log.faults.truncate(FAULTS_MAX);
         log.faults.extend(log.stop_fault(&mut entries.window)?);
         Ok(log)
     }
