@@ -136,3 +136,26 @@ fn damage_at_the_end_does_not_get_the_advice_to_cut_it_off() {
     let (code, out, _) = result_of(&raftlog(["verify", text(&path)]));
     assert!(code == 3 && out.contains("raftlog backup") && out.contains("truncate"), "{out}");
 }
+
+/// Such a follower has applied the last entry of the snapshot, and has purged its whole log.
+#[test]
+fn a_follower_that_has_just_installed_a_snapshot_has_lost_nothing() {
+    let dir = tempfile::tempdir().expect("directory");
+    let path = unpacked("d-engine", "node-file", dir.path());
+    let verified = || result_of(&raftlog(["verify", text(&path)]));
+    let assert_lost = || {
+        let (code, out, _) = verified();
+        assert!(code == 1 && out.contains("R118"), "{code} {out}");
+    };
+    fs::write(path.join("storage/logs/log.data"), "").expect("emptied");
+    assert_lost();
+    let applied = [100u64, 2].map(u64::to_be_bytes).concat();
+    fs::write(path.join("state_machine/metadata.bin"), applied).expect("written");
+    // The state machine has applied later entries, too.
+    assert_lost();
+    fs::write(path.join("state_machine/wal.log"), "").expect("emptied");
+    let (code, out, _) = verified();
+    assert_eq!(code, 0, "{out}");
+    fs::remove_file(path.join("snapshots/snapshot-100-2.tar.gz")).expect("removed");
+    assert_lost();
+}

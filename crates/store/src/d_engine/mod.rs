@@ -19,6 +19,9 @@ const LOG_FILE: &str = "logs/log.data";
 const STATE_FILE: &str = "meta/hard_state.bin";
 /// A file beside the store of a node. It contains index and term of the last applied entry.
 const APPLIED_FILE: &str = "state_machine/metadata.bin";
+/// The write-ahead log of the state machine. It has what was applied after the entry in
+/// [`APPLIED_FILE`].
+const APPLIED_LATER_FILE: &str = "state_machine/wal.log";
 /// The stable key for the contents of [`STATE_FILE`].
 const SAVED_KEY: &[u8] = b"d-engine.hard_state";
 

@@ -7,7 +7,9 @@ use std::sync::Arc;
 use crate::codec::raft_hard_state;
 use crate::d_engine::format::SavedState;
 use crate::d_engine::log::{self, Log};
-use crate::d_engine::{APPLIED_FILE, LOG_FILE, PROFILE, SAVED_KEY, STATE_FILE, old_state_fault};
+use crate::d_engine::{
+    APPLIED_FILE, APPLIED_LATER_FILE, LOG_FILE, PROFILE, SAVED_KEY, STATE_FILE, old_state_fault,
+};
 use crate::detect::bytes_at;
 use crate::lock::describe_writers;
 use crate::sparse_index::Walk;
@@ -46,11 +48,20 @@ pub fn saved_state_in(fs: &dyn Fs, dir: &Path) -> Result<Option<Vec<u8>>, StoreE
     bytes_at(fs, &dir.join(STATE_FILE), 0, STATE_BYTES_MAX + 1)
 }
 
-/// The last index that the state machine beside the store in `dir` has applied.
-fn applied_beside(fs: &dyn Fs, dir: &Path) -> Option<u64> {
+/// Index and term of the last entry that the state machine beside the store in `dir` has applied.
+fn applied_beside(fs: &dyn Fs, dir: &Path) -> Option<(u64, u64)> {
     let found = bytes_at(fs, &parent_of(dir).join(APPLIED_FILE), 0, 16).ok()??;
-    let index = found.first_chunk::<8>().filter(|_| found.len() == 16);
-    index.map(|index| u64::from_be_bytes(*index))
+    let (index, term) = found.split_first_chunk::<8>()?;
+    Some((u64::from_be_bytes(*index), u64::from_be_bytes(term.try_into().ok()?)))
+}
+
+/// Whether the state machine beside the store in `dir` has applied nothing after a snapshot that
+/// ends with this entry. A follower is in this state after it installed a snapshot of its leader.
+/// Its own snapshots end before the last applied entry.
+fn is_at_snapshot(fs: &dyn Fs, dir: &Path, (index, term): (u64, u64)) -> bool {
+    let size_of = |name: &str| Some(fs.metadata(&parent_of(dir).join(name)).ok()?.size_bytes);
+    size_of(&format!("snapshots/snapshot-{index}-{term}.tar.gz")).is_some()
+        && size_of(APPLIED_LATER_FILE) == Some(0)
 }
 
 impl DEngineStore {
@@ -72,10 +83,13 @@ impl DEngineStore {
         files.extend(saved.as_ref().map(state_file));
         let writers_note = describe_writers(writers);
         let applied = applied_beside(fs, dir);
+        let needs_no_entries = applied.is_some_and(|applied| is_at_snapshot(fs, dir, applied));
+        let applied = applied.map(|(index, _)| index);
         let faults = Vec::new();
         let mut store = DEngineStore { source, log, saved, applied, faults, files, writers_note };
         let faults = std::mem::take(&mut store.log.faults).into_iter();
-        let faults = faults.chain(store.state_fault(dir)).chain(store.lost_entries_fault());
+        let lost = store.lost_entries_fault().filter(|_| !needs_no_entries);
+        let faults = faults.chain(store.state_fault(dir)).chain(lost);
         store.faults = faults.map(|fault| fault.in_group(&GroupId::Unnamed)).collect();
         Ok(store)
     }
@@ -123,7 +137,8 @@ impl DEngineStore {
         let applied = self.applied.filter(|applied| *applied > last)?;
         let end = if last == 0 { "is empty".to_owned() } else { format!("ends at {last}") };
         let message = format!(
-            "the state machine applied entries up to {applied}, but the log {end}: entries are lost"
+            "the state machine applied entries up to {applied}, but the log {end}: entries are \
+             lost, unless the node has just installed a snapshot that ends there"
         );
         let expected = format!("entries up to {applied}");
         Some(broken(Code::R118, message, expected, Some(last.to_string())))
