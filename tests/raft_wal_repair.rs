@@ -223,3 +223,14 @@ fn without_a_list_of_segments_the_entries_are_recovered_but_not_the_vote() {
         );
     }
 }
+
+#[test]
+fn a_lost_end_is_reported_although_the_first_entries_are_missing_too() {
+    let damaged = CopiedLog::of(&TWO_SEGMENTS);
+    damaged.change_segment(0, |bytes| bytes.truncate(40));
+    damaged.change_segment(1, |bytes| bytes.truncate(30_000));
+    let outcome = damaged.repair();
+    let result = &outcome.said["result"];
+    assert_eq!((outcome.code, &result["holes"][0]["last"]), (4, &200.into()), "{result}");
+    assert_eq!(result["open_end"], true, "{result}");
+}

@@ -112,10 +112,7 @@ impl RaftWalSalvage {
         if let Some(bounds) = state.bounds {
             salvaged.missing.extend(indexes_not_kept(bounds, recovered));
         }
-        let is_last_missing = state.bounds.is_some_and(|bounds| {
-            salvaged.missing.last().is_some_and(|missing| missing.last() == bounds.last())
-        });
-        if may_have_more && (salvaged.missing.is_empty() || is_last_missing) {
+        if may_have_more {
             salvaged.open_end = Some(recovered.map(IndexRange::last));
         }
         let mended = Vec::new();
