@@ -109,7 +109,7 @@ impl Driver for RaftWalDriver {
     }
 
     fn salvage(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Salvage>, StoreError> {
-        let (fs, path) = (opening.fs, opening.store_path());
+        let (fs, path) = (opening.fs, &opening.description.store);
         let lock = opening.lock_if_there(&path.join(META_FILE))?;
         // The last index of the newest snapshot, which the log continues; 0 without a snapshot.
         // `None` if the directory of the snapshots is not known.
@@ -120,7 +120,7 @@ impl Driver for RaftWalDriver {
             }
             Some(_) | None => None,
         };
-        Ok(Box::new(RaftWalSalvage::open_behind(fs, path, snapshot, lock)?))
+        Ok(Box::new(RaftWalSalvage::open_watched(fs, path, snapshot, lock, opening.watch)?))
     }
 
     fn can_write(&self) -> bool {

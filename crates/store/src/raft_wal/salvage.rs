@@ -14,12 +14,15 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::raft_wal::META_FILE;
-use crate::raft_wal::salvage::correct::{mend_list, mend_segment};
+use crate::raft_wal::salvage::correct::{HEAD_SEARCHES_MAX, mend_list, mend_segment};
 use crate::raft_wal::source::RaftWalStore;
 use crate::salvage::{
     Mended, Salvage, Salvaged, StateTaken, add_run, indexes_not_kept, usable_run,
 };
-use crate::{Entries, Format, HeadPiece, Level, LogSource, Store, StoreError, StoreFile};
+use crate::{
+    Entries, Format, HeadPiece, Level, LogSource, OpeningStep, OpeningWatch, Store, StoreError,
+    StoreFile, unwatched,
+};
 use raftlog_model::{Code, Fault, GroupId, IndexRange, KnownFaults, LogIndex, LogState, Place};
 use raftlog_vfs::{Fs, Held};
 
@@ -67,12 +70,33 @@ impl RaftWalSalvage {
         snapshot: Option<LogIndex>,
         lock: Option<Box<dyn Held>>,
     ) -> Result<RaftWalSalvage, StoreError> {
+        RaftWalSalvage::open_watched(fs, dir, snapshot, lock, &mut unwatched)
+    }
+
+    /// As [`RaftWalSalvage::open_behind`]. `watch` sees the progress of the search for wrong bytes,
+    /// and can stop it.
+    pub(super) fn open_watched(
+        fs: &Arc<dyn Fs>,
+        dir: &Path,
+        snapshot: Option<LogIndex>,
+        lock: Option<Box<dyn Held>>,
+        watch: &mut OpeningWatch<'_>,
+    ) -> Result<RaftWalSalvage, StoreError> {
         let mut mended = Mended::new(fs);
         mend_list(&mut mended, &dir.join(META_FILE))?;
         let mut salvage = RaftWalSalvage::read(mended.fs(), dir, snapshot)?;
         if salvage.salvaged.dropped_total > 0 {
-            for file in salvage.store.segments.iter().filter_map(|segment| segment.file.as_ref()) {
-                mend_segment(&mut mended, &file.path)?;
+            let files = salvage.store.segments.iter().filter_map(|segment| segment.file.as_ref());
+            let total_bytes =
+                files.clone().map(|file| file.size_bytes).fold(0, u64::saturating_add);
+            let (mut before_bytes, mut searches_left) = (0u64, HEAD_SEARCHES_MAX);
+            for file in files {
+                let progress = &mut |offset| {
+                    let done_bytes = before_bytes.saturating_add(offset);
+                    watch(OpeningStep { done_bytes, total_bytes })
+                };
+                mend_segment(&mut mended, &file.path, &mut searches_left, progress)?;
+                before_bytes = before_bytes.saturating_add(file.size_bytes);
             }
             salvage = RaftWalSalvage::read(mended.fs(), dir, snapshot)?;
         }

@@ -4,6 +4,7 @@
 //! wrong character in it is found by trying replacements until the JSON parses.
 
 use std::collections::BTreeSet;
+use std::ops::ControlFlow;
 use std::path::Path;
 
 use crate::bolt::mend_metas;
@@ -24,6 +25,9 @@ const CHECKSUM_AT: u64 = 4;
 const BATCH_BYTES_MAX: usize = 64 << 10;
 /// How many frame headers of a batch are searched for a wrong byte.
 const HEADS_MAX: usize = 64;
+/// How many batches with a wrong checksum are searched for a wrong frame header, in a whole log.
+/// One search computes the checksum of the batch up to 50,000 times.
+pub const HEAD_SEARCHES_MAX: usize = 16;
 /// Longest list of segments that is corrected.
 const LIST_BYTES_MAX: usize = 64 << 10;
 /// How many characters before the position of the parser's error are searched for the wrong one.
@@ -79,21 +83,35 @@ fn wrong_character(list: &mut [u8]) -> Option<(usize, u8)> {
     None
 }
 
-/// Corrects the batches with a single wrong byte in the segment at `path`.
-pub fn mend_segment(mended: &mut Mended, path: &Path) -> Result<(), StoreError> {
+/// Corrects the batches with a single wrong byte in the segment at `path`. `searches_left` is
+/// the rest of [`HEAD_SEARCHES_MAX`]. `progress` gets the offset of each batch.
+pub fn mend_segment(
+    mended: &mut Mended,
+    path: &Path,
+    searches_left: &mut usize,
+    progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+) -> Result<(), StoreError> {
     let file = Source::open(mended.view().as_ref(), path)?;
     // Where the current batch begins.
     let mut position = Position::default();
     let mut frames = Frames::new(&file);
     let mut corrected = BTreeSet::new();
     loop {
+        if progress(position.offset).is_break() {
+            return Err(StoreError::Stopped);
+        }
         let batch = frames.next(|_, _| Ok(()))?;
         let wrong = match &batch {
             Ok(batch) if batch.is_sound() => None,
-            Ok(batch) => wrong_byte(batch).map_or_else(
-                || wrong_head(&mut frames, position.offset),
-                |wrong| Ok(Some(wrong)),
-            )?,
+            Ok(batch) => match wrong_byte(batch) {
+                None if *searches_left > 0 => {
+                    *searches_left -= 1;
+                    wrong_head(&mut frames, position.offset)?
+                }
+                wrong => wrong,
+            },
+            // This search is not counted. Few of its tries reach a commit and need a checksum, and
+            // if it fails, the segment ends here.
             Err(_) => wrong_head(&mut frames, position.offset)?,
         };
         // If this byte was corrected before, the batch has more than one wrong byte.

@@ -63,3 +63,32 @@ fn damage_in_deleted_entries_loses_nothing() {
     assert_eq!(salvaged.dropped_total, 1);
     assert_eq!(salvage.state(&GroupId::Unnamed).bounds, Some(range(41, 60)));
 }
+
+/// A log of 19 batches. After the first one, `hopeless` batches have two wrong bytes. In the last
+/// batch but one, a frame header has a wrong byte that only the search through all values finds.
+fn with_hopeless_batches(hopeless: usize) -> Arc<dyn Fs> {
+    let mut sealed = RawSegment::sealed(1, 0, &[20; 19]);
+    for start in &sealed.starts[1..=hopeless] {
+        sealed.bytes[start + 20] ^= 1;
+        sealed.bytes[start + 22] ^= 1;
+    }
+    sealed.bytes[sealed.starts[17] + 1] ^= 0x33;
+    directory(&with_items(&sealed, &RawSegment::unsealed(381, 1, &[1])))
+}
+
+#[test]
+fn only_so_many_batches_are_searched_for_a_wrong_frame_header() {
+    for (hopeless, corrected) in [(15, 1), (16, 0)] {
+        let fs = with_hopeless_batches(hopeless);
+        let salvage = RaftWalSalvage::open(&fs, Path::new(DIR), None).expect("opened");
+        assert_eq!(salvage.mended().len(), corrected, "{hopeless}");
+    }
+}
+
+#[test]
+fn the_search_for_wrong_bytes_can_be_stopped() {
+    let (fs, clock) = (with_hopeless_batches(1), raftlog_vfs::sim::SimClock::new());
+    let (options, stop) = (crate::OpenOptions::default(), &mut |_| ControlFlow::Break(()));
+    let opened = crate::open::open_damaged(&fs, &clock, Path::new(DIR), &options, stop);
+    assert!(matches!(opened, Err(StoreError::Stopped)));
+}
