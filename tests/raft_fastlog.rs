@@ -126,6 +126,19 @@ fn a_ghost_directly_after_the_end_is_reported_as_the_servers_last_entry() {
     assert_eq!(findings(&said, GHOST), []);
 }
 
+#[test]
+fn ghosts_that_are_too_many_to_list_are_an_error_only_if_one_is_harmful() {
+    let dir = tempfile::tempdir().expect("directory");
+    let path = dir.path().join("log");
+    let mut bytes = entries(&(1..=1_010).map(|index| (index, 1)).collect::<Vec<_>>());
+    bytes.extend((1..=1_005).flat_map(|index| delete(index, index)));
+    std::fs::write(&path, &bytes).expect("write");
+    json(3, &["verify", "--json", text(&path)]);
+    bytes.extend(delete(1_010, 1_010));
+    std::fs::write(&path, &bytes).expect("write");
+    json(1, &["verify", "--json", text(&path)]);
+}
+
 /// A record with entries of these indexes and terms. Each entry has one byte of data.
 fn entries(heads: &[(u64, u64)]) -> Vec<u8> {
     let mut bytes = vec![b'['];

@@ -28,6 +28,7 @@ pub fn faults(
         Some(bounds) => format!("entries {} to {}", bounds.first(), bounds.last()),
         None => "an empty log".to_owned(),
     };
+    let is_harmless = |ghost: LogIndex| bounds.is_some_and(|bounds| ghost < bounds.first());
     let mut faults = Vec::new();
     let records = Records::new(source, source.size_bytes);
     let mut walk = Walk::new(records, ghosts, &[], IndexRange::ALL);
@@ -41,18 +42,21 @@ pub fn faults(
         let fault = broken(Code::R104, message, expected.clone(), None);
         let fault = fault.in_group(&GroupId::Unnamed).at_index(index).at_term(term);
         let fault = fault.at(source.place(ghost.offset_bytes, ghost.len_bytes));
-        faults.push(match bounds.is_some_and(|bounds| index < bounds.first()) {
+        faults.push(match is_harmless(index) {
             true => fault.as_severity(Severity::Warning),
             false => fault,
         });
     }
     let unreported = ghosts.entry_count().saturating_sub(faults.len() as u64);
     if unreported > 0 {
-        // The unreported ghosts have the highest indexes and may be harmful, so this is an error
-        // even if all reported ghosts are harmless.
         let found =
             format!("{unreported} more deleted entries that a server has again after a restart");
-        faults.push(note(Code::R104, found).in_group(&GroupId::Unnamed));
+        let fault = note(Code::R104, found).in_group(&GroupId::Unnamed);
+        // The unreported ghosts have the highest indexes. If the last is harmless, all of them are.
+        faults.push(match ghosts.bounds().is_some_and(|ghosts| is_harmless(ghosts.last())) {
+            true => fault.as_severity(Severity::Warning),
+            false => fault,
+        });
     }
     if reading == Reading::Loader {
         // The user reads the ghosts as a part of the log, so the general checks of a Raft log
