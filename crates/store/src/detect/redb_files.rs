@@ -15,6 +15,8 @@ use raftlog_vfs::Fs;
 
 /// Suffixes that people use for copies.
 const COPY_SUFFIXES: [&str; 7] = ["bak", "backup", "copy", "old", "orig", "save", "tmp"];
+/// Longer forms of these suffixes, which people use in the names of folders.
+const LONGER_COPY_SUFFIXES: [&str; 5] = ["backups", "older", "oldest", "original", "saved"];
 
 /// The redb files of a directory, sorted into stores and other files.
 pub(super) struct SortedFiles {
@@ -209,7 +211,10 @@ pub(super) fn is_in_copied_folder(log: &Path, other: &Path) -> bool {
         return false;
     };
     let ending = copy.strip_prefix(name.as_str()).unwrap_or_default().to_ascii_lowercase();
-    log.last() == other.last() && COPY_SUFFIXES.iter().any(|word| ending.contains(word))
+    // Only whole words count: `shard-cold` is not an old `shard`.
+    let mut words = ending.split(|letter: char| !letter.is_alphabetic());
+    let marks_copy = |word| COPY_SUFFIXES.contains(&word) || LONGER_COPY_SUFFIXES.contains(&word);
+    log.last() == other.last() && words.any(marks_copy)
 }
 
 /// Whether `other` has the name of `original`, followed by one of `separators` and a suffix.

@@ -320,3 +320,19 @@ fn a_name_never_decides_between_two_logs_of_one_format() {
         other => panic!("{other:?}"),
     }
 }
+
+#[test]
+fn only_a_whole_word_in_its_name_makes_a_folder_a_copy() {
+    let copies = [".old", "-OLD", "old", ".bak2", "_backup_2026", " (copy)", ".original", ".saved"];
+    let others = ["-cold", "-gold", "-baku", "-origin", "-folder"];
+    for ending in copies.into_iter().chain(others) {
+        let directory = TestDirectory::new();
+        directory.redb("d/shard/log.redb");
+        directory.redb(&format!("d/shard{ending}/log.redb"));
+        match directory.detect("d") {
+            Ok(_) => assert!(copies.contains(&ending), "{ending}"),
+            Err(StoreError::Ambiguous { .. }) => assert!(others.contains(&ending), "{ending}"),
+            Err(error) => panic!("{ending}: {error}"),
+        }
+    }
+}
