@@ -262,3 +262,20 @@ fn the_path_of_an_etcd_snapshot_gets_a_helpful_error() {
     assert_eq!((code, out.as_str()), (10, ""), "{err}");
     assert!(err.contains("a snapshot of etcd up to entry 5 of term 1"), "{err}");
 }
+
+#[test]
+fn more_than_a_thousand_renamed_segments_are_all_counted() {
+    let segment = WalBuilder::with_entries(1, 1).segments.remove(0).1;
+    let error_for = |name: fn(u64) -> String| {
+        let temp = tempfile::tempdir().expect("directory");
+        for number in 0..1_001 {
+            fs::write(temp.path().join(name(number)), &segment).expect("written");
+        }
+        support::expect_exit(10, &["inspect", text(temp.path())]).1
+    };
+    let err = error_for(|number| format!("{number:016x}-{number:016x}.WAL"));
+    assert!(err.contains("and 981 more"), "{err}");
+    // Names that are worked out from a part of the segments would be wrong.
+    let err = error_for(|number| format!("part{number}"));
+    assert!(err.contains("1001 segments") && !err.contains(" -> "), "{err}");
+}

@@ -21,7 +21,7 @@ use crate::detect::{
     Description, Product, RENAMED, another_format, describe, is_named_like_log, not_found,
     usual_data_dir,
 };
-use crate::etcd_wal::needed_names;
+use crate::etcd_wal::{NAMELESS_MAX, needed_names};
 use crate::open::reads;
 use crate::{Choice, Format, OpenOptions, RedbSchema, StoreError, dgraph};
 use raftlog_model::{Fault, Severity};
@@ -251,7 +251,15 @@ fn no_log_error(
 /// The error for segments of etcd's WAL that were renamed, with the names that they need.
 fn renamed_segments_error(fs: &dyn Fs, path: &Path, segments: &[PathBuf]) -> StoreError {
     let names = match needed_names(fs, segments) {
-        Ok(names) => names,
+        Ok(Some(names)) => names,
+        Ok(None) => {
+            let line = format!(
+                "{} segments, but raftlog works out lost names for at most {NAMELESS_MAX}: move \
+                 the oldest files to another directory, and try again",
+                segments.len()
+            );
+            return not_found(path, RENAMED, vec![line]);
+        }
         Err(error) => return error,
     };
     let (mut lines, mut previous) = (Vec::new(), String::new());

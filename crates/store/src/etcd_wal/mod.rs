@@ -29,7 +29,7 @@ pub(crate) use db::is_etcd_database;
 pub use db::{Saved, saved};
 pub(crate) use driver::EtcdWalDriver;
 pub use format::{Metadata, is_segment};
-pub(super) use renamed::needed_names;
+pub(super) use renamed::{NAMELESS_MAX, needed_names};
 pub use salvage::{EtcdWalSalvage, store_without_log};
 pub use segments::segment_paths;
 pub(super) use server::reads_snap_files;

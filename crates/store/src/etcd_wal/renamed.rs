@@ -12,8 +12,8 @@ use crate::window::Source;
 use crate::{StoreError, unwatched};
 use raftlog_vfs::Fs;
 
-/// Maximum number of segments that get a name.
-const FILES_MAX: usize = 1_000;
+/// Maximum number of segments whose names are worked out from their contents.
+pub const NAMELESS_MAX: usize = 1_000;
 
 /// What the records of a segment reveal about its position in the log.
 struct Examined<'p> {
@@ -29,19 +29,23 @@ struct Examined<'p> {
 }
 
 /// The segments with the names that they need, in the order of the log. If the old names are lost,
-/// the numbers begin at 0 or 1, so they may differ from those that etcd gave.
+/// the numbers begin at 0 or 1, so they may differ from those that etcd gave. `None` if the old
+/// names are lost and there are more than [`NAMELESS_MAX`] segments: each name depends on the
+/// segments before it, so names for only a part of them would be wrong.
 pub fn needed_names(
     fs: &dyn Fs,
     segments: &[PathBuf],
-) -> Result<Vec<(PathBuf, String)>, StoreError> {
-    let segments = segments.get(..FILES_MAX).unwrap_or(segments);
+) -> Result<Option<Vec<(PathBuf, String)>>, StoreError> {
     let old_name = |path: &PathBuf| {
         let name = path.file_name()?.to_string_lossy();
         Some((path.clone(), name_inside(&name)?))
     };
     if let Some(mut names) = segments.iter().map(old_name).collect::<Option<Vec<_>>>() {
         names.sort_by(|one, other| one.1.cmp(&other.1));
-        return Ok(names);
+        return Ok(Some(names));
+    }
+    if segments.len() > NAMELESS_MAX {
+        return Ok(None);
     }
     let mut unordered =
         segments.iter().map(|path| examine(fs, path)).collect::<Result<Vec<_>, _>>()?;
@@ -76,7 +80,7 @@ pub fn needed_names(
             previous.map_or(found.reached, |previous| previous.reached.followed_by(found.reached));
         previous = Some(Examined { reached, ..found });
     }
-    Ok(names)
+    Ok(Some(names))
 }
 
 /// Reads the segment at `path`.
