@@ -37,14 +37,15 @@ use crate::shell::quoted;
 use crate::{Choice, RedbSchema, StoreError};
 use raftlog_model::{GroupId, Term};
 
-/// Maximum number of groups that are read from the keys of tables. Further groups are ignored.
+/// Maximum number of groups that are read from the keys of tables. A file with more is refused.
 const GROUPS_MAX: usize = 1 << 20;
 
 /// Finds the log among `tables`: the log that `given` names, or else the tables whose contents
 /// prove that they are a log.
 ///
 /// # Errors
-/// `NotFound` if there is no log, `Ambiguous` if there is more than one.
+/// `NotFound` if there is no log, `Ambiguous` if there is more than one, `Unsupported` if there
+/// are too many groups.
 pub fn discover(
     pages: &Pages,
     tables: &[Table],
@@ -306,14 +307,14 @@ pub fn split_groups(
     let mut numbers = BTreeSet::new();
     if let Some((_, log)) = assigned.logs().next().filter(|(_, log)| log.key == KeyForm::Pair) {
         let walk = log.walk(pages).with_buffer(buffer.clone());
-        add_numbers(&mut numbers, walk, |key| log.key.group(key))?;
+        add_numbers(pages, &mut numbers, walk, |key| log.key.group(key))?;
     }
     let unnamed = assigned.groups.get(&GroupId::Unnamed);
     for (records, table) in unnamed.iter().flat_map(|tables| &tables.record_tables) {
         let by_redb_2 = table.is_of_redb_2();
         let number = |key: &[u8]| records.key.split_group(key, by_redb_2).map(|(number, _)| number);
         let walk = table.walk(pages, CONF_PAGE_NAME).with_buffer(buffer.clone());
-        add_numbers(&mut numbers, walk, number)?;
+        add_numbers(pages, &mut numbers, walk, number)?;
     }
     // A group may have a log but no record yet.
     let named = assigned.groups.keys().filter_map(|group| group.name()?.parse::<u64>().ok());
@@ -324,17 +325,58 @@ pub fn split_groups(
 
 /// Adds the group numbers in the keys of a table. `number` reads the group number in a key.
 fn add_numbers(
+    pages: &Pages,
     numbers: &mut BTreeSet<u64>,
     mut walk: Walk<'_>,
     number: impl Fn(&[u8]) -> Option<u64>,
 ) -> Result<(), StoreError> {
     while let Some(visit) = walk.step() {
         let Visit::Leaf(leaf) = visit? else { continue };
-        for row in 0..leaf.row_count() {
-            if numbers.len() < GROUPS_MAX {
-                numbers.extend(number(leaf.key(row)));
-            }
+        numbers.extend((0..leaf.row_count()).filter_map(|row| number(leaf.key(row))));
+        // With only some of the groups, a copy of the store would silently lack the others.
+        if numbers.len() > GROUPS_MAX {
+            return Err(StoreError::Unsupported {
+                path: pages.path().to_path_buf(),
+                what: format!(
+                    "the keys of its tables name more than {GROUPS_MAX} groups, which is the most \
+                     that raftlog reads"
+                ),
+                way_out: "read it with the program that wrote it; raftlog backup can still pack it"
+                    .to_owned(),
+            });
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+    use crate::redb::commit::choose_commit;
+    use crate::redb::format::{HEADER_BYTES, Header};
+    use crate::redb::tables::read_tables;
+    use raftlog_vfs::os::OsFs;
+    use raftlog_vfs::{OpenMode, Vfs};
+
+    /// Writing a file with so many groups takes half a minute, so most numbers are given.
+    #[test]
+    fn one_group_more_than_the_limit_is_refused() {
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fixtures/dkron/raft.redb");
+        let file = OsFs.open(&path, OpenMode::Read).expect("opened");
+        let (mut bytes, size_bytes) = ([0; HEADER_BYTES], file.size().expect("a size"));
+        file.read_at(0, &mut bytes).expect("read");
+        let header = Header::read(&bytes).expect("a header");
+        let pages = Pages::of_file(file, path.into(), size_bytes, header.geometry);
+        let commit = choose_commit(&header, &pages).expect("a commit").commit;
+        let (tables, _) = read_tables(&pages, commit.user).expect("tables");
+        let mut numbers: BTreeSet<u64> = (1..GROUPS_MAX as u64).collect();
+        let mut add = |number| {
+            let walk = tables[0].walk(&pages, CONF_PAGE_NAME);
+            add_numbers(&pages, &mut numbers, walk, |_| Some(number))
+        };
+        add(0).expect("as many as the limit");
+        assert!(matches!(add(u64::MAX), Err(StoreError::Unsupported { .. })));
+    }
 }
