@@ -632,3 +632,23 @@ fn a_restored_file_that_does_not_read_back_is_set_aside() {
     assert!(matches!(error, Error::Mismatch { .. }), "{error}");
     assert_eq!(names_in(dir.path()), ["a.tar.gz", "r.failed"]);
 }
+
+#[test]
+fn a_second_store_that_does_not_open_is_locked_during_the_backup() {
+    let dir = tempfile::tempdir().unwrap();
+    let [sound, cut] = ["a", "b"].map(|name| dir.path().join("node").join(name).join("log.redb"));
+    let bytes = fs::read(support::fixtures().join("dkron/raft.redb")).unwrap();
+    for (path, bytes) in [(&sound, &bytes[..]), (&cut, &bytes[..4096])] {
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, bytes).unwrap();
+    }
+    let mut is_locked = false;
+    let mut judge = |_: &raftlog::store::Opened, _: &mut dyn Observer| {
+        is_locked = os().lock(&cut, raftlog::vfs::LockMode::Exclusive).is_err();
+        ControlFlow::Continue(Verdict::of(Level::Full, &Findings::default()))
+    };
+    let (node, archive) = (dir.path().join("node"), Destination::File(dir.path().join("a.tgz")));
+    backup::backup(&os(), &OsClock, &node, archive, &options(), &mut judge, &mut Unobserved)
+        .unwrap();
+    assert!(is_locked);
+}

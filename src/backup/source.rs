@@ -112,7 +112,7 @@ pub(super) fn lock(
     let mut locks = Vec::new();
     let mut description = description;
     let mut stores = Vec::new();
-    for opened in open_stores(fs, clock, path, options) {
+    for (store, opened) in open_stores(fs, clock, path, options) {
         match opened {
             Ok(opened) => {
                 if stores.is_empty() {
@@ -124,8 +124,12 @@ pub(super) fn lock(
             }
             Err(error) => {
                 stores.push(Err(verdict_without_opening(error)?));
-                for file in &description.files {
-                    let lock = lock_shared(fs.as_ref(), clock, &file.path, options.lock_timeout)?;
+                let files = match store == path {
+                    true => description.files.iter().map(|file| file.path.clone()).collect(),
+                    false => files_of(fs, &store, options),
+                };
+                for file in files {
+                    let lock = lock_shared(fs.as_ref(), clock, &file, options.lock_timeout)?;
                     locks.extend(lock);
                 }
             }
@@ -162,13 +166,23 @@ fn list_files(
     Ok(list)
 }
 
-/// Opens the store at `path`, or all stores if there are several.
+/// The files of one of several stores, which does not open.
+fn files_of(fs: &Arc<dyn Fs>, store: &Path, options: &OpenOptions) -> Vec<PathBuf> {
+    match describe(fs, store, options) {
+        Ok(description) => description.files.into_iter().map(|file| file.path).collect(),
+        // The verdict already says what is wrong with the store.
+        Err(_) if is_directory(fs.as_ref(), store) => Vec::new(),
+        Err(_) => vec![store.to_owned()],
+    }
+}
+
+/// Opens the store at `path`, or all stores if there are several. Returns each with its path.
 fn open_stores(
     fs: &Arc<dyn Fs>,
     clock: &dyn Clock,
     path: &Path,
     options: &OpenOptions,
-) -> Vec<Result<Opened, StoreError>> {
+) -> Vec<(PathBuf, Result<Opened, StoreError>)> {
     let open = |path: &Path| open_with_archive(fs, clock, path, options, &mut unwatched);
     let opened = open(path);
     let paths: Vec<PathBuf> = match &opened {
@@ -178,8 +192,8 @@ fn open_stores(
         _ => Vec::new(),
     };
     match paths.is_empty() {
-        true => vec![opened],
-        false => paths.iter().map(|path| open(path)).collect(),
+        true => vec![(path.to_owned(), opened)],
+        false => paths.iter().map(|path| (path.clone(), open(path))).collect(),
     }
 }
 
