@@ -104,6 +104,25 @@ fn snapshots_saved_by_consul_nomad_and_vault_are_verified_by_their_checksums() {
 }
 
 #[test]
+fn a_saved_snapshot_without_its_checksums_is_not_sound() {
+    let dir = tempfile::tempdir().unwrap();
+    let meta = r#"{"Version":1,"ID":"2-40-1","Index":40,"Term":2,"Size":0}"#;
+    fs::write(dir.path().join("state.bin"), b"").unwrap();
+    fs::write(dir.path().join("meta.json"), meta).unwrap();
+    for sums in ["", ": > SHA256SUMS", "sha256sum meta.json > SHA256SUMS"] {
+        shell(dir.path(), &format!("rm -f b\n{sums}\ntar czf b *"));
+        let (code, out, _) = raftlog_in(dir.path(), &["verify", "b"]);
+        assert!(code == 1 && out.contains("R109") && out.contains("state.bin"), "{sums}: {out}");
+    }
+    // The snapshot directory of a server has no `SHA256SUMS`, but a CRC-64 in `meta.json`.
+    fs::write(dir.path().join("meta.json"), meta.replace('}', r#","CRC":"AAAAAAAAAAA="}"#))
+        .unwrap();
+    shell(dir.path(), "tar czf b meta.json state.bin");
+    let (code, out, err) = raftlog_in(dir.path(), &["verify", "b"]);
+    assert_eq!(code, 0, "{out}{err}");
+}
+
+#[test]
 fn verify_checks_the_log_in_a_data_directory_packed_with_tar() {
     let dir = temp_with_node();
     for script in ["tar czf a.tgz node", "tar cf a.tgz -C node ."] {

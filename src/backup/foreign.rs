@@ -184,10 +184,12 @@ impl<'s> Snapshot<'s> {
         };
         let text = |name| self.member(name).and_then(|member| member.text.as_deref());
         let sums = text(SUMS_NAME).unwrap_or_default();
+        let mut unlisted = vec![META_NAME, STATE_NAME];
         for line in String::from_utf8_lossy(sums).lines() {
             let Some((expected, name)) = line.split_once(char::is_whitespace) else { continue };
             // `sha256sum` writes a space or `*` before the name.
             let name = name.trim_start_matches([' ', '*']);
+            unlisted.retain(|other| *other != name);
             let Some(member) = self.member(name) else {
                 let name = name.to_owned();
                 add_fault(SUMS_NAME, FaultKind::Missing { what: "file", name });
@@ -200,8 +202,21 @@ impl<'s> Snapshot<'s> {
                 add_fault(name, FaultKind::Checksum { what: "a file's SHA-256", expected, found });
             }
         }
+        let meta = read_meta(text(META_NAME).unwrap_or_default());
+        // The snapshot directory of a server, packed with `tar`, has a CRC-64 instead of the list.
+        let has_sums = self.member(SUMS_NAME).is_some();
+        let is_directory = !has_sums && meta.as_ref().is_ok_and(|meta| meta.crc.is_some());
+        if !is_directory && !unlisted.is_empty() {
+            let expected = format!("the SHA-256 of {META_NAME} and {STATE_NAME} in {SUMS_NAME}");
+            let found = format!(
+                "the archive has no checksum of {}, so it cannot be verified, and Consul does not \
+                 restore it",
+                unlisted.join(" and ")
+            );
+            add_fault(SUMS_NAME, FaultKind::Rule { expected, found });
+        }
         let (mut index, mut term) = (LogIndex(0), Term(0));
-        match read_meta(text(META_NAME).unwrap_or_default()) {
+        match meta {
             Err(found) => {
                 let expected = "the description of a snapshot".to_owned();
                 add_fault(META_NAME, FaultKind::Field { what: META_NAME, expected, found });
