@@ -652,3 +652,43 @@ fn a_second_store_that_does_not_open_is_locked_during_the_backup() {
         .unwrap();
     assert!(is_locked);
 }
+
+/// Stops a job at its first progress in this phase.
+struct StopIn(Phase);
+
+impl Observer for StopIn {
+    fn on(&mut self, event: &Event) -> ControlFlow<()> {
+        match event {
+            Event::Advanced { phase, .. } if *phase == self.0 => ControlFlow::Break(()),
+            _ => ControlFlow::Continue(()),
+        }
+    }
+}
+
+#[test]
+fn reading_members_without_content_can_be_stopped() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("a.tar");
+    let mut archive = tar::Builder::new(fs::File::create(&path).unwrap());
+    for number in 0..2_000 {
+        archive.append_dir(number.to_string(), dir.path()).unwrap();
+    }
+    archive.finish().unwrap();
+    let checked = backup::verify(&os(), &path, Level::Full, &mut StopIn(Phase::Verifying));
+    assert!(matches!(checked, Err(Error::Cancelled)), "{checked:?}");
+    let unpacked = backup::unpacked_observed(&os(), &path, &mut StopIn(Phase::Reading));
+    assert!(matches!(unpacked, Err(Error::Cancelled)));
+}
+
+#[test]
+fn restoring_empty_files_can_be_stopped() {
+    let dir = tempfile::tempdir().unwrap();
+    let [node, archive, target] = ["node", "a.tgz", "new"].map(|name| dir.path().join(name));
+    fs::create_dir_all(node.join("raft")).unwrap();
+    fs::write(node.join("raft/raft.db"), b"").unwrap();
+    back_up(&node, &archive).unwrap();
+    let (options, stop) = (RestoreOptions::default(), &mut StopIn(Phase::Unpacking));
+    let restored = backup::restore(&os(), Source::File(archive), &target, options, stop);
+    assert!(matches!(restored, Err(Error::Cancelled)), "{restored:?}");
+    assert_eq!(names_in(dir.path()), ["a.tgz", "node"]);
+}

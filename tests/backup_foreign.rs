@@ -123,6 +123,28 @@ fn a_saved_snapshot_without_its_checksums_is_not_sound() {
 }
 
 #[test]
+fn packed_files_with_too_deep_too_long_or_too_many_names_are_refused_with_the_limit() {
+    let dir = tempfile::tempdir().unwrap();
+    let many = (0..20_001).map(|number| number.to_string()).collect();
+    for (names, words) in [
+        (vec!["d/".repeat(32) + "f"], "33 levels, but raftlog looks into at most 32"),
+        (vec!["f".repeat(1_025)], "1025 bytes, but raftlog looks into at most 1024"),
+        (many, "more than 20000 files and directories"),
+    ] {
+        let mut archive = tar::Builder::new(Vec::new());
+        for name in names {
+            let mut header = tar::Header::new_gnu();
+            header.set_size(0);
+            archive.append_data(&mut header, name, &[][..]).unwrap();
+        }
+        fs::write(dir.path().join("a.tar"), archive.into_inner().unwrap()).unwrap();
+        let (code, _, err) = raftlog_in(dir.path(), &["verify", "a.tar"]);
+        assert!(code == 15 && err.contains(words), "{words}: {code} {err}");
+        assert!(err.contains("tar -xf a.tar -C unpacked"), "{err}");
+    }
+}
+
+#[test]
 fn verify_checks_the_log_in_a_data_directory_packed_with_tar() {
     let dir = temp_with_node();
     for script in ["tar czf a.tgz node", "tar cf a.tgz -C node ."] {

@@ -1,29 +1,52 @@
 //! Opens a tar archive of a directory as if it were that directory.
 
+use std::collections::HashSet;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::archive::{
     BLOCK_BYTES, Content, Member, MemberKind, NameFault, Piece, Unpacker, check_name,
 };
 use crate::backup::check::file_input;
+use crate::backup::progress::Progress;
 use crate::backup::read::{Halt, archive_error};
 use crate::backup::{Error, Foreign, io_error};
+use crate::event::{Observer, Phase, Unobserved};
 use crate::model::bytes::first_nonzero;
+use crate::store::StoreError;
 use crate::vfs::overlay::Overlay;
 use crate::vfs::{Fs, OpenMode, Vfs};
 
 /// Maximum size of all files that [`unpacked`] keeps in memory.
 pub const UNPACKED_BYTES_MAX: u64 = 512 << 20;
+/// Maximum number of files and directories. The search for a log checks no more names either.
+const NAMES_MAX: usize = 20_000;
+/// Maximum number of parts of a name. The time to look up a name grows with their number.
+const DEPTH_MAX: usize = 32;
+/// Maximum length of a name, with its directories.
+const NAME_BYTES_MAX: usize = 1_024;
 
 /// Returns a file system that shows the tar archive at `path` as a directory with the packed files.
 /// These files are kept in memory. Links in the archive are left out. All other paths are passed
 /// through to `fs`.
 ///
-/// # Errors [`Error::Foreign`] if the files exceed [`UNPACKED_BYTES_MAX`], [`Error::Io`],
-/// [`Error::Damaged`].
+/// # Errors
+/// [`Error::Foreign`] if the files exceed [`UNPACKED_BYTES_MAX`], [`Error::Store`] if their names
+/// are too many, too deep or too long, [`Error::Io`], [`Error::Damaged`].
 pub fn unpacked(fs: &Arc<dyn Fs>, path: &Path) -> Result<Arc<dyn Fs>, Error> {
+    unpacked_observed(fs, path, &mut Unobserved)
+}
+
+/// As [`unpacked`], with progress.
+///
+/// # Errors
+/// As [`unpacked`], and [`Error::Cancelled`].
+pub fn unpacked_observed(
+    fs: &Arc<dyn Fs>,
+    path: &Path,
+    observer: &mut dyn Observer,
+) -> Result<Arc<dyn Fs>, Error> {
     let overlay = Overlay::new(Arc::clone(fs));
     let input = file_input(fs.as_ref(), path)?;
     overlay
@@ -31,23 +54,38 @@ pub fn unpacked(fs: &Arc<dyn Fs>, path: &Path) -> Result<Arc<dyn Fs>, Error> {
         .and_then(|()| overlay.create_dir(path))
         .map_err(io_error("look into", path))?;
     let unpacker = Unpacker::new(input.source, path).map_err(|error| archive_error(path, error))?;
-    let (bytes_left, buffer) = (UNPACKED_BYTES_MAX, vec![0; BLOCK_BYTES]);
-    let mut tree = Tree { overlay: &overlay, root: path, bytes_left, buffer };
+    let mut tree = Tree {
+        overlay: &overlay,
+        root: path,
+        bytes_left: UNPACKED_BYTES_MAX,
+        files: 0,
+        directories: HashSet::new(),
+        progress: Progress::new(observer, Phase::Reading),
+        buffer: vec![0; BLOCK_BYTES],
+    };
+    tree.progress.begin(None)?;
     let read = unpacker.read(&mut |member, content| tree.add(member, content));
     read.map_err(|halt: Halt| halt.into_error(path))?;
+    tree.progress.finish()?;
     Ok(Arc::new(overlay))
 }
 
-struct Tree<'t> {
+struct Tree<'t, 'o> {
     overlay: &'t Overlay,
     root: &'t Path,
     /// How many more bytes may be kept.
     bytes_left: u64,
+    /// Number of files so far. A name that occurs twice counts twice.
+    files: usize,
+    /// The directories that were created below the root.
+    directories: HashSet<PathBuf>,
+    progress: Progress<'o>,
     buffer: Vec<u8>,
 }
 
-impl Tree<'_> {
+impl Tree<'_, '_> {
     fn add(&mut self, member: &Member, content: &mut Content<'_>) -> Result<(), Halt> {
+        self.progress.advance(0)?;
         if !matches!(check_name(&member.name), Ok(()) | Err(NameFault::TooLong)) {
             return Ok(());
         }
@@ -56,9 +94,15 @@ impl Tree<'_> {
             MemberKind::Directory => false,
             MemberKind::Other(_) => return Ok(()),
         };
+        self.check_size_of_name(&member.name)?;
         let path = self.root.join(&member.name);
         let dir = if is_file { path.parent().unwrap_or(self.root) } else { &path };
         self.create_directories(dir).map_err(io_error("look into", self.root))?;
+        self.files += usize::from(is_file);
+        if self.files + self.directories.len() > NAMES_MAX {
+            let what = format!("it has more than {NAMES_MAX} files and directories");
+            return Err(self.refusal(what).into());
+        }
         if !is_file {
             return Ok(());
         }
@@ -88,18 +132,39 @@ impl Tree<'_> {
                 file.write_at(offset, bytes).map_err(io_error("look into", self.root))?;
             }
             offset += count as u64;
+            self.progress.advance(count as u64)?;
         }
         Ok(file.set_size(offset).map_err(io_error("look into", self.root))?)
     }
 
+    fn check_size_of_name(&self, name: &str) -> Result<(), Error> {
+        let (value, unit, limit) = match name.split('/').count() {
+            depth if depth > DEPTH_MAX => (depth, "levels", DEPTH_MAX),
+            _ if name.len() > NAME_BYTES_MAX => (name.len(), "bytes", NAME_BYTES_MAX),
+            _ => return Ok(()),
+        };
+        Err(self.refusal(format!(
+            "the path that begins with \"{name:.40}\" has {value} {unit}, but raftlog looks into \
+             at most {limit}"
+        )))
+    }
+
+    /// The error for an archive that exceeds a limit on its names.
+    fn refusal(&self, what: String) -> Error {
+        let way_out = "unpack it before you verify it".to_owned();
+        Error::Store(StoreError::Unsupported { path: self.root.to_owned(), what, way_out })
+    }
+
     /// Creates `dir` and the directories between the root and `dir`.
-    fn create_directories(&self, dir: &Path) -> io::Result<()> {
-        let mut missing: Vec<&Path> = dir.ancestors().take_while(|dir| *dir != self.root).collect();
+    fn create_directories(&mut self, dir: &Path) -> io::Result<()> {
+        let is_missing = |dir: &&Path| *dir != self.root && !self.directories.contains(*dir);
+        let mut missing: Vec<&Path> = dir.ancestors().take_while(is_missing).collect();
         while let Some(dir) = missing.pop() {
             match self.overlay.create_dir(dir) {
                 Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
                 _ => {}
             }
+            self.directories.insert(dir.to_owned());
         }
         Ok(())
     }

@@ -48,7 +48,7 @@ use crate::model::{Fault, Findings, IoError};
 use crate::store::{Description, OpenOptions, Opened, StoreError};
 use crate::vfs::Owner;
 
-pub use as_directory::{UNPACKED_BYTES_MAX, unpacked};
+pub use as_directory::{UNPACKED_BYTES_MAX, unpacked, unpacked_observed};
 pub use check::{begins_as_backup, verify, verify_stream};
 pub use foreign::Foreign;
 pub use manifest::{

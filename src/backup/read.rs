@@ -36,6 +36,9 @@ const HOLES_DIGESTED_MAX: u64 = 16 << 30;
 /// Maximum number of members that are tracked: twice as many as a manifest can list.
 const MEMBERS_MAX: usize = 2 * NAMES_MAX;
 
+/// Progress is reported after this many members, even if they have no content.
+const MEMBERS_PER_REPORT: u64 = 1_024;
+
 /// Memory budget for member names and for the contents of metadata files such as `SHA256SUMS`.
 const TEXT_BYTES_MAX: u64 = 64 << 20;
 
@@ -128,6 +131,7 @@ pub(super) fn read_through(
         manifest: None,
         members: BTreeMap::new(),
         text_bytes: 0,
+        members_read: 0,
         ignored_members: 0,
         holes_bytes: 0,
         zero_bytes: 0,
@@ -260,6 +264,8 @@ struct ArchiveReader<'r, 'o> {
     members: BTreeMap<String, MemberSummary>,
     /// Bytes charged against [`TEXT_BYTES_MAX`].
     text_bytes: u64,
+    /// Number of all members so far.
+    members_read: u64,
     /// Number of members that were ignored because there are too many.
     ignored_members: u64,
     /// Bytes of all holes so far.
@@ -271,6 +277,11 @@ struct ArchiveReader<'r, 'o> {
 
 impl ArchiveReader<'_, '_> {
     fn read_member(&mut self, member: &Member, content: &mut Content<'_>) -> Result<(), Halt> {
+        self.members_read += 1;
+        if self.members_read.is_multiple_of(MEMBERS_PER_REPORT) {
+            self.progress.begin(None)?;
+            self.progress.advance(0)?;
+        }
         if let Some(first) = self.members.get_mut(&member.name) {
             // A directory may occur twice.
             first.is_duplicate |= [first.kind, member.kind] != [MemberKind::Directory; 2];

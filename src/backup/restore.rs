@@ -216,12 +216,14 @@ impl Job<'_> {
         let (fs, root) = (self.fs.as_ref(), sealed.partial());
         let mut writer =
             FileWriter { fs, archive: &self.name, root: &root, buffer: vec![0; BLOCK_BYTES] };
-        writer.create_directories(manifest)?;
         let input = Input { path: &self.name, ..file_input(fs, archive)? };
         let mut progress = Progress::new(observer, Phase::Unpacking);
         progress.begin(Some(manifest.stored_bytes()))?;
+        writer.create_directories(manifest, &mut progress)?;
         let written = visit_files(input, manifest, &read.prefix, &mut |line, content| {
-            writer.write_file(line, content, &mut progress)
+            writer.write_file(line, content, &mut progress)?;
+            // Each file is synced, so even empty ones take time.
+            Ok(progress.advance(0)?)
         });
         match written {
             Err(Error::Mismatch { findings, .. }) => {
@@ -253,10 +255,15 @@ struct FileWriter<'w> {
 }
 
 impl FileWriter<'_> {
-    fn create_directories(&self, manifest: &Manifest) -> Result<(), Error> {
+    fn create_directories(
+        &self,
+        manifest: &Manifest,
+        progress: &mut Progress<'_>,
+    ) -> Result<(), Error> {
         for line in manifest.directories.iter().filter(|line| line.path != DATA_NAME) {
             let path = path_below(self.root, &line.path);
             self.fs.create_dir(&path).map_err(io_error("create", &path))?;
+            progress.advance(0)?;
         }
         Ok(())
     }

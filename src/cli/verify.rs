@@ -16,7 +16,7 @@ use crate::model::{Code, Fault, FaultKind, Findings, GroupId, LogIndex, Place, S
 use crate::report::findings::explain_commands;
 use crate::report::{Exit, Source, SourceFile, Sources, StoreVerdict, Verdicts, words};
 use crate::store::detect::detect;
-use crate::store::{Detected, Format, OpenOptions};
+use crate::store::{Detected, Format, OpenOptions, StoreError};
 use crate::verify::{self, Options};
 
 struct Judged {
@@ -276,10 +276,16 @@ fn judge_tree(
         let hint = "cat > NEW.tar.gz, and then raftlog verify NEW.tar.gz";
         return Err(Failure::new(Kind::Unsupported, message).hint(hint));
     }
-    let fs = backup::unpacked(&session.fs, path).map_err(|error| {
+    let fs = backup::unpacked_observed(&session.fs, path, &mut session.watch());
+    let fs = fs.map_err(|error| {
+        let has_excess_names =
+            matches!(error, backup::Error::Store(StoreError::Unsupported { .. }));
         // `unpacked` fails in this way only if the contents are too large.
         let is_large = matches!(error, backup::Error::Foreign { .. });
         let mut failure = advice::for_backup(error, &session.context(path));
+        if has_excess_names {
+            failure.hints.extend(advice::foreign_hints(path, foreign));
+        }
         if is_large {
             failure.message = format!(
                 "{}: the packed files have more than {}, so unpack them before you verify them",
