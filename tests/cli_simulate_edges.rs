@@ -128,3 +128,11 @@ fn a_shape_whose_term_leaves_no_room_for_elections_is_refused() {
     let (code, _, stderr) = run(&format!("{SMALL} {ONE_MODE} --shape {shape}"));
     assert!(code == 2 && stderr.contains("copy the shape from"), "{stderr}");
 }
+
+#[test]
+fn a_shape_with_the_same_group_twice_is_refused() {
+    for groups in ["-.-", "61.62.61"] {
+        let (code, out, err) = run(&format!("{SMALL} {ONE_MODE} --shape {groups}:1:16384:1:6b"));
+        assert!(code == 2 && err.contains("copy the shape from"), "{groups}: {out}{err}");
+    }
+}

@@ -202,8 +202,11 @@ fn parse_shape(text: &str) -> Option<Shape> {
         _ => Some(GroupId::named(&String::from_utf8(bytes(part)?).ok()?)),
     };
     let size = |part: &str| part.parse().ok().filter(|size| *size <= PAYLOAD_MAX_BYTES);
+    // The workload creates each group, and a log refuses to create a group twice.
+    let are_distinct =
+        |groups: &Vec<GroupId>| groups.iter().collect::<BTreeSet<_>>().len() == groups.len();
     Some(Shape {
-        groups: parse_list(groups, GROUPS_MAX, group)?,
+        groups: parse_list(groups, GROUPS_MAX, group).filter(are_distinct)?,
         payload_bytes: parse_list(sizes, SIZES, size)?,
         segment_bytes: segment.parse().ok().filter(|size| SEGMENT_BYTES.contains(size))?,
         first_term: term.parse().ok().filter(|term| *term <= TERM_MAX)?,
