@@ -102,8 +102,8 @@ pub struct Options {
     pub source: Option<String>,
     /// The most entries that were appended to this store in one second, if it records times.
     pub busiest_second: Option<u64>,
-    /// The cancellation flag. [`simulate`](crate::simulate) ignores it and uses a flag of its own,
-    /// which it sets when its observer returns `Break`.
+    /// The cancellation flag. Another thread can set it to end [`simulate`](crate::simulate) early.
+    /// A simulation only reads this flag, even if its observer stops it.
     pub stop: Stop,
 }
 

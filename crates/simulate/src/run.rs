@@ -42,9 +42,9 @@ enum Part {
     Job(TargetJob),
 }
 
-/// Simulates every mode under every profile. `watch` sees the progress and may stop the simulation.
-/// `row` gets the result of each mode in order, as soon as all earlier ones are finished. If the
-/// simulation is stopped, the outcome has what was done until then, and its field `complete` is
+/// Simulates every mode under every profile. `watch` sees the progress. `row` gets the result of
+/// each mode in order, as soon as all earlier ones are finished. Both `watch` and [`Options::stop`]
+/// can stop the simulation. The outcome then has what was done so far, and its field `complete` is
 /// false.
 pub fn simulate(
     options: &Options,
@@ -53,11 +53,13 @@ pub fn simulate(
     row: &mut dyn FnMut(&ModeResult),
 ) -> Outcome {
     let began = clock.monotonic();
-    // Use a new `Stop`, so that stopping this simulation does not stop a later one with the same
-    // options.
+    // The threads get a new `Stop`. If `watch` set the caller's, it would also stop a later
+    // simulation with the same options.
+    let callers_stop = &options.stop;
     let options = &Options { stop: Stop::default(), ..options.clone() };
     let work = Work {
         options,
+        callers_stop,
         parts: parts_of(options),
         steps: options.plan(),
         next: AtomicUsize::new(0),
@@ -106,6 +108,8 @@ fn parts_of(options: &Options) -> Vec<Part> {
 /// What the threads share.
 struct Work<'a> {
     options: &'a Options,
+    /// The flag that the caller passed in. It is read whenever progress is reported.
+    callers_stop: &'a Stop,
     parts: Vec<Part>,
     steps: Vec<Step>,
     /// Number of the next part.
@@ -128,7 +132,7 @@ impl Work<'_> {
         let mut reported = 0;
         let phase = Phase::Simulating;
         let total_bytes = Some(PROGRESS_OF_PART * self.parts.len() as u64);
-        self.stop_on_break(watch.on(&Event::Started { phase, total_bytes, total_entries: None }));
+        self.stop_if_asked(watch.on(&Event::Started { phase, total_bytes, total_entries: None }));
         std::thread::scope(|scope| {
             for _ in 0..threads {
                 let sender = sender.clone();
@@ -149,15 +153,15 @@ impl Work<'_> {
                 }
                 let bytes = self.progress.load(Ordering::Relaxed);
                 let entries = self.images.load(Ordering::Relaxed);
-                self.stop_on_break(watch.on(&Event::Advanced { phase, bytes, entries }));
+                self.stop_if_asked(watch.on(&Event::Advanced { phase, bytes, entries }));
             }
         });
-        self.stop_on_break(watch.on(&Event::Finished { phase }));
+        self.stop_if_asked(watch.on(&Event::Finished { phase }));
         all.into_values().collect()
     }
 
-    fn stop_on_break(&self, flow: ControlFlow<()>) {
-        if flow.is_break() {
+    fn stop_if_asked(&self, flow: ControlFlow<()>) {
+        if flow.is_break() || self.callers_stop.is_asked() {
             self.options.stop.ask();
         }
     }
@@ -233,4 +237,40 @@ fn fault_outcome(options: &Options, job: Job, mut tried: TriedFaults) -> Outcome
     explain(options, job, &mut tried.tally);
     let findings = findings_of(options, job, &tried.tally);
     Outcome { result: Simulated { faults: tried.rows, ..Simulated::default() }, findings }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use raftlog_model::event::Unobserved;
+    use raftlog_vfs::sim::SimClock;
+
+    fn is_complete(options: &Options, watch: &mut dyn Observer) -> bool {
+        simulate(options, &SimClock::new(), watch, &mut |_| {}).result.complete
+    }
+
+    fn small() -> Options {
+        let modes = vec![Mode::default()];
+        Options { modes, points: Some(2), images: 2, faults: false, ..Options::default() }
+    }
+
+    #[test]
+    fn the_flag_in_the_options_stops_a_simulation() {
+        let options = small();
+        options.stop.ask();
+        assert!(!is_complete(&options, &mut Unobserved));
+    }
+
+    #[test]
+    fn an_observer_stops_only_its_own_simulation() {
+        struct Stops;
+        impl Observer for Stops {
+            fn on(&mut self, _: &Event) -> ControlFlow<()> {
+                ControlFlow::Break(())
+            }
+        }
+        let options = small();
+        assert!(!is_complete(&options, &mut Stops));
+        assert!(is_complete(&options, &mut Unobserved));
+    }
 }
