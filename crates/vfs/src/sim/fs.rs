@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::disk::{Attributes, CallNo, Disk, Ino};
 use super::fault::{Fault, FaultPlan, ReadNo, Refusal};
+use super::page::PAGE_BYTES;
 use super::profile::Profile;
 use super::trace::{Moment, Operation, TracedCall};
 use crate::locks::Locks;
@@ -309,7 +310,14 @@ impl VfsFile for SimFile {
     }
 
     fn write_past_cache(&self, offset: u64, pieces: &[&[u8]]) -> io::Result<()> {
-        self.write_synced_at(offset, &pieces.concat())
+        let bytes = pieces.concat();
+        let end = offset.saturating_add(bytes.len() as u64);
+        let size = self.size()?;
+        let whole_pages_end = size - size % PAGE_BYTES as u64;
+        if !bytes.is_empty() && end > whole_pages_end {
+            return Err(io::ErrorKind::Unsupported.into());
+        }
+        self.write_synced_at(offset, &bytes)
     }
 
     fn sync(&self) -> io::Result<()> {

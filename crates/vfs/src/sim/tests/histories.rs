@@ -493,3 +493,18 @@ fn a_write_past_the_end_leaves_zeros_before_it() {
         ],
     );
 }
+
+#[test]
+fn a_write_past_the_cache_is_durable_and_needs_whole_pages() {
+    let prepare = |fs: &Calls| fs.create_durable("a", 'A', 5000);
+    let history = |fs: &Calls| {
+        let file = fs.file("a");
+        file.write_past_cache(4090, &[b"BB", b"BBBB"]).expect("written");
+        // The file ends in its second page. The last write would also extend the file.
+        for offset in [4095, 4096, 4999] {
+            let error = file.write_past_cache(offset, &[b"CC"]).expect_err("no whole page");
+            assert_eq!(error.kind(), std::io::ErrorKind::Unsupported, "at {offset}");
+        }
+    };
+    check_images(prepare, history, &[(&Profile::ALL, &["a=A4090,B6,A904"])]);
+}
