@@ -176,7 +176,7 @@ pub fn footer(outcome: &Outcome, paint: Paint) -> String {
     let result = &outcome.result;
     let sum = |of: fn(&ModeResult) -> u64| result.modes.iter().map(of).sum::<u64>();
     let refused = words::grouped(sum(|mode| mode.refused));
-    let votes = sum(|mode| mode.lost_votes.max(mode.lost_terms));
+    let votes = sum(|mode| mode.lost_votes_or_terms);
     let effects = if is_raft_fastlog(result) {
         let resurrected = words::grouped(sum(|mode| mode.resurrected));
         format!(

@@ -205,6 +205,8 @@ pub struct ModeResult {
     pub lost_votes: u64,
     /// Images that lost an acknowledged term.
     pub lost_terms: u64,
+    /// Images that lost an acknowledged vote, an acknowledged term, or both.
+    pub lost_votes_or_terms: u64,
     /// Entries per second on the simulated disk, with eight callers that each wait for their
     /// acknowledgement. raft-fastlog is measured with one caller, because more do not help it.
     pub entries_per_s: u64,
@@ -394,11 +396,7 @@ impl ModeResult {
     /// Images that lost an acknowledged vote or term in a mode that does not promise to keep them.
     /// Such a node may vote twice in one term.
     pub fn hazards(&self) -> u64 {
-        if self.promise.vote != Waits::Durable.as_str() {
-            self.lost_votes.max(self.lost_terms)
-        } else {
-            0
-        }
+        if self.promise.vote != Waits::Durable.as_str() { self.lost_votes_or_terms } else { 0 }
     }
 }
 

@@ -115,6 +115,7 @@ impl Tally {
         self.counts.lost_votes += u64::from(loss.votes > 0);
         self.counts.lost_terms += u64::from(loss.terms > 0);
         if loss.votes > 0 || loss.terms > 0 {
+            self.counts.lost_votes_or_terms += 1;
             self.first_lost_vote.get_or_insert_with(|| (case.clone(), before.to_owned()));
         }
         self.groups_hit.extend(loss.groups.iter().cloned());
@@ -280,7 +281,7 @@ pub fn findings_of(options: &Options, job: Job, tally: &Tally) -> Vec<Finding> {
              crash {before}"
         );
         let wrong = Wrong::new(Check::S08, message);
-        let count = tally.counts.lost_votes.max(tally.counts.lost_terms);
+        let count = tally.counts.lost_votes_or_terms;
         let finding = Finding::of_case(&wrong, Severity::Warning, mode, &flags, case);
         findings.push(Finding { count, ..finding });
     }
@@ -319,7 +320,7 @@ mod tests {
     use crate::run::simulate;
     use raftlog_model::Durability;
     use raftlog_model::event::Unobserved;
-    use raftlog_vfs::sim::{Seed, SimClock};
+    use raftlog_vfs::sim::{Profile, Seed, SimClock};
 
     #[test]
     fn an_image_counts_once_even_if_several_checks_fail() {
@@ -334,6 +335,19 @@ mod tests {
         tally.finish_image(Some(3));
         let counts: Vec<u64> = tally.violations.values().map(|violation| violation.count).collect();
         assert_eq!((tally.counts.violations, counts), (2, vec![2, 2]));
+    }
+
+    #[test]
+    fn every_image_that_lost_a_vote_or_a_term_is_one_hazard() {
+        let mut tally = Tally::default();
+        let case = "7f3a:1:2".parse().expect("a case");
+        for (votes, terms) in [(1, 0), (0, 1), (2, 2), (0, 0)] {
+            tally.count_loss(&Loss { votes, terms, ..Loss::default() }, &case, "at the end");
+        }
+        assert_eq!(tally.counts.hazards(), 3);
+        let mode = Mode { durability: Durability::Low, ..Mode::default() };
+        let job = Job { mode, profile: Profile::StrictPosix, fault: None };
+        assert_eq!(findings_of(&Options::default(), job, &tally)[0].count, 3);
     }
 
     #[test]

@@ -39,7 +39,7 @@ pub fn table(result: &Simulated, each_mode: bool) -> Grid {
                 false => loss(&mode.promise.power),
             },
             loss(&mode.promise.kill),
-            if mode.lost_votes.max(mode.lost_terms) > 0 { "yes" } else { "no" }.to_owned(),
+            if mode.lost_votes_or_terms > 0 { "yes" } else { "no" }.to_owned(),
             words::grouped(mode.entries_per_s),
         ]);
     }
