@@ -133,7 +133,14 @@ impl Fs for OsFs {
 
     fn exchange(&self, one: &Path, other: &Path) -> io::Result<()> {
         check_same_directory(one, other)?;
-        Ok(renameat_with(CWD, one, CWD, other, RenameFlags::EXCHANGE)?)
+        match renameat_with(CWD, one, CWD, other, RenameFlags::EXCHANGE) {
+            // A file system that does not know the flag, such as NFS, answers `EINVAL`.
+            Err(Errno::INVAL | Errno::NOSYS | Errno::OPNOTSUPP) => {
+                let message = "the file system cannot exchange two names atomically";
+                Err(io::Error::new(io::ErrorKind::Unsupported, message))
+            }
+            answer => Ok(answer?),
+        }
     }
 
     fn set_attributes(&self, path: &Path, mode: u32, modified_unix_ns: i128) -> io::Result<()> {
