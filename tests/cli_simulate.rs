@@ -537,7 +537,8 @@ fn after_a_kill_raft_fastlog_only_brings_deleted_entries_back() {
     }
     for mode in value["result"]["modes"].as_array().expect("modes") {
         assert_eq!((mode["refused"].as_u64(), mode["lost"]["max"].as_u64()), (Some(0), Some(0)));
-        assert_eq!(mode["recovered_ok"], mode["images_distinct"]);
+        let count = |key: &str| mode[key].as_u64().expect("a count");
+        assert_eq!(count("recovered_ok") + count("resurrected"), count("images_distinct"));
     }
 }
 

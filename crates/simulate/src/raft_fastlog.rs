@@ -390,7 +390,7 @@ impl Trial for LoaderTrial<'_> {
         };
         let (kept, failed_checks) = read.judge(self.history, standing);
         tally.counts.resurrected += u64::from(!read.ghosts.is_empty());
-        tally.counts.recovered_ok += u64::from(kept.is_some());
+        tally.counts.recovered_ok += u64::from(kept.is_some() && read.ghosts.is_empty());
         tally.add_failures(failed_checks, case, point);
         // raft-fastlog loads the file anyway, and the node continues without the missing entries.
         Some(kept.unwrap_or_else(|| self.history.intact(standing, &read.state)))
