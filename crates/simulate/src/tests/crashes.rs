@@ -23,7 +23,7 @@ use crate::tally::Tally;
 use crate::trial::{AFTER_APPENDING, Continuation, FastlogTrial, moments_of_recovery};
 use crate::workload::{Step, plan};
 use raftlog_fastlog::{Error, LogView, Options as LogOptions, PastCache};
-use raftlog_model::{Durability, Entry, GroupId, LogIndex, Term};
+use raftlog_model::{Durability, Entry, GroupId, LogIndex, Severity, Term};
 use raftlog_vfs::sim::{
     CallNo, Disk, Fault, FaultPlan, Profile, Refusal, Seed, SimFs, Torn, Tries,
 };
@@ -234,6 +234,9 @@ fn a_default_simulation_finds_nothing() {
     let mut unobserved = raftlog_model::event::Unobserved;
     let outcome = crate::simulate(&options, &clock, &mut unobserved, &mut |_| {});
     assert!(outcome.result.complete && outcome.result.modes.len() == 12);
-    // S08 is a lost vote. Durability -1 does not promise to keep votes, so it may be reported.
-    assert!(outcome.findings.iter().all(|found| found.code.as_str() == "S08"));
+    // S08 is a lost vote. That is a warning at durability -1, which does not promise to keep votes.
+    // At the other levels it is an error.
+    for found in outcome.findings {
+        assert_eq!((found.code.as_str(), found.severity), ("S08", Severity::Warning), "{found:?}");
+    }
 }

@@ -94,7 +94,12 @@ proptest! {
         for profile in POWER_CUTS {
             let fs = fs_after(&before, profile);
             let mut earlier = BTreeMap::new();
-            for call in after.iter().filter(|call| !is_sync(call)) {
+            // The first round makes no call. It lists the images before the first one.
+            let calls = after.iter().filter(|call| !is_sync(call)).map(Some);
+            for call in [None].into_iter().chain(calls) {
+                if let Some(call) = call {
+                    try_call(&fs, call);
+                }
                 let disk = fs.disk();
                 let images = disk.images(Tries::default());
                 if !images.is_exhaustive() {
@@ -108,7 +113,6 @@ proptest! {
                 prop_assert!(all.contains_key(&only_digest(&disk, Profile::Kill)), "{}", profile);
                 prop_assert!(all.contains_key(&only_digest(&disk, Profile::Drop)), "{}", profile);
                 earlier = all;
-                try_call(&fs, call);
             }
         }
     }
