@@ -14,6 +14,7 @@ use raftlog::model::{
     Candidate, Entry, Field, GroupId, HardState, IndexRange, LogId, LogIndex, LogState, Term, Vote,
 };
 
+use crate::support::{SetOnDrop, wait_until};
 use redb_log::RedbLog;
 
 fn fastlog(dir: &Path) -> FastLog {
@@ -77,6 +78,7 @@ fn a_running_node_moves_from_redb_to_fastlog_and_loses_nothing() {
     let stop = AtomicBool::new(false);
     let last_indexes = Mutex::new([2950u64; 3]);
     std::thread::scope(|scope| {
+        let _stops = SetOnDrop(&stop);
         for number in 0..3u64 {
             let (dual, stop, last_indexes) = (&dual, &stop, &last_indexes);
             scope.spawn(move || {
@@ -99,13 +101,9 @@ fn a_running_node_moves_from_redb_to_fastlog_and_loses_nothing() {
         assert_eq!(dual.catch_up().expect("copied"), 3);
         assert_eq!(dual.catch_up().expect("nothing to do"), 0);
         dual.switch_over().expect("equal");
-        // Wait until a thread has written after the switch.
         let bounds = || dual.state(&group(0)).expect("read").and_then(|state| state.bounds);
         let before = bounds();
-        while bounds() == before {
-            std::thread::yield_now();
-        }
-        stop.store(true, Ordering::Relaxed);
+        wait_until("a write after the switch", || bounds() != before);
     });
     assert_eq!(dual.findings(), (vec![], 0));
     assert_eq!(dual.compare().expect("read"), 0, "the old log follows the new one");

@@ -64,6 +64,7 @@ fn writers_that_wait_share_one_write_and_one_sync_and_readers_wait_for_neither()
     gated.block_syncs();
     let before = gated.counts();
     std::thread::scope(|scope| {
+        let _unblocks = gated.unblock_on_drop();
         scope.spawn(|| log.write(append(groups[0], &[entry(2, 10)])).expect("written"));
         wait_until("the first sync", || gated.waiting_syncs() == 1);
         for group in &groups[1..] {
@@ -133,6 +134,7 @@ fn at_level_0_writers_continue_during_the_periodic_sync() {
     clock.advance(Duration::from_secs(1));
     gated.block_syncs();
     std::thread::scope(|scope| {
+        let _unblocks = gated.unblock_on_drop();
         scope.spawn(|| log.step().expect("stepped"));
         wait_until("the sync", || gated.waiting_syncs() == 1);
         for index in 1..=5 {
@@ -163,6 +165,7 @@ fn at_level_0_full_segments_block_no_writer_during_the_periodic_sync() {
         clock.advance(Duration::from_secs(1));
         gated.block_syncs();
         std::thread::scope(|scope| {
+            let _unblocks = gated.unblock_on_drop();
             scope.spawn(|| log.step().expect("stepped"));
             wait_until("the sync", || gated.waiting_syncs() == 1);
             for index in 1..=100 {
@@ -492,6 +495,7 @@ fn a_read_that_waits_for_the_disk_blocks_no_other_read_and_no_write() {
     wait_until("the following entries in memory", || log.kept_bytes() > 2000);
     gated.block_reads();
     std::thread::scope(|scope| {
+        let _unblocks = gated.unblock_on_drop();
         let read = scope.spawn(|| log.read(group, LogIndex(1)).expect("reads"));
         wait_until("two waiting reads", || gated.waiting_reads() == 2);
         for index in 90..=91 {

@@ -19,6 +19,7 @@ fn entries_that_are_written_during_a_purge_are_kept() {
     gated.block_syncs();
     let ticket = log.submit(append(group, &[entry(61, 10)])).expect("accepted");
     std::thread::scope(|scope| {
+        let _unblocks = gated.unblock_on_drop();
         let purge = scope.spawn(|| log.purge().expect("purged"));
         wait_until("the purge's first sync", || gated.waiting_syncs() == 1);
         scope.spawn(|| log.write(append(group, &[entry(62, 10)])).expect("written"));
@@ -55,6 +56,7 @@ fn a_segment_can_be_used_while_it_is_being_created() {
     }
     gated.block_syncs();
     std::thread::scope(|scope| {
+        let _unblocks = gated.unblock_on_drop();
         scope.spawn(|| log.step().expect("stepped"));
         wait_until("the sync of a piece", || gated.waiting_syncs() == 1);
         scope.spawn(|| {
@@ -81,6 +83,7 @@ fn a_purge_that_can_remove_nothing_does_not_wait_for_writers() {
     gated.block_syncs();
     let (sender, receiver) = std::sync::mpsc::channel();
     let purged = std::thread::scope(|scope| {
+        let _unblocks = gated.unblock_on_drop();
         let ticket = log.submit(append(group, &[entry(21, 10)])).expect("accepted");
         scope.spawn(move || ticket.wait().expect("written"));
         wait_until("the writer's sync", || gated.waiting_syncs() == 1);
@@ -106,6 +109,7 @@ fn a_purge_waits_for_a_compaction_that_was_submitted_before() {
     let ticket = log.submit(batch).expect("accepted");
     gated.block_syncs();
     std::thread::scope(|scope| {
+        let _unblocks = gated.unblock_on_drop();
         scope.spawn(|| ticket.wait().expect("compacted"));
         wait_until("the compaction's sync", || gated.waiting_syncs() == 1);
         let purge = scope.spawn(|| log.purge().expect("purged"));

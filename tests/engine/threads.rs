@@ -7,6 +7,7 @@ use raftlog::fastlog::policy::{Ack, SYNC_INTERVAL};
 use raftlog::vfs::os::{OsClock, processors};
 
 use super::*;
+use crate::support::SetOnDrop;
 
 /// With these options no caller waits for a write, so the log's own threads write.
 fn options_with_threads(level: Durability) -> Options {
@@ -34,6 +35,7 @@ fn a_slow_sync_does_not_delay_writes() {
             log.sync().expect("synced");
         }
         gated.block_syncs();
+        let _unblocks = gated.unblock_on_drop();
         wait_until("a sync", || {
             clock.advance(if is_idle { SYNC_INTERVAL / 5 } else { SYNC_INTERVAL });
             gated.waiting_syncs() > 0
@@ -57,6 +59,7 @@ fn a_callback_may_drop_the_last_reference_to_the_log() {
         let group = log.create_group(&GroupId::Unnamed).expect("made");
         // Keeps the callback from running before this thread has dropped its reference to the log.
         gated.block_syncs();
+        let _unblocks = gated.unblock_on_drop();
         let ticket = log.submit(append(group, &[entry(1, 10)])).expect("accepted");
         let (held, (done, ended)) = (Arc::clone(&log), channel());
         ticket.when(Ack::Durable, move |result| {
@@ -85,6 +88,7 @@ fn a_deadline_holds_while_the_disk_hangs() {
     let log = log.expect("created");
     let group = log.create_group(&GroupId::Unnamed).expect("made");
     gated.block_syncs();
+    let _unblocks = gated.unblock_on_drop();
     let ticket = log.submit(append(group, &[entry(1, 10)])).expect("accepted");
     let soon = log.now() + Duration::from_millis(20);
     assert!(ticket.wait_until(Ack::Durable, soon).is_none(), "its sync has not returned");
@@ -125,11 +129,12 @@ fn a_compaction_is_accepted_while_other_threads_append_all_the_time() {
     let log = FastLog::on_disk(dir.path().join("log"), &options).expect("created");
     let group = log.create_group(&GroupId::Unnamed).expect("made");
     log.write(append(group, &[entry(1, 10), entry(2, 10)])).expect("written");
-    let is_compacted = std::sync::atomic::AtomicBool::new(false);
+    let stop = std::sync::atomic::AtomicBool::new(false);
     std::thread::scope(|scope| {
+        let _stops = SetOnDrop(&stop);
         scope.spawn(|| {
             let mut index = 3;
-            while !is_compacted.load(Ordering::Relaxed) {
+            while !stop.load(Ordering::Relaxed) {
                 drop(log.submit(append(group, &[entry(index, 10)])).expect("accepted"));
                 index += 1;
             }
@@ -138,7 +143,6 @@ fn a_compaction_is_accepted_while_other_threads_append_all_the_time() {
         let through = LogId { index: LogIndex(1), term: Term(1) };
         batch.compact(group, through, AppliedAndSynced::through(LogIndex(1)));
         log.write(batch).expect("compacted");
-        is_compacted.store(true, Ordering::Relaxed);
     });
 }
 

@@ -7,6 +7,7 @@ use std::io::{Read, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The archives of redb files, by their names in `fixtures/redb/`.
 pub const REDB_ARCHIVES: [&str; 9] = [
@@ -238,6 +239,16 @@ pub fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
         std::thread::sleep(std::time::Duration::from_millis(1));
     }
     panic!("{what}: not within a minute");
+}
+
+/// Sets a flag when it is dropped, so that threads which wait for the flag end even if their test
+/// fails.
+pub struct SetOnDrop<'f>(pub &'f AtomicBool);
+
+impl Drop for SetOnDrop<'_> {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
 }
 
 /// Whether the process `pid` has `path` open.
