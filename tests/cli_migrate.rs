@@ -219,12 +219,12 @@ fn a_mount_point_is_refused_before_anything_is_copied() {
             .args([text(&target), "--to", "fastlog"])
             .args(flags)
             .output();
-        // The code is 1 if `unshare` fails, and 99 if `mount` fails.
-        let output = match output {
-            Ok(output) if !matches!(output.status.code(), Some(1 | 99)) => output,
-            _ => return println!("skipped: nothing can be mounted here"),
+        // `unshare` fails with code 1, which raftlog uses too. Only the message shows who failed.
+        let done = output.ok().map(|output| result_of(&output));
+        let mounted = done.filter(|(code, _, err)| *code != 99 && !err.starts_with("unshare:"));
+        let Some((code, _, stderr)) = mounted else {
+            return println!("skipped: nothing can be mounted here");
         };
-        let (code, _, stderr) = result_of(&output);
         assert_eq!(code, 12, "{stderr}");
         assert!(stderr.contains("is a mount point"), "{stderr}");
         assert!(stderr.contains("hint: name a directory inside it"), "{stderr}");

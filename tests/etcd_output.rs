@@ -239,14 +239,15 @@ fn member_ids_are_hexadecimal_in_every_table() {
     let groups = temp.path().join("groups.fl");
     let group_of = format!("--group-of=a={}", text(&data));
     expect_exit(0, &["migrate", "--to", "fastlog", &group_of, text(&groups)]);
-    let comparison = raftlog(["compare", text(&data), text(&groups)]);
     let outputs = [
         expect_exit(0, &["inspect", text(&data)]),
         expect_exit(0, &["inspect", text(&groups)]),
         expect_exit(0, &["inspect", "--records", text(&data)]),
-        result_of(&comparison).1,
+        // The warning is that both logs belong to the same node.
+        expect_exit(3, &["compare", text(&data), text(&groups)]),
     ];
     for out in outputs {
+        assert!(out.contains("8e9e"), "{out}");
         assert!(!out.contains("36510"), "0x8e9e as a decimal number: {out}");
     }
     let records = expect_exit(0, &["inspect", "--records", text(&data)]);

@@ -32,11 +32,17 @@ fn build_once(built: &'static OnceLock<Option<PathBuf>>, name: &str) -> Option<&
     }
     let built = built.get_or_init(|| build(name));
     if built.is_none() {
-        eprintln!("skipped: Go or its modules are missing, or the program does not build");
+        eprintln!("skipped: Go is missing or too old, or its modules are missing");
     }
     built.as_deref()
 }
 
+/// What Go prints if a module is missing, or if Go is too old for a module.
+const NOT_INSTALLED: [&str; 4] =
+    ["disabled by GOPROXY=off", "requires go >=", "toolchain not available", "module requires Go"];
+
+/// Builds a program; `None` if something that it needs is not installed. Any other error fails the
+/// test.
 fn build(name: &str) -> Option<PathBuf> {
     let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests").join(name);
@@ -48,10 +54,12 @@ fn build(name: &str) -> Option<PathBuf> {
         .env("GOPROXY", "off")
         .env("GOFLAGS", "")
         .output();
-    match built {
-        Ok(output) if output.status.success() => Some(program),
-        _ => None,
+    let (code, _, err) = result_of(&built.ok()?);
+    if code != 0 && NOT_INSTALLED.iter().any(|words| err.contains(words)) {
+        return None;
     }
+    assert_eq!(code, 0, "tests/{name} does not build: {err}");
+    Some(program)
 }
 
 /// Runs a Go program.
