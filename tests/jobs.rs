@@ -62,12 +62,14 @@ const fn repair(name: &'static str, start: fn(Profile) -> Disk) -> Job {
     Job { name, start, run: repair_log, target: TARGET }
 }
 
-const JOBS: [Job; 14] = [
+const JOBS: [Job; 19] = [
     migration("migrate to FastLog", |fs| migrate_to(fs, Format::FastLog, RedbFormat::V3)),
     migration("migrate to redb", |fs| migrate_to(fs, Format::Redb, RedbFormat::V3)),
     migration("migrate to redb 2", |fs| migrate_to(fs, Format::Redb, RedbFormat::V2)),
     migration("migrate to BoltDB", |fs| migrate_to(fs, Format::BoltDb, RedbFormat::V3)),
     migration("migrate to raft-wal", |fs| migrate_to(fs, Format::RaftWal, RedbFormat::V3)),
+    migration("migrate to raft-fastlog", |fs| migrate_with_losses(fs, Format::RaftFastlog)),
+    migration("migrate to raft-engine", |fs| migrate_with_losses(fs, Format::RaftEngine)),
     Job { start: two_files, ..migration("migrate a directory", migrate_directory) },
     repair("repair redb", |profile| {
         let damaged = support::redb("redb-damaged", "dmg-leaf-value");
@@ -84,6 +86,9 @@ const JOBS: [Job; 14] = [
         damaged_segments(profile, &raft_wal::unpacked(&raft_wal::TWO_SEGMENTS, dir.path()))
     }),
     repair("repair etcd-wal", |profile| damaged_segments(profile, &etcd::wal(etcd::PACKAGE))),
+    repair("repair raft-fastlog", |profile| damaged_copy(profile, Format::RaftFastlog)),
+    repair("repair raft-engine", |profile| damaged_copy(profile, Format::RaftEngine)),
+    repair("repair FastLog", |profile| damaged_copy(profile, Format::FastLog)),
     Job {
         name: "backup",
         start: node,
@@ -291,6 +296,18 @@ fn damaged_segments(profile: Profile, dir: &Path) -> Disk {
     disk(profile, files)
 }
 
+/// A disk with the redb log in another format. A byte of its largest file is damaged.
+fn damaged_copy(profile: Profile, format: Format) -> Disk {
+    let fs = SimFs::on(one_file(profile));
+    migrate_with_losses(&fs, format).unwrap_or_else(|failed| panic!("{}", failed.message));
+    let copy = picture(&fs.disk(), Path::new(TARGET)).unwrap().into_iter();
+    // The name is empty if the log is a single file. `components` drops the slash that `join` adds.
+    let in_source = |name: PathBuf| Path::new(LOG).join(name).components().collect();
+    let mut files: Vec<_> = copy.map(|(name, bytes)| (in_source(name), bytes.unwrap())).collect();
+    damage_middle(&mut files.iter_mut().max_by_key(|(_, bytes)| bytes.len()).unwrap().1);
+    disk(profile, files)
+}
+
 fn shared(fs: &SimFs) -> Arc<dyn Fs> {
     Arc::new(fs.clone())
 }
@@ -308,6 +325,12 @@ fn migrate_to(fs: &SimFs, to: Format, redb_format: RedbFormat) -> Result<(), Fai
     let mut options = migrate::Options::to(to);
     options.sink.redb_format = Some(redb_format);
     migrate(fs, &options)
+}
+
+/// Migrates the log to a format that may not hold all of it.
+fn migrate_with_losses(fs: &SimFs, to: Format) -> Result<(), Failed> {
+    let allow_loss = migrate::LossName::ALL.to_vec();
+    migrate(fs, &migrate::Options { allow_loss, ..migrate::Options::to(to) })
 }
 
 fn migrate_directory(fs: &SimFs) -> Result<(), Failed> {
