@@ -1,6 +1,6 @@
 //! Changes single bytes of bundled stores, the same bytes in each run. After each change, `repair`
 //! must save every entry or report it as missing. `verify` may call the changed store sound only if
-//! it still has all entries.
+//! it still has all entries. For raft-fastlog, this holds only in part: see [`Store::first_lost`].
 //!
 //! `.ci/deep damage` changes thousands of bytes in each store, `cargo test` only a few.
 
@@ -16,14 +16,16 @@ use raftlog::model::{GroupId, IndexRange, LogIndex};
 use raftlog::repair::{self, Dropped, GroupRepair, Repair, Wholeness};
 use raftlog::store::open::{open, open_damaged};
 use raftlog::store::target::Target;
-use raftlog::store::{OpenOptions, Opened, StoreError, unwatched};
+use raftlog::store::{Format, OpenOptions, Opened, StoreError, unwatched};
 use raftlog::verify;
 use raftlog::vfs::os::{OsClock, OsFs};
 use raftlog::vfs::overlay::Overlay;
 use raftlog::vfs::{Fs, OpenMode, Vfs};
 
 use crate::support::codes::TORN_TAIL;
-use crate::support::{self, bolt, ci_or_deep, etcd, quick_or_ci, raft_engine, raft_wal};
+use crate::support::{
+    self, bolt, ci_or_deep, etcd, quick_or_ci, raft_engine, raft_fastlog, raft_wal,
+};
 
 /// The indexes of each group.
 type Log = BTreeMap<GroupId, BTreeSet<LogIndex>>;
@@ -34,6 +36,7 @@ const BLOCK: usize = 256;
 /// A bundled store.
 struct Store {
     path: PathBuf,
+    format: Format,
     /// The indexes before any change.
     original: Log,
     /// The file and the offset of each block with data.
@@ -72,7 +75,31 @@ impl Store {
             blocks.extend(with_data.map(|(n, _)| (file.path.clone(), (n * BLOCK) as u64)));
         }
         let has_entries = original.values().any(|indexes| !indexes.is_empty());
-        has_entries.then(|| Store { path: path.to_owned(), original, blocks })
+        let format = opened.store.format();
+        has_entries.then(|| Store { path: path.to_owned(), format, original, blocks })
+    }
+
+    /// The first entry of the original that `log` lacks and `is_excused` does not accept.
+    ///
+    /// In raft-fastlog, only entries between the first and the last one of `log` count. The format
+    /// has no checksums, so a wrong index or a wrong range of a deletion can make the log shorter
+    /// without a trace.
+    fn first_lost(
+        &self,
+        log: &Log,
+        is_excused: impl Fn(&GroupId, LogIndex) -> bool,
+    ) -> Option<(&GroupId, LogIndex)> {
+        let none = BTreeSet::new();
+        self.original.iter().find_map(|(group, indexes)| {
+            let found = log.get(group).unwrap_or(&none);
+            let is_inside = |index: &LogIndex| {
+                found.first().is_some_and(|first| first < index) && Some(index) < found.last()
+            };
+            let missing = indexes.difference(found).copied();
+            let mut lost =
+                missing.filter(|index| self.format != Format::RaftFastlog || is_inside(index));
+            lost.find(|index| !is_excused(group, *index)).map(|index| (group, index))
+        })
     }
 
     /// Changes one byte in a copy in memory. Returns a description if an entry is lost and not
@@ -102,17 +129,16 @@ impl Store {
     /// Describes a loss that `verify` does not report.
     fn loss_in_verify(&self, fs: &Arc<dyn Fs>) -> Option<String> {
         let (found, is_sound) = read(fs, &self.path)?;
-        let has_loss = |(group, indexes): (&GroupId, &BTreeSet<LogIndex>)| {
-            !found.get(group).is_some_and(|found| found.is_superset(indexes))
-        };
-        let is_lost = self.original.iter().any(has_loss);
+        let is_lost = self.first_lost(&found, |_, _| false).is_some();
         (is_sound && is_lost)
             .then(|| "verify calls the log sound, but entries are missing".to_owned())
     }
 
     /// Describes a loss that `repair` does not report, or another failure of `repair`.
     fn loss_in_repair(&self, fs: &Arc<dyn Fs>) -> Option<String> {
-        let options = OpenOptions::default();
+        // raft-fastlog has no magic number, so a wrong byte at its beginning can hide the format.
+        let format = Some(self.format).filter(|format| *format == Format::RaftFastlog);
+        let options = OpenOptions { format, ..OpenOptions::default() };
         let damaged = match open_damaged(fs, &OsClock, &self.path, &options, &mut unwatched) {
             Ok(damaged) => damaged,
             Err(StoreError::Unsupported { .. }) => return None,
@@ -143,42 +169,58 @@ impl Store {
             }
         };
         // Open the new log with the `--redb-` flags that `repair` reports for it.
-        let options = OpenOptions { redb: repair.told.clone(), ..OpenOptions::default() };
+        let options = OpenOptions { redb: repair.told.clone(), format, ..OpenOptions::default() };
         let repaired = match open(fs, &OsClock, &out, &options) {
             Ok(opened) => indexes(&opened),
             Err(error) => return Some(format!("the new log does not open: {error}")),
         };
-        self.original.iter().find_map(|(group, indexes)| {
-            let found = repaired.get(group).cloned().unwrap_or_default();
-            let missing = indexes
-                .difference(&found)
-                .copied()
-                .find(|index| !is_reported(&repair, (group, *index), &found));
-            missing.map(|index| format!("{index} of {group:?} is missing and not reported"))
+        let is_reported =
+            |group: &GroupId, index| self.is_reported(&repair, &repaired, (group, index));
+        let (group, index) = self.first_lost(&repaired, is_reported)?;
+        Some(format!("{index} of {group:?} is missing and not reported"))
+    }
+
+    /// Whether `repair` reports what happened to an entry that its group lacks in `repaired`.
+    fn is_reported(
+        &self,
+        repair: &Repair,
+        repaired: &Log,
+        (group, index): (&GroupId, LogIndex),
+    ) -> bool {
+        // In raft-fastlog, an entry with a wrong index is saved like any other. The gap that it
+        // leaves is reported as a broken rule of Raft.
+        if self.format == Format::RaftFastlog && repair.broken_rules > 0 {
+            return true;
+        }
+        if repair.wholeness() != Wholeness::Holes {
+            // In raft-engine, damage to the last write looks like an incomplete write, and is
+            // reported as one.
+            let is_torn = |piece: &Dropped| piece.reason.starts_with(TORN_TAIL);
+            return self.format == Format::RaftEngine && repair.dropped.iter().any(is_torn);
+        }
+        if let Some(part) = repair.groups.iter().find(|part| part.group.as_deref() == group.name())
+        {
+            return accounts_for(part, index);
+        }
+        // If the name of a group was lost, its entries are in a group with a new name.
+        let mut renamed =
+            repair.groups.iter().filter(|part| !self.original.contains_key(&id_of(part)));
+        renamed.any(|part| {
+            let is_saved = repaired.get(&id_of(part)).is_some_and(|found| found.contains(&index));
+            is_saved || accounts_for(part, index)
         })
     }
 }
 
-/// Whether `repair` reports that this entry is missing. `found` has the indexes that were saved in
-/// its group.
-fn is_reported(
-    repair: &Repair,
-    (group, index): (&GroupId, LogIndex),
-    found: &BTreeSet<LogIndex>,
-) -> bool {
-    if repair.wholeness() != Wholeness::Holes {
-        // In raft-engine, damage to the last write looks like an incomplete write, and is reported
-        // as one.
-        let is_torn = |piece: &Dropped| piece.reason.starts_with(TORN_TAIL);
-        return repair.format == "raft-engine" && repair.dropped.iter().any(is_torn);
-    }
-    // If the name of a group was lost, its entries are in a group with another name. This test does
-    // not search for them there.
-    let group_result = repair.groups.iter().find(|one| one.group.as_deref() == group.name());
-    let Some(GroupRepair { holes, open_begin, open_end, .. }) = group_result else { return true };
-    let is_before = *open_begin && found.first().is_none_or(|first| index < *first);
-    let is_after = *open_end && found.last().is_none_or(|last| *last < index);
-    is_before || is_after || holes.iter().any(|hole| hole.contains(index))
+fn id_of(part: &GroupRepair) -> GroupId {
+    part.group.as_deref().map_or(GroupId::Unnamed, GroupId::named)
+}
+
+/// Whether the report about a group says that this entry is missing, or may be.
+fn accounts_for(part: &GroupRepair, index: LogIndex) -> bool {
+    let is_before = part.open_begin && part.first_index.is_none_or(|first| index < first);
+    let is_after = part.open_end && part.last_index.is_none_or(|last| last < index);
+    is_before || is_after || part.holes.iter().any(|hole| hole.contains(index))
 }
 
 /// A generator that gives the same numbers in every run. It is a linear congruential generator with
@@ -260,6 +302,14 @@ fn losses_after_a_wrong_byte_in_raft_engine_are_reported() {
     let dir = tempfile::tempdir().expect("directory");
     let engines = raft_engine::DUMPED.map(|name| raft_engine::unpacked(name, dir.path()));
     scan(engines.into(), ci_or_deep(quick_or_ci(1, 2), 2_000));
+}
+
+#[test]
+fn gaps_after_a_wrong_byte_in_raft_fastlog_are_reported() {
+    let dir = tempfile::tempdir().expect("directory");
+    let all = raft_fastlog::ALL.iter().filter(|bundled| support::is_tested(bundled.fixture));
+    let files = all.map(|bundled| raft_fastlog::unpacked(bundled, dir.path()));
+    scan(files.collect(), ci_or_deep(quick_or_ci(1, 12), 3_000));
 }
 
 #[test]
