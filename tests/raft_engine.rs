@@ -19,7 +19,8 @@ use serde_json::json;
 use crate::rocksdb;
 use crate::support;
 use crate::support::codes::{DAMAGE, STATE_MACHINE_DIFFERS, UNKNOWN_TYPE};
-use crate::support::raft_engine::{DUMPED, batches, bytes, dumped, inspected, unpacked};
+use crate::support::etcd::contents;
+use crate::support::raft_engine::{DUMPED, batches, dumped, inspected, unpacked};
 use crate::support::{ci_or_deep, fixtures, migrate, peak_kib, raftlog, result_of, run_json, text};
 
 /// The length of the header of each log file.
@@ -37,13 +38,13 @@ fn every_bundled_store_matches_the_dump_of_its_library() {
     let dir = tempfile::tempdir().expect("directory");
     for name in DUMPED {
         let path = unpacked(name, dir.path());
-        let before = bytes(&path);
+        let before = contents(&path);
         assert!(!before.is_empty());
         assert_eq!(inspected(&path), dumped(name), "{name}");
         // An incomplete write at the end is a warning.
         let code = if name == "torn-entries" { 3 } else { 0 };
         expect_exit(code, &["verify", text(&path)]);
-        assert!(bytes(&path) == before, "{name} was changed");
+        assert!(contents(&path) == before, "{name} was changed");
     }
 }
 
@@ -131,7 +132,7 @@ fn a_data_directory_of_tikv_is_recognised() {
     for name in ["file.dict", "key.dict"] {
         fs::write(path.join(name), b"x").expect("written");
     }
-    for (file, _) in bytes(&engine) {
+    for (file, _) in contents(&engine) {
         fs::write(file, b"an encrypted file").expect("written");
     }
     assert!(expect_exit(15, &["verify", text(&path)]).contains("encrypted"));
@@ -340,7 +341,7 @@ fn repair_reports_a_moved_log_of_tikv_even_if_it_lost_files() {
 fn a_newer_version_of_the_format_is_not_reported_as_damage() {
     let dir = tempfile::tempdir().expect("directory");
     let log = unpacked("rotated", dir.path());
-    let files = bytes(&log).into_iter().filter(|(_, bytes)| bytes.starts_with(b"RAFT-LOG-FILE"));
+    let files = contents(&log).into_iter().filter(|(_, bytes)| bytes.starts_with(b"RAFT-LOG-FILE"));
     for (number, (path, mut bytes)) in files.enumerate() {
         // Change the last byte of the version.
         bytes[60] = 3;

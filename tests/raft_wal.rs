@@ -11,50 +11,34 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use rustix::fs::{FlockOperation, flock};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::support;
 use crate::support::codes::{
     DAMAGE, DAMAGED_DATABASE, LEFTOVER, MISSING_FILES, SERVER_REFUSES, TORN_TAIL, WRONG_HARD_STATE,
 };
+use crate::support::etcd::contents;
 use crate::support::raft_wal::{
     DUMPED, TWO_SEGMENTS, dumped, inspected, named, shortened_copy, unpacked,
 };
 use crate::support::{
-    bolt, copy_tree, expect_exit, is_tested, json, migrate, migrate_with_warnings, text,
+    bolt, copy_tree, expect_exit, is_tested, json, migrate, migrate_with_warnings, problem_codes,
+    text,
 };
-
-/// The codes of all warnings and errors.
-fn codes(answer: &Value) -> Vec<String> {
-    let findings = answer["findings"].as_array().expect("findings").iter();
-    let problems = findings.filter(|finding| finding["severity"] != "info");
-    problems.map(|finding| finding["code"].as_str().expect("a code").to_owned()).collect()
-}
-
-/// The files of a directory, sorted, each with its bytes.
-fn files(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
-    let mut files: Vec<(PathBuf, Vec<u8>)> = fs::read_dir(dir)
-        .expect("list")
-        .map(|file| file.expect("file").path())
-        .map(|path| (path.clone(), fs::read(path).expect("read")))
-        .collect();
-    files.sort();
-    files
-}
 
 #[test]
 fn every_bundled_directory_matches_the_dump_of_its_library() {
     let dir = tempfile::tempdir().expect("directory");
     for bundled in DUMPED.iter().filter(|one| is_tested(one.fixture)) {
         let path = unpacked(bundled, dir.path());
-        let before = files(&path);
+        let before = contents(&path);
         let expected = dumped(bundled);
         assert!(!expected.entries.is_empty() && !expected.stable.is_empty(), "{}", bundled.fixture);
         assert!(inspected(&path) == expected, "{}", bundled.fixture);
         // raft-wal refuses one of them, which is a warning.
         let code = if bundled.fixture == "wal-unreadable" { 3 } else { 0 };
         expect_exit(code, &["verify", text(&path)]);
-        assert!(files(&path) == before, "{} was changed", bundled.fixture);
+        assert!(contents(&path) == before, "{} was changed", bundled.fixture);
     }
 }
 
@@ -64,7 +48,7 @@ fn a_sealed_segment_and_a_tail_are_one_log() {
     let path = unpacked(&TWO_SEGMENTS, dir.path());
     // The current term in this fixture is deliberately lower than the term of the last entry.
     let said = json(1, &["verify", "--json", text(&path)]);
-    assert_eq!(codes(&said), [WRONG_HARD_STATE]);
+    assert_eq!(problem_codes(&said), [WRONG_HARD_STATE]);
     let records = support::inspect_records(&path, &[0]);
     // The finding points to the last entry in the file.
     let last = records.iter().rfind(|line| line["record_kind"] == "entry").expect("an entry");
@@ -91,7 +75,7 @@ fn a_migration_recovers_a_complete_log_that_raft_wal_refuses() {
     let bundled = named("wal-unreadable");
     let path = unpacked(bundled, dir.path());
     let said = json(3, &["verify", "--json", text(&path)]);
-    assert_eq!(codes(&said), [SERVER_REFUSES]);
+    assert_eq!(problem_codes(&said), [SERVER_REFUSES]);
     assert_eq!(said["result"]["stores"][0]["entries"], 270);
     let (_, err) = expect_exit(3, &["verify", text(&path)]);
     assert!(err.contains("--to raft-wal"), "{err}");
@@ -184,7 +168,7 @@ fn a_torn_tail_is_a_warning_and_damage_before_it_stops_a_migration() {
     fs::write(torn.join(tail), &cut).expect("write");
     let said = json(3, &["verify", "--json", text(&torn)]);
     // The truncation removes entry 401, the only one whose term is higher than the current term.
-    assert_eq!(codes(&said), [TORN_TAIL]);
+    assert_eq!(problem_codes(&said), [TORN_TAIL]);
     let target = migrate_with_warnings(&torn, dir.path().join("kept"), "raft-wal", &[]);
     expect_exit(0, &["verify", text(&target)]);
     let damaged = shortened_copy(&source, &dir.path().join("damaged"));
@@ -192,7 +176,7 @@ fn a_torn_tail_is_a_warning_and_damage_before_it_stops_a_migration() {
     bytes[200] ^= 1;
     fs::write(damaged.join(tail), &bytes).expect("write");
     let said = json(1, &["verify", "--json", text(&damaged)]);
-    assert!(codes(&said).iter().any(|code| code == DAMAGE), "{said}");
+    assert!(problem_codes(&said).contains(&DAMAGE), "{said}");
     let target = dir.path().join("never");
     expect_exit(1, &["migrate", text(&damaged), text(&target), "--to", "raft-wal"]);
     assert!(!target.exists());
@@ -212,7 +196,7 @@ fn a_torn_write_in_a_converted_segment_is_not_an_incomplete_copy() {
     let end = support::used_len(&bytes) as u64;
     let file = fs::File::options().write(true).open(&tail).expect("opened");
     file.write_all_at(&[0; 20], end - 20).expect("torn");
-    assert_eq!(codes(&json(3, &["verify", "--json", text(&wal)])), [TORN_TAIL]);
+    assert_eq!(problem_codes(&json(3, &["verify", "--json", text(&wal)])), [TORN_TAIL]);
 }
 
 #[test]
@@ -224,7 +208,7 @@ fn a_restored_directory_equals_the_original_byte_for_byte() {
     expect_exit(3, &["backup", text(&path), text(&archive)]);
     expect_exit(0, &["restore", text(&archive), text(&restored)]);
     let bytes_by_name = |dir: &Path| {
-        let files = files(dir).into_iter();
+        let files = contents(dir).into_iter();
         files
             .map(|(path, bytes)| (path.file_name().expect("name").to_owned(), bytes))
             .collect::<Vec<_>>()
@@ -238,7 +222,7 @@ fn one_wrong_byte_in_a_converted_log_is_damage_and_not_a_torn_write() {
     let churn = bolt::DUMPED.iter().find(|one| one.fixture == "bolt1-churn").expect("bundled");
     let wal = migrate(&bolt::file(churn, dir.path()), dir.path().join("wal"), "raft-wal", &[]);
     let is_segment = |(path, _): &(PathBuf, Vec<u8>)| path.extension() == Some("wal".as_ref());
-    let (path, sound) = files(&wal).into_iter().rfind(is_segment).expect("a segment");
+    let (path, sound) = contents(&wal).into_iter().rfind(is_segment).expect("a segment");
     let entries = inspected(&wal).entries.len();
     let used = support::used_len(&sound);
     for at in [32, 300, used / 2].into_iter().skip(support::quick_or_ci(2, 0)) {
@@ -246,7 +230,7 @@ fn one_wrong_byte_in_a_converted_log_is_damage_and_not_a_torn_write() {
         bytes[at] ^= 0xff;
         fs::write(&path, bytes).expect("broken");
         let said = json(1, &["verify", "--json", text(&wal)]);
-        assert!(codes(&said).contains(&DAMAGE.to_owned()), "{at}: {said:#}");
+        assert!(problem_codes(&said).contains(&DAMAGE), "{at}: {said:#}");
         let out = dir.path().join(format!("{at}"));
         // Byte 32 is in the header of a frame, where a wrong byte can be corrected.
         let code = if at == 32 { 3 } else { 4 };
@@ -256,7 +240,7 @@ fn one_wrong_byte_in_a_converted_log_is_damage_and_not_a_torn_write() {
     let mut bytes = sound.clone();
     bytes[used - 17] ^= 1;
     fs::write(&path, bytes).expect("broken");
-    assert_eq!(codes(&json(3, &["verify", "--json", text(&wal)])), [TORN_TAIL]);
+    assert_eq!(problem_codes(&json(3, &["verify", "--json", text(&wal)])), [TORN_TAIL]);
     assert_eq!(inspected(&wal).entries.len(), entries - 1);
 }
 
@@ -264,7 +248,7 @@ fn one_wrong_byte_in_a_converted_log_is_damage_and_not_a_torn_write() {
 fn a_log_without_its_tail_is_an_error_and_not_an_empty_log() {
     let dir = tempfile::tempdir().expect("directory");
     let tail_of = |wal: &Path| {
-        let names = files(wal).into_iter().map(|(path, _)| path);
+        let names = contents(wal).into_iter().map(|(path, _)| path);
         names.filter(|path| path.extension().is_some_and(|end| end == "wal")).max().expect("a tail")
     };
     // The only segment of this log begins at entry 151, because the server deleted the earlier
@@ -284,7 +268,7 @@ fn a_log_without_its_tail_is_an_error_and_not_an_empty_log() {
             None => fs::remove_file(&tail).expect("removed"),
         }
         let said = json(1, &["verify", "--json", text(&wal)]);
-        assert_eq!(codes(&said), [MISSING_FILES], "{name}: {said:#}");
+        assert_eq!(problem_codes(&said), [MISSING_FILES], "{name}: {said:#}");
         let target = dir.path().join("never");
         let (out, _) = expect_exit(1, &["migrate", text(&wal), text(&target), "--to", "boltdb"]);
         assert!(out.contains(MISSING_FILES) && !target.exists(), "{name}: {out}");
@@ -314,7 +298,7 @@ fn a_log_without_its_tail_is_an_error_and_not_an_empty_log() {
     expect_exit(0, &["verify", "--strict", text(&wal)]);
     touch(&tail, created + Duration::from_secs(3600));
     let said = json(3, &["verify", "--json", text(&wal)]);
-    assert_eq!(codes(&said), [MISSING_FILES], "{said:#}");
+    assert_eq!(problem_codes(&said), [MISSING_FILES], "{said:#}");
     assert!(said.to_string().contains("the last segment is empty"), "{said:#}");
     expect_exit(4, &["repair", text(&wal), "--out", text(&dir.path().join("full.repaired"))]);
     // Nothing was deleted from the only segment of this log. So the log may never have had an
@@ -322,13 +306,13 @@ fn a_log_without_its_tail_is_an_error_and_not_an_empty_log() {
     let plain = shortened_copy(&unpacked(named("wal-plain"), dir.path()), &dir.path().join("all"));
     fs::write(tail_of(&plain), vec![0; 1 << 20]).expect("zeroed");
     let said = json(3, &["verify", "--json", text(&plain)]);
-    assert_eq!(codes(&said), [MISSING_FILES], "{said:#}");
+    assert_eq!(problem_codes(&said), [MISSING_FILES], "{said:#}");
     assert!(said.to_string().contains("but its node voted in term"), "{said:#}");
     // An empty log that raftlog wrote is sound.
     let emptied = bolt::DUMPED.iter().find(|one| one.fixture == "bolt2-emptied").expect("bundled");
     let empty = bolt::file(emptied, dir.path());
     let target = migrate(&empty, dir.path().join("empty"), "raft-wal", &[]);
-    assert!(codes(&json(0, &["verify", "--json", text(&target)])).is_empty());
+    assert!(problem_codes(&json(0, &["verify", "--json", text(&target)])).is_empty());
 }
 
 #[test]
@@ -345,7 +329,7 @@ fn segments_without_their_list_are_an_error() {
     first.write_all_at(&[0; 8], 0).expect("damaged");
     for command in ["verify", "inspect"] {
         let said = json(1, &[command, "--json", text(&wal)]);
-        assert_eq!(codes(&said), [DAMAGED_DATABASE], "{said:#}");
+        assert_eq!(problem_codes(&said), [DAMAGED_DATABASE], "{said:#}");
         assert!(said.to_string().contains("wal-meta.db is gone"), "{said:#}");
         assert!(said.to_string().contains("Do not start the server"), "{said:#}");
     }
@@ -412,8 +396,8 @@ fn segments_newer_than_their_list_are_not_leftovers() {
     older.resize(end - begin, b' ');
     replace(&source.join("wal-meta.db"), &list[begin..end], &older);
     let said = json(1, &["verify", "--json", text(&source)]);
-    assert!(codes(&said).contains(&MISSING_FILES.to_owned()), "{said:#}");
-    assert!(!codes(&said).contains(&LEFTOVER.to_owned()), "{said:#}");
+    assert!(problem_codes(&said).contains(&MISSING_FILES), "{said:#}");
+    assert!(!problem_codes(&said).contains(&LEFTOVER), "{said:#}");
     assert!(said.to_string().contains("Entries 201 to 401 are in"), "{said:#}");
     let [target, repaired] = ["db", "repaired"].map(|name| dir.path().join(name));
     expect_exit(1, &["migrate", text(&source), text(&target), "--to", "boltdb"]);

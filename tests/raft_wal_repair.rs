@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use serde_json::Value;
 
 use crate::support::codes::WRONG_HARD_STATE;
+use crate::support::etcd::contents;
 use crate::support::go::{interop, output_of};
 use crate::support::raft_wal::{
     Bundled, Content, TWO_SEGMENTS, inspected, named, shortened_copy, unpacked,
@@ -58,19 +59,11 @@ impl CopiedLog {
         fs::write(path, bytes).expect("damaged");
     }
 
-    fn bytes(&self) -> Vec<(PathBuf, Vec<u8>)> {
-        let paths = fs::read_dir(&self.path).expect("list").map(|file| file.expect("file").path());
-        let mut files: Vec<_> =
-            paths.map(|path| (path.clone(), fs::read(path).expect("read"))).collect();
-        files.sort();
-        files
-    }
-
     fn repair(&self) -> Outcome {
-        let before = self.bytes();
+        let before = contents(&self.path);
         let words = ["repair", text(&self.path), "--out", text(&self.out), "--json"];
         let (code, out, err) = result_of(&raftlog(words));
-        assert!(before == self.bytes(), "the source was changed");
+        assert!(before == contents(&self.path), "the source was changed");
         let said: Value = serde_json::from_str(&out).unwrap_or_else(|e| panic!("{e}: {err}"));
         assert_eq!(said["exit_code"], code);
         let repaired = self.out.is_dir().then(|| {

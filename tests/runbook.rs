@@ -208,12 +208,7 @@ impl Cluster {
 
     /// The names in the directory of a node's log, including the log.
     fn names_beside_log(&self, node: &str) -> Vec<String> {
-        let list = fs::read_dir(self.data(node).join(self.raft)).expect("directory");
-        let name = |file: std::io::Result<fs::DirEntry>| file.expect("name").file_name();
-        let mut names: Vec<String> =
-            list.map(|file| name(file).to_string_lossy().into_owned()).collect();
-        names.sort();
-        names
+        support::names_in(&self.data(node).join(self.raft))
     }
 
     /// The format and the last index of each log. `verify` must find no error in the data

@@ -13,7 +13,6 @@
 //	seed LIB TIMES SHAPE SEED FILE  generate a log; SHAPE is mixed, sizes, late, novote, empty
 //	                                or nothing
 //	restored LIB DIR                create raft.db and snapshots of a node that restored a snapshot
-//	fill LIB FILE COUNT SIZE        write COUNT entries of SIZE bytes
 //	read LIB FILE                   read every entry with GetLog
 //	route LIB FILE LIB FILE         copy a log from the first file to the second
 //	ghost FILE                      raft-fastlog: replace the last five entries by two of a new term
@@ -79,16 +78,6 @@ func run(args []string) error {
 		return seed(args[1], args[2], args[3], number, args[5])
 	case len(args) == 3 && args[0] == "restored":
 		return restored(args[1], args[2])
-	case len(args) == 5 && args[0] == "fill":
-		count, err := strconv.ParseUint(args[3], 10, 64)
-		if err != nil || count == 0 {
-			return fmt.Errorf("no count: %s", args[3])
-		}
-		size, err := strconv.Atoi(args[4])
-		if err != nil {
-			return err
-		}
-		return fill(args[1], args[2], count, size)
 	case len(args) == 3 && args[0] == "read":
 		return read(args[1], args[2])
 	case len(args) == 5 && args[0] == "route":
@@ -106,7 +95,7 @@ func run(args []string) error {
 	case len(args) == 3 && args[0] == "migrate":
 		return migrateToWAL(args[1], args[2])
 	}
-	return fmt.Errorf("usage: interop check|dump|append|elect|seed|restored|fill|read|route|ghost|shrink|cut|migrate ...")
+	return fmt.Errorf("usage: interop check|dump|append|elect|seed|restored|read|route|ghost|shrink|cut|migrate ...")
 }
 
 func open(version string, newTime bool, path string) (store, error) {
@@ -117,8 +106,6 @@ func open(version string, newTime bool, path string) (store, error) {
 		return raftfastlog.NewFastLogStore(path, raftfastlog.High, io.Discard)
 	case "wal":
 		return openWAL(path, 64<<10)
-	case "wal-64m":
-		return openWAL(path, 0)
 	case "fast-low":
 		return raftfastlog.NewFastLogStore(path, raftfastlog.Low, io.Discard)
 	}

@@ -6,30 +6,6 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// fill writes count entries of size bytes in batches of 64, as a busy server does.
-func fill(version, path string, count uint64, size int) error {
-	logs, err := open(version, false, path)
-	if err != nil {
-		return err
-	}
-	defer logs.Close()
-	batch := make([]*raft.Log, 0, 64)
-	for index := uint64(1); index <= count; index++ {
-		data := make([]byte, size)
-		for at := range data {
-			data[at] = byte(index*7 + uint64(at)*uint64(at))
-		}
-		batch = append(batch, &raft.Log{Index: index, Term: 1 + index*2/count, Data: data})
-		if len(batch) == cap(batch) || index == count {
-			if err := logs.StoreLogs(batch); err != nil {
-				return err
-			}
-			batch = batch[:0]
-		}
-	}
-	return logs.SetUint64([]byte("CurrentTerm"), 3)
-}
-
 // route copies a log through the API of the libraries: GetLog for each entry, StoreLogs in batches
 // of 64, and then the stable keys. It does not compare the copy with the source.
 func route(from, source, to, target string) error {

@@ -3,7 +3,6 @@
 //! group belongs to a region.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
@@ -117,10 +116,4 @@ pub fn batches(file: &[u8]) -> Vec<Range<usize>> {
         at += len;
     }
     batches
-}
-
-/// The files of a store with their bytes.
-pub fn bytes(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
-    let paths = fs::read_dir(dir).expect("list").map(|file| file.expect("file").path());
-    paths.map(|path| (path.clone(), fs::read(path).expect("read"))).collect()
 }
