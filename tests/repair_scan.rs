@@ -192,15 +192,19 @@ impl Store {
         if self.format == Format::RaftFastlog && repair.broken_rules > 0 {
             return true;
         }
+        // In raft-engine, damage to the last write looks like an incomplete write, and is reported
+        // as one.
+        let is_tail = |piece: &Dropped| piece.reason.starts_with(TORN_TAIL);
+        let is_torn = self.format == Format::RaftEngine && repair.dropped.iter().any(is_tail);
         if repair.wholeness() != Wholeness::Holes {
-            // In raft-engine, damage to the last write looks like an incomplete write, and is
-            // reported as one.
-            let is_torn = |piece: &Dropped| piece.reason.starts_with(TORN_TAIL);
-            return self.format == Format::RaftEngine && repair.dropped.iter().any(is_torn);
+            return is_torn;
         }
-        if let Some(part) = repair.groups.iter().find(|part| part.group.as_deref() == group.name())
-        {
-            return accounts_for(part, index);
+        if let Some(part) = repair.groups.iter().find(|part| id_of(part) == *group) {
+            return accounts_for(part, index) || is_torn && part.last_index < Some(index);
+        }
+        // The report cannot name a group that was only in a lost file.
+        if !repair.lost_files.is_empty() {
+            return true;
         }
         // If the name of a group was lost, its entries are in a group with a new name.
         let mut renamed =
