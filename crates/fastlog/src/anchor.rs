@@ -14,8 +14,8 @@ use crate::segment::{Files, NamedFile};
 use raftlog_model::{Code, Fault, FaultKind, IoError, Place};
 use raftlog_vfs::OpenMode;
 
-/// The code of all faults here. It means that files are missing or do not belong together: without
-/// its anchor, a log does not know which segments belong to it.
+/// The code for files that are missing or do not belong together. Without the anchor, it is unknown
+/// which segments belong to the log.
 const ANCHOR_CODE: Code = Code::R116;
 
 /// Both slots, as they were read.
@@ -34,10 +34,7 @@ impl AnchorSlots {
         }
     }
 
-    /// Reads the slots of an open anchor file.
-    ///
-    /// # Errors
-    /// When the file cannot be read, or another version of the format has written it.
+    /// Reads both slots. Fails with `Unsupported` if another version of the format wrote one.
     pub(super) fn read(file: NamedFile) -> Result<AnchorSlots, Error> {
         let slots =
             [Anchor::decode(&file.sector(0)?, 0), Anchor::decode(&file.sector(PAGE_BYTES)?, 1)];
@@ -81,7 +78,6 @@ impl AnchorSlots {
     }
 }
 
-/// The fault of a store without an anchor file.
 pub(super) fn missing_anchor_fault(files: &Files) -> Fault {
     let path = files.anchor_path();
     let name = path.display().to_string();
@@ -103,7 +99,6 @@ impl AnchorFile {
         AnchorFile { file: Arc::new(file), current, durable: false }
     }
 
-    /// Whether the newest slot is durable.
     pub(super) fn is_durable(&self) -> bool {
         self.durable
     }
@@ -132,11 +127,11 @@ impl AnchorFile {
         Ok(())
     }
 
-    /// Checks that the path of the anchor file still leads to this file.
+    /// Checks that the path of the anchor file still refers to this file.
     ///
     /// # Errors
-    /// When the file at this path was removed or replaced. Other errors are ignored, because they
-    /// do not show that.
+    /// When the file at this path was removed or replaced. Other I/O errors are ignored, because
+    /// they prove neither.
     pub(super) fn check_path(&self, files: &Files) -> Result<(), IoError> {
         let file = match files.open(&files.anchor_path(), OpenMode::Read) {
             Ok(file) => file,
@@ -160,7 +155,6 @@ impl AnchorFile {
         Err(IoError::new("keep using", &*file.path, why))
     }
 
-    /// Size of the file, in bytes.
     pub(super) fn size(&self) -> Result<u64, IoError> {
         self.file.size()
     }

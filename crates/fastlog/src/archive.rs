@@ -1,5 +1,4 @@
-//! An archive keeps copies of the segments that a purge removes from a log. (Segments are the files
-//! that hold the entries.)
+//! An archive keeps copies of the segments that a purge removes from a log.
 //!
 //! A purge hands each segment to an [`Archive`] before it removes the segment. The log itself never
 //! reads its archive. Only a [`LogView`](crate::LogView) does, with which `raftlog` reads a log.

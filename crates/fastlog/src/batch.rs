@@ -29,7 +29,6 @@ impl AppliedAndSynced {
     }
 }
 
-/// What one operation changes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Effect {
     pub(super) group: GroupNo,
@@ -56,13 +55,11 @@ pub(super) enum Change {
     StartAfter(LogId),
     /// Replaces term, vote and commit index.
     Hard(Arc<HardState>),
-    /// Sets or removes a stable key.
     Stable,
     /// Records a snapshot.
     Note,
     /// Creates a group, or changes its name.
     Name(GroupId),
-    /// Removes the group.
     Remove,
 }
 
@@ -117,7 +114,7 @@ impl Batch {
         self.effects.as_slice().is_empty()
     }
 
-    /// Whether the batch truncates, compacts or removes a group.
+    /// Whether the batch contains a truncation, a compaction or the removal of a group.
     pub(super) fn removes_entries(&self) -> bool {
         self.effects.as_slice().iter().any(|effect| {
             matches!(effect.change, Change::Truncate(_) | Change::Compact { .. } | Change::Remove)
@@ -266,12 +263,10 @@ impl Batch {
 /// allowed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Ends {
-    /// Whether the group exists.
     pub(super) exists: bool,
     /// The indexes of its entries; `None` if it has no entries.
     pub(super) bounds: Option<IndexRange>,
-    /// The log starts after this index, because a compaction removed everything up to it. `None` if
-    /// there was no compaction.
+    /// The last compacted index; the log starts after it.
     pub(super) compacted: Option<LogIndex>,
 }
 

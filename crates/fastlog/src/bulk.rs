@@ -71,7 +71,7 @@ impl BulkWriter {
         Ok(BulkWriter { writer, written: None, group: GroupNo(0), previous: None, _lock: lock })
     }
 
-    /// Begins the next group: writes everything of it except its entries.
+    /// Begins the next group, and writes its state.
     ///
     /// # Errors
     /// `Refused` if the format cannot store something, `Io`.
@@ -83,10 +83,11 @@ impl BulkWriter {
         self.write(payload)
     }
 
-    /// Appends entries with consecutive indexes to the current group.
+    /// Appends entries with consecutive indexes to the current group. Call
+    /// [`BulkWriter::begin_group`] first.
     ///
     /// # Errors
-    /// `Refused` for a missing index or an entry that is too large, `Io`.
+    /// `Refused` for a gap in the indexes or an entry that is too large, `Io`.
     pub fn append(&mut self, entries: &[Entry]) -> Result<(), Error> {
         let mut rest = entries;
         while !rest.is_empty() {

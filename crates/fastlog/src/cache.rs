@@ -1,8 +1,8 @@
-//! Keeps frames in memory. (A frame is a batch as it is in the file, or a part of a large batch.)
+//! The frame cache. A frame is a batch as it is stored in the file, or a part of a large batch.
 //!
-//! Frames that are accepted but not written yet are always in memory. With [`Memory::Eager`] and
-//! [`Memory::Lazy`], frames that were written or read are kept, too. If they exceed the budget, the
-//! least recently read ones are removed first.
+//! With memory first, frames stay in the cache at least until they are written. With
+//! [`Memory::Eager`] and [`Memory::Lazy`], frames that were written or read are kept, too. Above
+//! the budget, blocks that were not read recently are evicted (second-chance policy).
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
@@ -52,7 +52,6 @@ impl Block {
     }
 }
 
-/// The frames in memory.
 pub(super) struct FrameCache {
     memory: Memory,
     /// The newest batches, in the order of the log. The first `written` of them are already in the
@@ -61,10 +60,10 @@ pub(super) struct FrameCache {
     written: usize,
     /// Length of the first `written` batches, in bytes.
     written_bytes: usize,
-    /// Older frames. Each block has a mark that says whether it was read since the cache last
-    /// checked whether to remove it.
+    /// Older frames. The flag is set when a block is read, and cleared when eviction passes it
+    /// over.
     blocks: BTreeMap<FramePlace, (Block, bool)>,
-    /// The places of `blocks`, in the order in which the cache checks whether to remove them.
+    /// The keys of `blocks`, in the order in which eviction visits them.
     order: VecDeque<FramePlace>,
     /// Memory that `blocks` need, in bytes.
     held_bytes: u64,
@@ -130,7 +129,6 @@ impl FrameCache {
         }
     }
 
-    /// Joins the batches that were written into blocks.
     fn join(&mut self) {
         let mut blocks: Vec<(FramePlace, Vec<u8>)> = Vec::new();
         for Block { place, bytes } in self.recent.drain(..self.written.min(self.recent.len())) {
@@ -147,7 +145,7 @@ impl FrameCache {
         }
     }
 
-    /// Keeps a block, and removes others if there is no room.
+    /// Caches a block, and evicts others to stay within the budget.
     pub(super) fn insert(&mut self, block: Block) {
         let (place, new_bytes) = (block.place, block.held_bytes());
         let Some(others_max) = self.budget_bytes().checked_sub(new_bytes) else { return };
@@ -156,7 +154,7 @@ impl FrameCache {
         {
             let was_read = self.blocks.get_mut(&place).map(|(_, read)| std::mem::take(read));
             match was_read {
-                // It stays until its next turn.
+                // Second chance.
                 Some(true) => self.order.push_back(place),
                 Some(false) => self.remove(place),
                 // It was removed already.
@@ -176,7 +174,6 @@ impl FrameCache {
         }
     }
 
-    /// Removes all blocks of segments before `oldest`.
     pub(super) fn remove_before(&mut self, oldest: SegmentNo) {
         let kept = |place: &FramePlace| place.segment >= oldest;
         let removed =
@@ -213,7 +210,6 @@ impl FrameCache {
         is_new
     }
 
-    /// Whether frames wait to be loaded.
     pub(super) fn has_misses(&self) -> bool {
         !self.misses.is_empty()
     }
@@ -245,17 +241,17 @@ fn end_of(place: FramePlace, len: usize) -> FramePlace {
     FramePlace { offset: place.offset.saturating_add(len), ..place }
 }
 
-/// Loads the frames with entries that no snapshot covers, with several threads. If they exceed
+/// Loads the frames with entries that are not compacted, with several threads. If they exceed
 /// `budget_bytes`, only the newest ones are loaded. Returns them in the order of the log.
-pub(super) fn load_needed(
+pub(super) fn load_uncompacted(
     files: &Files,
     uid: LogUid,
     tables: &Tables,
     budget_bytes: u64,
 ) -> Vec<Block> {
     // The newest frames are loaded first.
-    let needed = Mutex::new(needed_pieces(tables).into_iter().rev());
-    // The loaded blocks, and before them the memory that they need, in bytes.
+    let needed = Mutex::new(uncompacted_pieces(tables).into_iter().rev());
+    // The total memory of the loaded blocks, and the blocks.
     let loaded = Mutex::new((0u64, Vec::new()));
     let load_pieces = || {
         loop {
@@ -297,7 +293,7 @@ pub(super) fn load_needed(
 /// Divides each segment into pieces of [`LOAD_BYTES`]. For each piece with needed frames, returns
 /// where the first and the last of them begin. The keys are the segment and the number of the
 /// piece.
-fn needed_pieces(tables: &Tables) -> BTreeMap<(SegmentNo, u64), (u64, u64)> {
+fn uncompacted_pieces(tables: &Tables) -> BTreeMap<(SegmentNo, u64), (u64, u64)> {
     let mut needed = BTreeMap::new();
     for group in tables.groups.values() {
         let Some(bounds) = group.bounds else { continue };

@@ -1,4 +1,4 @@
-//! Decides whether a flush bypasses the system's cache. This is faster on some disks and slower on
+//! Decides whether a flush bypasses the page cache. This is faster on some disks and slower on
 //! others. So the log measures both ways while it is used, and then bypasses the cache for some
 //! time, unless that was clearly slower.
 
@@ -13,10 +13,9 @@ const FLUSHES_MEASURED: usize = 16;
 const FLUSHES_MEASURED_MIN: usize = 3;
 /// Number of flushes after which both ways are measured again.
 const MEASURE_AGAIN_AFTER: u32 = 4096;
-/// Only flushes of the same size class are compared. These sizes separate the classes.
+/// Only flushes of the same size class are compared. These are the upper bounds of the classes.
 const CLASS_BYTES_MAX: [u64; 4] = [8 << 10, 32 << 10, 128 << 10, 1 << 20];
 
-/// Decides for each flush whether it bypasses the cache.
 pub(super) struct CacheBypass {
     option: PastCache,
     trials: [Trial; CLASS_BYTES_MAX.len() + 1],
@@ -72,7 +71,6 @@ impl CacheBypass {
         CacheBypass { option, trials: Default::default(), current: None }
     }
 
-    /// Whether any flush may bypass the cache.
     pub(super) fn is_allowed(&self) -> bool {
         self.option != PastCache::Never
     }
@@ -95,8 +93,9 @@ impl CacheBypass {
         }
     }
 
-    /// Records how long a flush took. It counts only if [`CacheBypass::should_bypass`] was asked
-    /// about it. Other flushes had no choice, and may be slower because their file grows.
+    /// Records how long a flush took. The time is used only if [`CacheBypass::should_bypass`] was
+    /// called for this flush. Other flushes had no choice, and may be slower because their file
+    /// grows.
     pub(super) fn record_time(&mut self, time: Duration) {
         if let Some((class, bypassed)) = self.current.take()
             && let Some(trial) = self.trials.get_mut(class)

@@ -2,11 +2,11 @@
 //! holds this lock during a disk call.
 //!
 //! An operation is a batch that a caller submits. It is accepted, then written, then durable. Each
-//! of these steps is a mark ([`Ack`]). The [`Writer`] is a part of the state. The thread that takes
-//! it writes the batches of all waiting threads; this is a flush.
+//! of these stages is called a mark ([`Ack`]). The thread that takes the [`Writer`] out of the
+//! state writes the batches of all waiting threads; this is a flush.
 //!
-//! The functions that an append passes are inlined, and rare cases are marked as cold. After a
-//! system call, the processor often mispredicts jumps and returns.
+//! The functions on the append path are inlined and rare cases are marked as cold, because the
+//! processor often mispredicts jumps and returns after a system call.
 
 mod chores;
 mod purge;
@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use crate::archive::Archive;
 use crate::batch::Batch;
-use crate::cache::{Block, FrameCache, load_needed};
+use crate::cache::{Block, FrameCache, load_uncompacted};
 use crate::core::chores::{Chores, earlier};
 use crate::format::{EntryView, GroupNo, LogUid, Settings};
 use crate::index::{Chunk, Shape};
@@ -44,13 +44,12 @@ pub(super) use crate::core::chores::{Chore, Threads};
 /// A loop over all groups releases the lock for other threads after this number of groups.
 const GROUPS_AT_ONCE: usize = 1000;
 
-/// What the threads of a running log share.
 pub(super) struct Core {
     state: Mutex<State>,
     /// Wakes the threads that wait for the progress of operations.
     progress: Condvar,
-    /// Changes after progress if a thread waits for its batch. Polling threads watch it without the
-    /// lock.
+    /// Incremented on progress while a thread waits for its own batch. Polling threads watch it
+    /// without the lock.
     wakeups: AtomicU64,
     /// Wakes the log's own threads.
     chores: Chores,
@@ -59,10 +58,8 @@ pub(super) struct Core {
     files: Arc<Files>,
     uid: LogUid,
     clock: Arc<dyn Clock>,
-    /// What acknowledgements wait for, and when readers see an operation.
     pub(super) promise: Promise,
     level: Durability,
-    /// Whether the log has its own threads or a caller does their work.
     stepping: Stepping,
     /// Gets a copy of each segment before a purge removes it. Locked while segments are copied and
     /// removed.
@@ -91,7 +88,7 @@ impl Drop for WriterGuard<'_> {
 }
 
 impl Core {
-    /// Returns the log, the number of bytes that were loaded into memory, and how long that took.
+    /// Also returns how many bytes were loaded into the frame cache, and how long that took.
     pub(super) fn new(
         opened: Opened,
         clock: Arc<dyn Clock>,
@@ -105,7 +102,7 @@ impl Core {
         let begun = time.now();
         let mut cache = FrameCache::new(options.memory, writer.end().place);
         if let Memory::Eager { budget_bytes } = options.memory {
-            let blocks = load_needed(&files, uid, &opened.tables, budget_bytes);
+            let blocks = load_uncompacted(&files, uid, &opened.tables, budget_bytes);
             blocks.into_iter().for_each(|block| cache.insert(block));
         }
         let (loaded_bytes, took) = (cache.held_bytes(), time.now().saturating_sub(begun));
@@ -127,7 +124,6 @@ impl Core {
         (core, loaded_bytes, took)
     }
 
-    /// Locks the state.
     pub(super) fn state(&self) -> Locked<'_> {
         lock(&self.state)
     }
@@ -153,7 +149,6 @@ impl Core {
 
     /// One entry from memory; `None` if it must be read from the file.
     pub(super) fn entry_in_memory(&self, group: GroupNo, index: LogIndex) -> Option<Entry> {
-        // The span says where the entry is stored, and `records` contains it.
         let (span, records) = {
             let mut state = self.state();
             let group = state.tables.group(group)?;
@@ -163,7 +158,7 @@ impl Core {
         };
         let skip = index.0 - span.range.first().0;
         let at = usize::try_from(span.at).ok()?;
-        // Most entries need no decoding, because the span already says everything about them.
+        // Fast path: the span of a single plain entry has all its fields, so nothing is decoded.
         if let (0, Some(payload)) = (skip, span.payload()) {
             let Shape { term, kind, kind_code, .. } = span.shape;
             let payload = Some(records.slice(payload)?);
@@ -210,7 +205,8 @@ impl Core {
         Ok((state, receipt))
     }
 
-    /// Waits until no other thread pauses the log, makes room for the batch, and accepts it.
+    /// Waits until no other thread has paused submissions, flushes to make room, and accepts the
+    /// batch.
     #[cold]
     fn accept_after_flush<'c>(
         &'c self,
@@ -251,7 +247,6 @@ impl Core {
         receipt
     }
 
-    /// See [`FastLog::submit`](crate::FastLog::submit).
     pub(super) fn submit(self: &Arc<Self>, mut batch: Batch) -> Result<Ticket, Error> {
         let (mut state, Receipt { op, ack, failure }) = self.accept(&mut batch)?;
         if batch.removes_entries() {
@@ -261,7 +256,6 @@ impl Core {
         Ok(Ticket { core: Arc::clone(self), op, ack, failure })
     }
 
-    /// See [`FastLog::write`](crate::FastLog::write).
     #[inline]
     pub(super) fn write(&self, mut batch: Batch) -> Result<(), Error> {
         let (state, Receipt { op, ack, failure }) = self.accept(&mut batch)?;
@@ -274,7 +268,7 @@ impl Core {
 
     /// Waits until `op` has reached `mark` or has failed; returns `None` if `deadline` comes first.
     /// If no other thread is flushing, this thread flushes for all that wait, and syncs if `mark`
-    /// requires it. `locked` is the state, if the caller has locked it.
+    /// requires it. `locked` is the state lock, if the caller holds it.
     #[inline(always)]
     pub(super) fn wait<'c>(
         &'c self,
@@ -286,7 +280,7 @@ impl Core {
     ) -> Option<Result<(), Error>> {
         // With a deadline, the log's own threads flush and sync. If this thread did it, a disk that
         // hangs could block it beyond the deadline.
-        let leaves_work = self.stepping == Stepping::Thread && deadline.is_some();
+        let delegates = self.stepping == Stepping::Thread && deadline.is_some();
         loop {
             let mut state = locked.take().unwrap_or_else(|| self.state());
             if let Some(known) = state.reached(op, mark, failure) {
@@ -299,11 +293,11 @@ impl Core {
             if deadline.is_some_and(|deadline| state.clock.now() >= deadline) {
                 return None;
             }
-            // A reader may also wait for an operation that nobody has submitted yet.
+            // A caller without a ticket may wait for an operation that nobody has submitted yet.
             let has_batch = op <= state.marks.accepted;
-            if leaves_work {
-                // The log's threads look for watchers to know what they have to flush or sync. This
-                // watcher needs no callback, because this thread notices the progress itself.
+            if delegates {
+                // The log's threads decide from the watchers what to flush or sync. The callback is
+                // empty, because this thread is woken by the progress.
                 if !state.watchers.iter().any(|known| known.op == op && known.mark == mark) {
                     let (failure, callback) = (Arc::clone(failure), Box::new(|_| {}));
                     self.add_watcher(&mut state, Watcher { op, mark, failure, callback });
@@ -316,7 +310,7 @@ impl Core {
                 drop(state);
                 match self.sync_written() {
                     // If the log was closed meanwhile, everything was synced or the error was
-                    // recorded. The next round of the loop finds out which.
+                    // recorded. The next iteration finds out which.
                     Ok(()) | Err(Error::Closed) => continue,
                     Err(error) => return Some(Err(error)),
                 }
@@ -328,7 +322,7 @@ impl Core {
                 // Other threads may submit batches in a moment, and then this flush includes them.
                 until = state.batches_deadline();
                 if until.is_none() {
-                    // After an error, the next round finds out whether `op` is affected.
+                    // After an error, the next iteration finds out whether `op` is affected.
                     if self.flush(state, 1).is_ok() && has_batch && mark <= self.promise.flush_to {
                         return Some(Ok(()));
                     }
@@ -352,8 +346,8 @@ impl Core {
         }
     }
 
-    /// Sleeps until operations have made progress, or until the time `until`. `has_batch` says
-    /// whether the thread waits for its own batch, and so will probably submit another one.
+    /// Sleeps until operations have made progress, or until the time `until`. `has_batch` is set if
+    /// the thread waits for its own batch, and so will probably submit another one.
     #[inline(never)]
     fn sleep<'c>(
         &'c self,
@@ -400,8 +394,6 @@ impl Core {
         if state.closed { Err(Error::Closed) } else { self.syncs.check() }
     }
 
-    /// Registers `watcher`, which is called when its operation has reached the requested mark or
-    /// has failed.
     pub(super) fn watch(&self, watcher: Watcher) {
         let mut state = self.state();
         self.add_watcher(&mut state, watcher);
@@ -416,8 +408,8 @@ impl Core {
         self.wake_thread(state, Chore::Sync);
     }
 
-    /// Like [`State::reached`]. The caller does not wait, and so does not flush. If the operation
-    /// is not written yet, this lets a thread of the log write it.
+    /// Like [`State::reached`]. The caller does not flush, so this wakes the flush thread if the
+    /// operation is unfinished.
     pub(super) fn outcome(
         &self,
         op: OpNo,
@@ -445,8 +437,8 @@ impl Core {
         }
     }
 
-    /// Wakes all waiting threads and calls the watchers of finished operations. `broken` is the
-    /// error after which the log makes no more progress. If there is one, all watchers get it.
+    /// Wakes all waiting threads and calls the watchers of finished operations. If the log is
+    /// closed or poisoned, all other watchers get the error `broken`.
     fn notify(&self, mut state: Locked<'_>, broken: Option<&Error>) {
         if state.watchers.is_empty() {
             return self.wake(state);
@@ -456,7 +448,7 @@ impl Core {
         notifications.into_iter().for_each(|(callback, result)| callback(result));
     }
 
-    /// Reports the error to all watchers, because their operations cannot succeed any more.
+    /// Fails all unfinished watchers with `error`, and returns it.
     fn notify_failure(&self, error: Error) -> Error {
         self.notify(self.state(), Some(&error));
         error
@@ -468,8 +460,8 @@ impl Core {
         Some(WriterGuard { core: self, writer: Some(writer) })
     }
 
-    /// Waits for the writer and takes it. Until then no batch is accepted. Otherwise other threads
-    /// could keep the writer busy forever.
+    /// Waits for the writer and takes it. Submissions are paused meanwhile, or other threads could
+    /// keep the writer busy forever.
     fn wait_for_writer(&self) -> (Locked<'_>, WriterGuard<'_>) {
         let mut state = self.state();
         state.pauses += 1;
@@ -493,8 +485,8 @@ impl Core {
     }
 
     /// Writes all accepted batches, and syncs them if the mode or one of the batches requires it.
-    /// `waiting` is 1 if the calling thread waits for one of these batches, and otherwise 0. The
-    /// thread does the work itself, so `State::waiting_submitters` does not count it.
+    /// `waiting` is 1 if the calling thread waits for one of these batches, and otherwise 0:
+    /// `State::waiting_submitters` does not count this thread.
     #[inline(always)]
     fn flush(&self, mut state: Locked<'_>, waiting: usize) -> Result<(), Error> {
         let Some(mut guard) = self.take_writer(&mut state) else { return Ok(()) };
@@ -561,8 +553,8 @@ impl Core {
         drop(state);
         let mut synced = self.syncs.sync(now);
         if self.level == Durability::Low {
-            // A sync point tells recovery up to where the log was synced. At the other levels, it
-            // is written when the log is idle.
+            // The sync point records for recovery how far the log is synced. The other levels write
+            // it when the log is idle.
             synced = synced.and_then(|()| self.syncs.write_sync_point());
         }
         synced.map_err(|error| self.notify_failure(error))?;
@@ -572,7 +564,6 @@ impl Core {
         Ok(())
     }
 
-    /// See [`FastLog::sync`](crate::FastLog::sync).
     pub(super) fn sync(&self) -> Result<(), Error> {
         let (state, mut guard) = self.wait_for_writer();
         let (state, flushed) = self.flush_with(state, &mut guard, 0);

@@ -1,4 +1,4 @@
-//! The errors of a log. [`Refusal`] says which rule a batch would break.
+//! The errors of a log.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -153,7 +153,7 @@ pub enum Refusal {
         /// The term in the log.
         found: raftlog_model::Term,
     },
-    /// The group has entries or a state already.
+    /// The group already has entries or was compacted.
     #[error("group {} is not empty", group.0)]
     GroupNotEmpty {
         /// The group.
@@ -171,7 +171,7 @@ pub enum Refusal {
         /// The maximum number of groups.
         limit: u64,
     },
-    /// The log already has an entry with the highest possible index.
+    /// The group has reached the highest possible index.
     #[error("no index is left")]
     NoIndexLeft,
 }

@@ -1,5 +1,5 @@
-//! Turns what is wrong in a FastLog file into a [`Fault`], the form in which `raftlog` reports
-//! damage in every format.
+//! Converts the errors of decoding and replaying FastLog files into [`Fault`]s, the form in which
+//! `raftlog` reports damage in every format.
 
 use std::path::Path;
 
@@ -32,9 +32,9 @@ pub(super) fn sector_fault(what: &'static str, error: &SectorError) -> FaultKind
     }
 }
 
-/// What was found instead of the next frame, which should have the sequence `next` and follow the
-/// frame with the checksum `previous`.
-pub(super) fn fault_of_found(found: &Found, next: Sequence, previous: Masked) -> FaultKind {
+/// Describes why `found` is not the next frame, which should have the sequence `next` and follow
+/// the frame with the checksum `previous`.
+pub(super) fn frame_fault(found: &Found, next: Sequence, previous: Masked) -> FaultKind {
     match found {
         Found::Nothing | Found::NeedBytes(_) => {
             FaultKind::field("a frame", "a whole frame", "missing")

@@ -1,10 +1,9 @@
-//! Follows a log while another process writes it. The caller calls [`Follower::look`] again and
-//! again, and each look returns what is new.
+//! Follows a log while another process writes it. The caller polls with [`Follower::look`], which
+//! reads the new entries.
 //!
-//! The log consists of frames in files that are called segments. Each frame contains the checksum
-//! of the previous frame, so a new frame proves that it continues what was read before. A frame is
-//! never changed. So if the end of the previous frame has changed since the previous look, the file
-//! belongs to another log, or a recovery has cut the frame off.
+//! Each frame contains the checksum of the previous frame, so a new frame proves that it continues
+//! what was read before. Frames never change. So if the last bytes that were read differ at the
+//! next look, the file belongs to another log, or a recovery has cut the frame off.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -43,7 +42,7 @@ pub enum Followed {
 /// Called with each entry of new batches, in the order in which they were written.
 pub type Visit<'v> = dyn FnMut(&GroupId, PlacedEntry) -> ControlFlow<()> + 'v;
 
-/// Reads a growing log from a certain place on.
+/// Reads the entries that are appended to a log.
 pub struct Follower {
     files: Arc<Files>,
     uid: LogUid,

@@ -58,7 +58,7 @@ pub const FRAME_OFFSET_MAX: u64 = u32::MAX as u64;
 pub const FILLER_PAYLOAD_MAX: usize = 1 << 20;
 /// Largest payload of one frame.
 pub const FRAME_PAYLOAD_MAX: usize = 1 << 30;
-/// Payload at which a writer ends a frame and continues the batch in the next one.
+/// Payload size at which a writer ends a frame and continues the batch in the next one.
 pub const FRAME_PAYLOAD_TARGET: usize = 256 << 10;
 /// Largest sum of payload, extensions and note of one entry.
 pub const ENTRY_CONTENT_MAX: usize = (1 << 29) - 1;
@@ -73,13 +73,12 @@ pub const SEGMENT_BYTES_MIN: u64 = 16 << 10;
 /// Largest segment size that can be configured. Only a segment with one large batch is larger.
 pub const SEGMENT_BYTES_MAX: u64 = 1 << 30;
 
-/// Before a checksum is stored, it is rotated to the right by this number of bits.
+/// A stored checksum is rotated right by `MASK_ROTATE` bits, and then `MASK_DELTA` is added.
 const MASK_ROTATE: u32 = 15;
-/// Then this number is added to the checksum.
 const MASK_DELTA: u32 = 0xa282_ead8;
 
 /// A random number that identifies a log. It is a part of every checksum, so that blocks of another
-/// log are noticed.
+/// log are detected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct LogUid(pub [u8; 16]);
 

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 /// If a flush is not longer than this, it would cost a large part of its time to put the waiting
-/// threads to sleep and to wake them. So they poll: they yield the processor again and again.
+/// threads to sleep and to wake them. So they poll, yielding the processor in a loop.
 const POLLED_FLUSH_MAX: Duration = Duration::from_micros(500);
 /// Threads poll only if there are at least this many for each processor. With fewer, polling would
 /// keep many processors busy and save little.
@@ -19,10 +19,10 @@ const TIME_PER_DELAY: u32 = 50;
 /// pause is never longer than this period.
 const DELAY_PERIOD: Duration = Duration::from_secs(1);
 
-/// What the previous synced flush says about the next one.
+/// Decides from the previous synced flush how long to wait for batches, and whether to poll.
 #[derive(Default)]
 pub(super) struct GroupCommit {
-    /// From this number of waiting threads on, they poll; `None` if they never do.
+    /// Minimum number of waiting threads for polling; `None` disables it.
     polls_from: Option<usize>,
     /// Number of threads that waited for the previous flush.
     threads: usize,

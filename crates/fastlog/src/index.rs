@@ -1,4 +1,4 @@
-//! An index in memory that says where the entries of a Raft group are stored in the files.
+//! The in-memory index from the entries of a Raft group to their positions in the files.
 //!
 //! It consists of chunks, and a chunk of spans. A span is a range of entries in one record that
 //! differ only in their lengths. (A record holds the entries that were appended to a group at
@@ -13,7 +13,6 @@ use crate::format::{EntriesRecord, EntryView, Malformed, SegmentNo};
 use crate::segment::FramePlace;
 use raftlog_model::{AppendTime, EntryKind, HeadRun, IndexRange, LogIndex, Term};
 
-/// Number of spans in a full chunk.
 const CHUNK_SPANS: usize = 256;
 /// The value of [`Slot::payload`] for a span whose lengths are unknown, because some of its entries
 /// were removed.
@@ -82,7 +81,8 @@ impl Span {
         }
     }
 
-    /// Where the payload of a single entry is in the frame's payload, if the span alone says that.
+    /// Where the payload of a single entry is in the frame's payload, if the span has exactly one
+    /// plain entry and its lengths are known.
     pub(super) fn payload(&self) -> Option<Range<usize>> {
         let lengths = self.lengths.filter(|_| self.shape.is_plain && self.range.count() == 1)?;
         let end = usize::try_from(self.at.checked_add(lengths.encoded)?).ok()?;
@@ -163,13 +163,13 @@ struct Slot {
     at: u32,
     encoded: u32,
     payload: u32,
-    /// How far the first index of the span is above the first index of the chunk.
+    /// First index of the span, relative to the first index of the chunk.
     skip: u16,
     /// Position of the other fields in [`Chunk::shared`].
     shared: u16,
 }
 
-/// Those fields of a span that are usually the same in many spans of a chunk.
+/// The fields that many spans of a chunk have in common. Each combination is stored once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Shared {
     segment: SegmentNo,
@@ -179,8 +179,8 @@ struct Shared {
     payload_max: u32,
 }
 
-/// Spans of consecutive entries. A reader may keep a chunk while the index changes. The reader then
-/// still sees the old entries.
+/// Spans of consecutive entries. Chunks are copied on write, so a reader that holds one keeps
+/// seeing the old entries.
 #[derive(Clone, Debug)]
 pub(super) struct Chunk {
     first: LogIndex,
@@ -267,7 +267,7 @@ impl Chunk {
 
     /// Summarizes entries from the beginning of `range` on, as long as they have the same term and
     /// kind. It only includes spans that are completely in `range` and whose lengths are known.
-    /// `None` if already the first span is not like this.
+    /// `None` if that excludes the first span.
     pub(super) fn summary(&self, range: IndexRange) -> Option<HeadRun> {
         let is_inside =
             |span: &Span| range.contains(span.range.first()) && range.contains(span.range.last());
@@ -358,7 +358,6 @@ impl EntryIndex {
         self.0.iter().filter_map(in_chunk).map(IndexRange::count).sum()
     }
 
-    /// All spans, ascending.
     pub(super) fn spans(&self) -> impl Iterator<Item = Span> + '_ {
         self.0.iter().flat_map(|(_, chunk)| chunk.spans())
     }

@@ -1,5 +1,4 @@
-//! What a user can limit with [`Options`](crate::Options). Each limit has a default, a smallest and
-//! a largest possible value, and a reason.
+//! The default, the range and the reason of each numeric field of [`Options`](crate::Options).
 //!
 //! Some reasons depend on the [`Strategy`](crate::policy::Strategy). With memory first, an entry is
 //! acknowledged before it is written; with disk first, afterwards.
@@ -8,8 +7,7 @@ use crate::format::{ENTRY_CONTENT_MAX, PAGE_BYTES, SEGMENT_BYTES_MAX, SEGMENT_BY
 use crate::options::{FILL_AHEAD_BYTES, QUEUE_BYTES, SEGMENT_BYTES};
 use crate::policy::{BATCH_ENTRIES, QUEUE_ENTRIES};
 
-/// A limit. If an option sets it to a value that is too small or too large, the nearest possible
-/// value is used.
+/// The range of an option. A value outside it is clamped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limit {
     /// The field of [`Options`](crate::Options) that sets this limit.
@@ -25,7 +23,7 @@ pub struct Limit {
 }
 
 impl Limit {
-    /// `value`, or the nearest possible value.
+    /// Clamps `value` to this range.
     pub fn within(&self, value: u64) -> u64 {
         value.clamp(self.least, self.most)
     }

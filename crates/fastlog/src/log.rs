@@ -1,4 +1,4 @@
-//! [`FastLog`]: the methods that callers of a log use.
+//! [`FastLog`], the public interface of a running log.
 //!
 //! The mode of a log consists of its durability level, its strategy and its flush policy. It
 //! decides when an operation is acknowledged. With the strategy "memory first", an operation is
@@ -38,7 +38,7 @@ pub struct FastLog {
 /// What a purge did.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Purged {
-    /// Number of segments that were removed. Segments are the files of a log.
+    /// Number of segment files that were removed.
     pub segments: u64,
     /// The group whose first entry is in the oldest segment that is still needed. Compact this
     /// group to let the next purge remove more. `None` if only the segment that is being written is
@@ -118,7 +118,7 @@ impl FastLog {
         Ok(FastLog { core, report, settings, threads })
     }
 
-    /// What opening found and did.
+    /// The report of the recovery that ran when the log was opened.
     pub fn recovery(&self) -> &RecoveryReport {
         &self.report
     }
@@ -164,7 +164,7 @@ impl FastLog {
     /// The number of a group. Creates the group if it does not exist.
     ///
     /// # Errors
-    /// As [`FastLog::create_group`].
+    /// As [`FastLog::create_group`]. `Refused` if another thread is creating the same group.
     pub fn group_or_create(&self, id: &GroupId) -> Result<GroupNo, Error> {
         match self.group(id) {
             Some(group) => Ok(group),
@@ -172,9 +172,9 @@ impl FastLog {
         }
     }
 
-    /// Accepts a batch: checks it against all batches before it and fixes its place in the order.
-    /// Blocks while too much data waits for the disk. With memory first, readers see the batch as
-    /// soon as it is accepted.
+    /// Accepts a batch: checks it against all batches before it and fixes its position in the
+    /// order. Blocks while too much data waits for the disk. With memory first, readers see the
+    /// batch as soon as it is accepted.
     ///
     /// When a batch fails, batches that were already accepted after it fail as well. Batches that
     /// are submitted later do not fail. So if a batch depends on an earlier one, wait for the
@@ -196,7 +196,8 @@ impl FastLog {
         self.core.write(batch)
     }
 
-    /// Writes and syncs everything that was accepted so far, whatever the durability level is.
+    /// Writes and syncs everything that was accepted so far, whatever the durability level is. This
+    /// does not report a batch that an earlier flush failed to write; only its [`Ticket`] does.
     ///
     /// # Errors
     /// `Io`, `Poisoned`.
@@ -205,7 +206,7 @@ impl FastLog {
         Ok(self.watermarks())
     }
 
-    /// Bytes of entries that are kept in memory, as [`Options::memory`] asks for.
+    /// Bytes of entries that are kept in memory; see [`Options::memory`].
     pub fn kept_bytes(&self) -> u64 {
         self.core.state().cache.held_bytes()
     }
@@ -262,7 +263,7 @@ impl FastLog {
     /// were written together with it; see [`raftlog_model::SharedBytes::detached`].
     ///
     /// # Errors
-    /// `Io`; `Fault` when the entry does not verify; `Gone` when it was removed meanwhile.
+    /// `Io`; `Fault` when the entry is damaged; `Gone` when it was removed meanwhile.
     pub fn read(&self, group: GroupNo, index: LogIndex) -> Result<Option<Entry>, Error> {
         if let Some(entry) = self.core.entry_in_memory(group, index) {
             return Ok(Some(entry));
@@ -275,12 +276,10 @@ impl FastLog {
     /// Streams the entries of `range` that are visible now, in index order. Payloads may share
     /// memory, as those of [`FastLog::read`] do.
     ///
-    /// When entries are truncated or purged meanwhile, the stream ends there with an error, or
-    /// still returns them.
+    /// An entry that is truncated or purged meanwhile is either still returned or yields `Gone`.
     ///
     /// # Errors
-    /// Each item can be an error: `Io`; `Fault` when the entry does not verify; `Gone` when it was
-    /// removed meanwhile.
+    /// Each item can be an error, as for [`FastLog::read`].
     pub fn entries(
         &self,
         group: GroupNo,

@@ -28,7 +28,7 @@ const FILL_UNSYNCED_BYTES: u64 = 64 << 10;
 /// Maximum number of bytes that [`rewrite`] reads and writes at once.
 const REWRITE_BYTES: usize = 1 << 20;
 
-/// What opening a log found and did.
+/// What recovery found and repaired when a log was opened, and how long each step took.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RecoveryReport {
     /// Whether the log was closed properly and needed no recovery.
@@ -43,7 +43,7 @@ pub struct RecoveryReport {
     pub frames: u64,
     /// Bytes of those frames.
     pub frame_bytes: u64,
-    /// Time spent on the lock, the anchor and the names of the segments.
+    /// Time spent locking the log, reading its anchor and listing its segments.
     pub look: Duration,
     /// Time spent reading and verifying the log.
     pub replay: Duration,
@@ -53,7 +53,7 @@ pub struct RecoveryReport {
     pub repair: Duration,
     /// Time spent loading entries into memory.
     pub load: Duration,
-    /// Bytes of frames that were loaded: those with entries that no snapshot covers.
+    /// Bytes of frames that were loaded: those with entries that are not compacted.
     pub loaded_bytes: u64,
 }
 
@@ -212,8 +212,8 @@ impl Opener<'_> {
             return Err(verdict.fault(&files).into());
         }
         if !walk.tables.is_whole && !walk.walked.is_empty() {
-            // The first segments were purged. Before that, the purge wrote a base: a record with
-            // the whole state of the log. Without it, the log is damaged.
+            // The first segments were purged. Before that, the purge wrote a base: a batch with the
+            // state of every group. Without it, the log is damaged.
             let kind = FaultKind::Missing { what: "record", name: "base".to_owned() };
             return Err(Fault::new(Code::R115, kind).into());
         }
@@ -281,7 +281,7 @@ fn was_created_meanwhile(error: &Error) -> bool {
 }
 
 /// Changes the files as `verdict` requires. Also removes `leftovers`, the segments that an
-/// interrupted purge has left, and `spares`. Returns what the log needs to continue.
+/// interrupted purge has left, and `spares`. Returns a writer at the new end of the log.
 fn repair(
     files: &Arc<Files>,
     mut anchor: AnchorFile,
@@ -351,11 +351,11 @@ fn repair(
 }
 
 /// Makes all frames after the largest sync point durable, because the log continues after them. If
-/// the previous process was killed or a sync failed, these frames may only be in the system's
-/// cache. A sync alone is not enough: after a failed sync, the system believes that the disk has
-/// these pages, and does not write them again. So this function writes the frames again before it
-/// syncs them. It also writes the header of each segment that the anchor does not name yet;
-/// `newest_named` is the newest one that the anchor names.
+/// the previous process was killed or a sync failed, these frames may only be in the page cache. A
+/// sync alone is not enough: after a failed sync, the kernel treats these pages as clean and does
+/// not write them again. So this function writes the frames again before it syncs them. It also
+/// writes the header of each segment that the anchor does not name yet; `newest_named` is the
+/// newest one that the anchor names.
 fn rewrite_unsynced(
     files: &Files,
     walk: &Walk<'_>,
@@ -363,7 +363,8 @@ fn rewrite_unsynced(
     newest_named: SegmentNo,
 ) -> Result<(), IoError> {
     let first_unsynced = Sequence(walk.sync_point.0 + 1);
-    // The places of only some frames are known, so this may begin a little earlier than necessary.
+    // The offsets of only some frames are recorded, so this may begin a little earlier than
+    // necessary.
     let known = walk.known_frames.iter().rev().find(|(frame, _)| *frame <= first_unsynced);
     let begin = known.or(walk.known_frames.first()).map(|(_, place)| *place);
     let written = walk.head.last();

@@ -1,7 +1,4 @@
 //! [`Options`]: how a log is created or opened.
-//!
-//! The files of a log are called segments. They consist of frames, and a frame holds entries that
-//! were written together.
 
 use std::time::Duration;
 
@@ -19,29 +16,29 @@ pub const QUEUE_BYTES: u64 = 64 << 20;
 /// Default number of bytes that are filled with zeros in one step.
 pub const FILL_AHEAD_BYTES: u64 = 4 << 20;
 
-/// Whether segments are filled with zeros before frames are written there. A sync takes about half
-/// the time if the file does not become longer. But all data is then written twice, which is slower
-/// for flushes of more than 128 KiB. A log with such flushes stops filling.
+/// Whether segments (the files of a log) are filled with zeros before data is written there. A sync
+/// takes about half the time if the file does not become longer. But all data is then written
+/// twice, which is slower for flushes of more than 128 KiB. A log with such flushes stops filling.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fill {
-    /// The segment that is being written is filled in steps: when frames have replaced all zeros,
-    /// the next zeros are written. A segment that is created in advance is filled completely.
+    /// The segment that is being written is filled in steps: when data has replaced all zeros, the
+    /// next zeros are written. A segment that is created in advance is filled completely.
     Ahead {
         /// Number of zeros in one step, in bytes.
         step_bytes: u64,
     },
-    /// Segments are not filled. Each file ends after its last frame.
+    /// Segments are not filled. Each file ends after its data.
     Never,
 }
 
-/// Which entries are kept in memory. The index, which says where each entry is stored, is always in
-/// memory. It takes about 20 bytes for each append, whether that added one entry or many.
+/// Which entries are kept in memory. The index of their positions in the files is always in memory.
+/// It takes about 20 bytes for each append, whether that added one entry or many.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Memory {
     /// None. Every read goes to the file, which the operating system caches.
     #[default]
     Index,
-    /// All entries that no snapshot covers. They are loaded when the log is opened, and kept when
+    /// All entries that are not compacted. They are loaded when the log is opened, and kept when
     /// they are written. If they exceed the budget, the least recently read ones are freed.
     Eager {
         /// Maximum number of bytes that are kept, within the limits of [`MEMORY_BYTES`].
@@ -115,7 +112,7 @@ pub struct Options {
     /// segment, or of two after a purge.
     pub spares: bool,
     /// Whether synced writes bypass the system's cache. `None` is [`PastCache::Measured`] if
-    /// entries are kept in memory, and [`PastCache::Never`] if every reader needs the file.
+    /// entries are kept in memory, and [`PastCache::Never`] with [`Memory::Index`].
     pub past_cache: Option<PastCache>,
     /// Which entries are kept in memory.
     pub memory: Memory,
@@ -162,7 +159,7 @@ impl Default for Options {
 }
 
 impl Options {
-    /// These options, each number within its limits.
+    /// Clamps each number to its limits.
     pub(super) fn limited(mut self) -> Options {
         match &mut self.memory {
             Memory::Index => {}
@@ -184,9 +181,8 @@ impl Options {
         self
     }
 
-    /// The settings from these options. `recorded` are those of an existing log. If an option is
-    /// `None`, the recorded value is used, or the default for a new log. All values are within
-    /// their limits.
+    /// Resolves each `None` to the value that an existing log has `recorded`, or else to the
+    /// default, and clamps the result.
     pub(super) fn settings(&self, recorded: Option<Settings>) -> Settings {
         let recorded = recorded.unwrap_or(Settings {
             level: Durability::High,
@@ -203,7 +199,6 @@ impl Options {
         }
     }
 
-    /// Whether synced writes bypass the system's cache.
     pub(super) fn past_cache(&self) -> PastCache {
         self.past_cache.unwrap_or(match self.memory {
             Memory::Index => PastCache::Never,

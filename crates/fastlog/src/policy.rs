@@ -67,7 +67,7 @@ impl Flush {
 /// What an acknowledgement waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Ack {
-    /// The operation's place in the order is fixed.
+    /// The operation's position in the order is fixed.
     Accepted,
     /// The operation is written to the file, so the operating system has it.
     Written,
@@ -114,19 +114,20 @@ pub enum Loss {
     SinceSyncPoint,
 }
 
-/// What one combination of level, strategy and flush policy promises. In every combination, all
-/// operations up to [`Watermarks::durable`](crate::Watermarks::durable) are durable. After a
-/// successful `sync` or `close`, these are all operations that were accepted before the call.
+/// What one combination of level, strategy and flush policy promises. In every combination, each
+/// operation up to [`Watermarks::durable`](crate::Watermarks::durable) is durable unless it has
+/// failed. After a successful `sync` or `close`, each operation accepted before the call is durable
+/// unless it has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Promise {
     /// What an acknowledgement waits for.
     pub ack: Ack,
-    /// What an operation must have reached before readers see it.
+    /// The stage from which readers see an operation.
     pub visible: Ack,
     /// What the acknowledgement of a new term, vote or stable key waits for. A stable key may hold
     /// a term or a vote.
     pub vote_ack: Ack,
-    /// What an operation has reached when its flush has ended.
+    /// The stage that an operation has reached after its flush.
     pub flush_to: Ack,
     /// Time between the beginnings of two automatic syncs, while there is something to sync. `None`
     /// if every flush syncs, and at level -1, where callers request syncs.
@@ -238,7 +239,7 @@ fn flush_age(flush: Flush) -> Age {
     Age { fixed, flushes: 2, sync_window: false }
 }
 
-/// The loss of entries that wait for a flush. At level -1, no maximum age is promised.
+/// At level -1, no maximum age is promised.
 fn loss_of_unflushed(level: Durability, flush: Flush, entries: u32) -> Loss {
     let age = (level != Durability::Low).then(|| flush_age(flush));
     Loss::Recent { entries: Some(entries), age }

@@ -1,5 +1,5 @@
-//! Reads the entries of one Raft group. The group's index says where they are stored. Entries that
-//! were written together are in one frame, and its checksum proves that they are intact.
+//! Reads the entries of one Raft group: looks them up in the group's index, gets their frame from
+//! memory or from the file, and decodes them. A frame from the file is verified by its checksum.
 
 use std::io::ErrorKind;
 use std::path::Path;
@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use crate::Error;
 use crate::cache::Block;
-use crate::fault::fault_of_found;
+use crate::fault::frame_fault;
 use crate::format::{
     EntryView, FRAME_HEADER_BYTES, Found, GroupNo, LogUid, Masked, SegmentNo, Sequence,
 };
@@ -28,13 +28,12 @@ pub(super) trait Lookup: Send + Sync {
     fn next_at(&self, _group: GroupNo, _from: LogIndex) -> Option<LogIndex> {
         None
     }
-    /// Consecutive frames that are in memory, with the one at `place`.
+    /// The cached block that contains the frame at `place`.
     fn block(&self, _place: FramePlace) -> Option<Block> {
         None
     }
 }
 
-/// Where entries are read from.
 pub(super) struct Source {
     pub(super) files: Arc<Files>,
     pub(super) lookup: Arc<dyn Lookup>,
@@ -74,7 +73,7 @@ struct Frame {
     records: SharedBytes,
 }
 
-/// An entry and its place in the files.
+/// An entry and its position in the files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlacedEntry {
     /// The entry. Its payload may share memory with other entries.
@@ -192,7 +191,7 @@ impl RangeReader {
         self.next = index.next();
         self.load_frame(index, &span)?;
         let records = self.frame.as_ref().map_or(&[][..], |frame| &*frame.records);
-        // Decoding begins at the nearest entry whose place is known: this one, or the first of the
+        // Decoding begins at the nearest entry whose offset is known: this one, or the first of the
         // span.
         let (nearest, at) = match self.cursor {
             (next, at) if next == index && at > 0 => (index, at),
@@ -210,7 +209,7 @@ impl RangeReader {
         Ok(Some((view, span)))
     }
 
-    /// Sets `self.frame` to the frame that holds `span`, and checks it.
+    /// Sets `self.frame` to the frame that holds `span`, from memory or from the file.
     fn load_frame(&mut self, index: LogIndex, span: &Span) -> Result<(), Error> {
         let place = span.frame;
         if self.frame.as_ref().is_some_and(|frame| frame.place == place) {
@@ -245,8 +244,8 @@ impl RangeReader {
                 // The buffer may have been read before the frame was written.
                 Ok(_) if may_retry => (self.reader, may_retry) = (None, false),
                 Ok((other, _)) => {
-                    // The index does not know which sequence and checksum to expect.
-                    let kind = fault_of_found(&other, Sequence(0), Masked(0));
+                    // The index stores neither sequence nor checksum, so zeros stand in for them.
+                    let kind = frame_fault(&other, Sequence(0), Masked(0));
                     let place = self.place_of(span, at, len);
                     return Err(Fault::new(Code::R115, kind).at(place).at_index(index).into());
                 }

@@ -1,4 +1,4 @@
-//! Lists every record, header and slot in the files of a log, and says whether it is still in use.
+//! Lists every record, header and slot in the files of a log, each with whether it is still in use.
 
 use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
@@ -61,7 +61,6 @@ enum Field {
 type Latest = BTreeMap<(GroupNo, Field), (FramePlace, usize)>;
 type Visit<'v> = &'v mut dyn FnMut(RecordView) -> Result<(), Error>;
 
-/// A piece of a segment.
 enum Piece<'p> {
     /// A valid frame with its payload.
     Frame(FramePlace, &'p Frame, &'p [u8]),
@@ -99,7 +98,6 @@ impl LogView {
                 Ok(())
             })?;
         }
-        // The anchor is the file that says which segments are in use.
         if let Some(anchor) = &self.slots {
             let counters = anchor.slots.iter().map(|slot| slot.as_ref().map(|slot| slot.counter));
             visit_slots("anchor slot", &anchor.file, [0, PAGE_BYTES], counters, visit)?;
@@ -174,7 +172,7 @@ impl LogView {
             // If the log continues in the next segment, it does not use the rest of this one.
             let is_unused = self.ends.get(&number).is_some_and(|end| place.offset >= *end)
                 && self.ends.keys().next_back() != Some(&number);
-            // A file that was used before may still have its old data at the end.
+            // A recycled file may still have its old data at the end.
             let is_old_data = is_recycled && found.is_none() && !self.is_damaged();
             if !is_unused && !is_old_data {
                 visit(reader.file(), Piece::Invalid(from, end))?;
@@ -247,7 +245,7 @@ impl LogView {
     }
 
     /// Whether one of the entries in `range` is still in use as it is stored in this record.
-    /// `record` are the bytes of the record in the payload of its frame.
+    /// `record` is its byte range in the payload of its frame.
     fn standing_of_entries(
         &self,
         at: FramePlace,

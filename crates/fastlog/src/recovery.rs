@@ -1,9 +1,8 @@
-//! Decides what it means that the reading of a log has stopped at some place: the log ends there, a
-//! crash has torn its end, or it is damaged. The section "Reading after a crash" of FORMAT.md has
-//! the same rules as a table.
+//! Decides why the replay of a log stopped: the log ends there, a crash has torn its tail, or it is
+//! damaged. The section "Reading after a crash" of FORMAT.md has the same rules as a table.
 //!
-//! A sync point is the number of a frame up to which the log was known to be synced. If one of these
-//! frames is not there, the log is damaged. Later frames may be missing after a crash.
+//! A sync point is the sequence of a frame up to which the log was known to be synced. If one of
+//! these frames is not there, the log is damaged. Later frames may be missing after a crash.
 
 use crate::format::{Frame, SECTOR_BYTES, SegmentNo, Sequence};
 use crate::segment::{Files, FramePlace};
@@ -13,28 +12,26 @@ use raftlog_model::{Code, Fault, FaultKind, Place};
 /// The facts on which the decision is based.
 #[derive(Clone, Debug)]
 pub(super) struct Evidence {
-    /// Number of the frame that was expected; `None` if no segment has a valid header.
+    /// Sequence of the frame that was expected; `None` if no segment has a valid header.
     pub(super) expected: Option<Sequence>,
-    /// Largest sync point that was found, before or after the place.
+    /// Largest sync point that was found, before or after the stop.
     pub(super) sync_point: Sequence,
     /// Whether data follows in the segment, and not only zeros.
     pub(super) bytes_follow: bool,
-    /// Whether a segment in use has no valid header. The anchor, a small file, says which segments
-    /// are in use.
+    /// Whether a segment that the anchor lists as in use has no valid header.
     pub(super) header_lost: bool,
     /// Whether later segments exist that do not continue the log.
     pub(super) segments_follow: bool,
 }
 
-/// The possible decisions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Case {
-    /// The log ends here: nothing follows, and no sync point says that something should.
+    /// The log ends here: nothing follows, and no sync point covers a later frame.
     End,
     /// A crash has torn the end of the log: what follows was never known to be synced.
     Torn,
     /// Nothing follows in this segment, but there are later segments that do not continue it.
-    /// Either the crash took the end of this segment, or the later segments were being created.
+    /// Either the crash lost the end of this segment, or the later segments were being created.
     Disconnected,
     /// A frame that was synced is not valid any more.
     Damaged,
@@ -57,7 +54,6 @@ impl Evidence {
 }
 
 impl Case {
-    /// Decides from the facts.
     pub(super) fn of(evidence: &Evidence) -> Case {
         let Some(expected) = evidence.expected else {
             return if evidence.header_lost || evidence.sync_point > Sequence(0) {
@@ -93,7 +89,7 @@ impl Case {
 /// The end of a log that recovery cuts off.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TornTail {
-    /// The bytes, in the last segment that recovery keeps.
+    /// The bytes that are cut off, in the last segment that recovery keeps.
     pub place: Place,
     /// Number of the last frame that recovery keeps.
     pub last: Sequence,
@@ -109,7 +105,7 @@ pub struct TornTail {
     pub reason: FaultKind,
 }
 
-/// The decision about a place where reading stopped.
+/// Why the replay stopped, with the details that a repair or a fault needs.
 pub(super) struct Verdict {
     pub(super) case: Case,
     pub(super) stop: Stop,
@@ -124,12 +120,11 @@ pub(super) struct Verdict {
     pub(super) sync_point: Sequence,
     /// Like `sync_point`, but only from data before the stop, which recovery keeps.
     pub(super) sync_point_before: Sequence,
-    /// Number of the frame that was expected.
+    /// Sequence of the frame that was expected.
     pub(super) expected: Sequence,
 }
 
-/// Decides what it means that reading stopped at a place. `newest` is the newest segment that the
-/// anchor names.
+/// Examines what follows `stop`, and classifies it. `newest` is the anchor's newest segment.
 pub(super) fn judge(
     walk: &mut Walk<'_>,
     stop: Stop,
@@ -142,7 +137,7 @@ pub(super) fn judge(
     let bytes_follow = match stop.place {
         // Other bytes here may be old data. Only a later frame, or the header of the expected one,
         // belongs to this log.
-        Some(place) if has_old_data(walk) => {
+        Some(place) if is_recycled(walk) => {
             first_frame.is_some_and(|frame| frame.segment == place.segment)
                 || walk.has_next_header_at(place)?
         }
@@ -169,7 +164,7 @@ pub(super) fn judge_damage(
         (Some(at), Some(next)) if next.segment == at.segment => {
             next.offset.saturating_sub(at.offset)
         }
-        (Some(at), _) if !has_old_data(walk) => walk.bytes_after(at)?,
+        (Some(at), _) if !is_recycled(walk) => walk.bytes_after(at)?,
         _ => 0,
     };
     let mut evidence = Evidence::of(walk, &stop, bytes > 0, lost_header.is_some());
@@ -195,8 +190,8 @@ pub(super) fn judge_damage(
     })
 }
 
-/// Whether the current segment is a file that was used before. Then old data may follow the log.
-fn has_old_data(walk: &Walk<'_>) -> bool {
+/// Whether the current segment is a recycled file, in which old data may follow the log.
+fn is_recycled(walk: &Walk<'_>) -> bool {
     let last = walk.walked.values().next_back();
     last.and_then(|last| last.header).is_some_and(|header| header.recycled)
 }

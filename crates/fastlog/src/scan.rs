@@ -2,8 +2,8 @@
 //! threads do it in advance. The [`Walk`](crate::walk::Walk) then applies the records in the order
 //! of the log.
 //!
-//! Frames that were written together are a batch, which counts only if it is complete. Threads hand
-//! the walk sections: the records of several complete batches.
+//! A batch consists of one or more frames, and takes effect only if it is complete. The threads
+//! send the records to the walk in sections, each with several complete batches.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 
 use crate::Error;
-use crate::fault::{apply_error, fault_of_found, newer_error};
+use crate::fault::{apply_error, frame_fault, newer_error};
 use crate::format::{
     FRAMES_OFFSET, Found, Frame, FrameType, GroupNo, LogUid, Malformed, Op, Records, SegmentNo,
     Sequence,
@@ -30,18 +30,17 @@ const THREADS_MAX: usize = 8;
 const SECTION_BYTES: usize = 256 << 10;
 /// A section also ends when its frames have this many bytes.
 const SECTION_FRAME_BYTES: u64 = 8 << 20;
-/// Minimum distance between two frames whose places are kept, in bytes.
+/// Minimum distance between two frames in [`Section::known_frames`], in bytes.
 const KNOWN_FRAME_BYTES: u64 = 256 << 10;
 /// Maximum number of sections of one segment that were read and wait for the walk.
 const SECTIONS_WAITING: usize = 48;
 
-/// What a [`Step`] applies.
 pub(super) enum StepOp {
     /// Consecutive entries of a group, from one or many records.
     Entries(GroupNo, IndexRange, Vec<Span>),
     /// Any other record, as it is stored in the frame.
     Record(Box<[u8]>),
-    /// The end of a batch that contains a base, the record of a complete state.
+    /// The end of a batch that contains a base, the state of all groups.
     BaseEnd,
 }
 
@@ -77,15 +76,14 @@ pub(super) struct Section {
 pub(super) struct Scan {
     reader: SegmentReader,
     batches: Batches,
-    /// Why there are no more batches; `None` as long as there may be more. `Ok` says what was found
-    /// instead of the next frame, and whether an incomplete batch comes before that.
+    /// How the scan ended; `None` while it goes on. `Ok` holds the result of [`Scan::into_end`].
     end: Option<Result<(FaultKind, bool), Error>>,
 }
 
-/// Collects the batches that were read.
+/// Collects frames into batches, and batches into a section.
 #[derive(Default)]
 struct Batches {
-    /// What the next frame must be.
+    /// The sequence and the previous checksum that the next frame must have.
     head: Head,
     /// Number of frames of the incomplete batch that were read so far.
     frames: u16,
@@ -151,7 +149,7 @@ impl Scan {
             Found::Newer { what, value, .. } => {
                 Err(newer_error(&self.reader.file().path, what, value))
             }
-            other => Ok((fault_of_found(&other, next, previous), self.batches.frames > 0)),
+            other => Ok((frame_fault(&other, next, previous), self.batches.frames > 0)),
         }
     }
 
@@ -252,10 +250,9 @@ impl Batches {
     }
 }
 
-/// What threads read in advance. Dropping this value ends the threads.
+/// The sections that threads read in advance. Dropping this value stops the threads.
 #[derive(Default)]
 pub(super) struct ReadAhead {
-    /// For each segment, the channel from which its sections come.
     sections: BTreeMap<SegmentNo, Receiver<Section>>,
     stop: Arc<AtomicBool>,
 }
@@ -297,7 +294,7 @@ pub(super) fn read_ahead<T>(
     if bytes < PARALLEL_BYTES {
         return work(ReadAhead::default());
     }
-    // This question comes last, because asking the system takes longer than reading a small log.
+    // This is checked last, because the query takes longer than reading a small log.
     let threads = thread::available_parallelism().map_or(1, usize::from).min(segments.len());
     if threads < 2 {
         return work(ReadAhead::default());
@@ -305,7 +302,6 @@ pub(super) fn read_ahead<T>(
     read_ahead_with(threads.min(THREADS_MAX), files, uid, segments, work)
 }
 
-/// Like [`read_ahead`], but with a fixed number of threads.
 fn read_ahead_with<T>(
     threads: usize,
     files: &Files,
@@ -342,7 +338,7 @@ fn read_ahead_with<T>(
     })
 }
 
-/// A scan from the beginning of a segment. Its header says which frame must be the first.
+/// A scan from the first frame of a segment; `None` if its header is invalid or foreign.
 fn scan_of(files: &Files, uid: LogUid, number: SegmentNo) -> Option<Scan> {
     let file = files.segment(number).ok()?;
     let header = file.header().ok()?.ok()?;

@@ -23,13 +23,12 @@ pub(super) const READ_BYTES: usize = 256 << 10;
 /// Buffers for large frames are a multiple of this size. So there is often room for the next frame,
 /// even if it is slightly larger.
 const BUFFER_STEP_BYTES: usize = 64 << 10;
-/// Offsets of the sync slots of a segment.
 pub(super) const SYNC_SLOT_OFFSETS: [u64; 2] =
     [SYNC_PAGE_OFFSET, SYNC_PAGE_OFFSET + SECTOR_BYTES as u64];
 /// Default number of segments that stay open for reading.
 const OPEN_MAX: usize = 64;
 
-/// The place where a frame begins.
+/// The position at which a frame begins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FramePlace {
     /// The segment.
@@ -38,11 +37,11 @@ pub struct FramePlace {
     pub offset: u64,
 }
 
-/// An open file that knows its path.
+/// An open file with its path, for error messages.
 pub(super) struct NamedFile {
     pub(super) path: Arc<Path>,
     pub(super) file: Box<dyn VfsFile>,
-    /// The ranges of bytes that [`Files::split_places`] has for this file, ascending.
+    /// The byte ranges of [`Files::split_places`] in this file, ascending.
     split_ranges: Vec<Range<u64>>,
 }
 
@@ -93,7 +92,7 @@ impl NamedFile {
         self.file.write_pieces_at(offset, pieces).map_err(self.error_at("write", offset))
     }
 
-    /// Whether all bytes before the place of the first frame are zeros.
+    /// Whether all bytes before [`FRAMES_OFFSET`] are zeros or missing.
     pub(super) fn is_blank(&self) -> Result<bool, IoError> {
         // Segments in use have a header here, so this read is usually enough.
         if self.sector(0)? != [0; SECTOR_BYTES] {
@@ -116,7 +115,7 @@ impl NamedFile {
     }
 }
 
-/// The directory of a log, and those of its segments that are open.
+/// The directory of a log, with a cache of open segments.
 pub(super) struct Files {
     pub(super) vfs: Arc<dyn Vfs>,
     pub(super) dir: PathBuf,
@@ -127,8 +126,8 @@ pub(super) struct Files {
     oldest: AtomicU64,
     /// The segments that are read from the archive, with their paths there.
     pub(super) archived: BTreeMap<SegmentNo, PathBuf>,
-    /// Places in which each frame counts as a batch of its own, because other frames of its batch
-    /// were lost. They are in the order of the log.
+    /// Byte ranges in which each frame is treated as a batch of its own, because other frames of
+    /// its batch were lost. They are in the order of the log.
     pub(super) split_places: Vec<Place>,
 }
 
@@ -231,8 +230,8 @@ impl Files {
     }
 
     /// Removes the spares from `segments` and returns them. A spare is an empty segment that was
-    /// created in advance: its number is above `newest`, the newest segment in use, and it has only
-    /// zeros before the place of the first frame.
+    /// created in advance: its number is above `newest`, the newest segment in use, and it is
+    /// blank.
     pub(super) fn take_spares(
         &self,
         segments: &mut Vec<SegmentNo>,
@@ -257,7 +256,7 @@ impl Files {
 pub(super) struct SegmentReader {
     file: Arc<NamedFile>,
     number: SegmentNo,
-    /// A part of every checksum. It differs between logs and between segments, so that a frame is
+    /// The seed of every checksum. It differs between logs and between segments, so that a frame is
     /// only valid where it was written.
     salt: Salt,
     size: u64,
@@ -312,8 +311,8 @@ impl SegmentReader {
         self.size.saturating_sub(self.next)
     }
 
-    /// Checks what is stored at the place of the next frame. If it is a frame, all its bytes are
-    /// then in the buffer.
+    /// Verifies the next frame without advancing. If it is valid, all its bytes are then in the
+    /// buffer.
     pub(super) fn peek(&mut self) -> Result<Found, IoError> {
         let remaining = self.remaining();
         if self.next > FRAME_OFFSET_MAX && remaining > 0 {
@@ -388,7 +387,7 @@ impl SegmentReader {
         Ok(())
     }
 
-    /// Skips zeros: goes to the first byte that is not zero. Returns whether there is one.
+    /// Advances to the next nonzero byte. Returns whether there is one.
     pub(super) fn skip_zeros(&mut self) -> Result<bool, IoError> {
         while self.remaining() > 0 {
             if self.buffered().is_empty() {
@@ -406,9 +405,9 @@ impl SegmentReader {
         Ok(false)
     }
 
-    /// Searches for a valid frame whose number is in `range`. Goes to the first one and returns it.
-    /// Returns `None` if there is none, or if the search has used up `budget`: the number of bytes
-    /// that it may checksum without finding a frame.
+    /// Advances to the next valid frame whose sequence is in `range`, and returns it. Returns
+    /// `None` if there is none, or if the search has used up `budget`: the number of bytes that it
+    /// may checksum without finding a frame.
     pub(super) fn find_valid(
         &mut self,
         range: std::ops::RangeInclusive<crate::format::Sequence>,

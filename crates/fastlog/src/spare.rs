@@ -1,6 +1,5 @@
-//! Keeps spares, so that writers do not wait for a new file. The files of a log are called
-//! segments, and a spare is the file of a future segment. It was created in advance, or it is a
-//! segment that was purged and is used again.
+//! Keeps spares, so that writers do not wait for a new file. A spare is the file of a future
+//! segment: either it was created in advance, or it is a purged segment that is recycled.
 //!
 //! A spare has the name of a future segment, and its first pages are zeros. This is how a program
 //! that opens the log recognizes spares. It may remove them.
@@ -29,7 +28,7 @@ pub(super) struct Spare {
     pub(super) filled: u64,
     /// Whether it may still have frames of an earlier segment.
     pub(super) recycled: bool,
-    /// Whether its name is known to be durable.
+    /// Whether its directory entry is known to be durable.
     pub(super) name_synced: bool,
 }
 
@@ -43,7 +42,6 @@ pub(super) struct Spares {
 }
 
 struct State {
-    /// The number of the next segment.
     next: SegmentNo,
     /// The complete spares. The first one has the number `next`, and the others follow.
     ready: VecDeque<Spare>,
@@ -110,7 +108,6 @@ impl Spares {
         Ok(())
     }
 
-    /// Creates the file of a segment.
     fn create(&self, number: SegmentNo) -> Result<Spare, IoError> {
         let file = self.files.open(&self.files.segment_path(number), OpenMode::CreateNew)?;
         Ok(Spare { file: Arc::new(file), filled: 0, recycled: false, name_synced: false })
@@ -154,8 +151,8 @@ impl Spares {
     /// with zeros, then renames it. Returns the new number. The caller must then sync the directory
     /// and call [`Spares::record_durable_names`].
     ///
-    /// Returns `None` if there are enough spares, or if this failed. In that case the segment has
-    /// kept its old name or is removed.
+    /// Returns `None` if there are enough spares or if this failed. Then the segment either still
+    /// has its old name or was removed.
     pub(super) fn recycle(&self, purged: SegmentNo) -> Option<SegmentNo> {
         let mut state = self.state();
         if state.ready.len() >= SPARES_MAX {
@@ -192,7 +189,6 @@ impl Spares {
         Some(number)
     }
 
-    /// Records that the names of all spares are durable.
     pub(super) fn record_durable_names(&self) {
         self.state().ready.iter_mut().for_each(|spare| spare.name_synced = true);
     }

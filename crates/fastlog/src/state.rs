@@ -1,9 +1,9 @@
 //! What threads share under one lock: the state that readers see, the batches that wait to be
 //! written, and the progress of every operation.
 //!
-//! An operation is a batch that a caller submits. It is first accepted, then written, then durable,
-//! which means synced. Each of these steps is a mark ([`Ack`]). A flush writes all batches that
-//! wait. Readers see an operation when it has reached the mark [`Promise::visible`].
+//! An operation is a batch that a caller submits. It is first accepted, then written, then durable.
+//! Each of these stages is called a mark ([`Ack`]). A flush writes all batches that wait. Readers
+//! see an operation when it has reached the mark [`Promise::visible`].
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -30,7 +30,7 @@ use raftlog_vfs::Held;
 use raftlog_vfs::os::processors;
 
 /// Time for which batches wait so that several are written together. This is only done at level -1
-/// with memory first, where a crash may take acknowledged entries of any age.
+/// with memory first, where a crash may lose acknowledged entries of any age.
 const COLLECT_TIME: Duration = Duration::from_millis(1);
 /// If this many bytes wait, they are written at once, and not after [`COLLECT_TIME`].
 const COLLECT_BYTES: u64 = 1 << 20;
@@ -38,9 +38,8 @@ const COLLECT_BYTES: u64 = 1 << 20;
 /// thread's next batch then uses memory that is still in the processor's cache.
 const LARGE_BYTES: usize = 16 << 10;
 
-/// Tells operations that they have failed. All operations since the previous failed flush share
-/// this value. When a flush fails, it stores the last operation that is still in the log, and the
-/// error.
+/// The error slot shared by all operations since the previous failed flush. A failing flush stores
+/// the last operation that is still in the log, and the error.
 #[derive(Default)]
 pub(super) struct Failure(OnceLock<(OpNo, Error)>);
 
@@ -54,15 +53,13 @@ impl Failure {
 /// What a caller needs to wait for the batch that it has submitted.
 pub(super) struct Receipt {
     pub(super) op: OpNo,
-    /// What the acknowledgement waits for.
     pub(super) ack: Ack,
     pub(super) failure: Arc<Failure>,
 }
 
-/// Called when an operation has reached the requested mark or has failed.
 pub(super) type Callback = Box<dyn FnOnce(Result<(), Error>) + Send>;
 
-/// A request to be called when an operation reaches a mark.
+/// A callback that runs when `op` has reached `mark` or has failed.
 pub(super) struct Watcher {
     pub(super) op: OpNo,
     pub(super) mark: Ack,
@@ -70,7 +67,6 @@ pub(super) struct Watcher {
     pub(super) callback: Callback,
 }
 
-/// A watcher's callback and the argument for it.
 pub(super) type Notification = (Callback, Result<(), Error>);
 
 /// An amount of data that waits to be written.
@@ -95,7 +91,7 @@ impl Amount {
     }
 }
 
-/// What accepted batches change in a group before readers see it.
+/// The state of a group after its accepted batches, including those that readers do not see yet.
 #[derive(Clone, Default)]
 pub(super) struct Pending {
     /// Where the group's entries begin and end; `None` if the tables have the current value.
@@ -108,7 +104,7 @@ pub(super) struct Pending {
     vote_op: OpNo,
 }
 
-/// What does not change while a log is open.
+/// The limits and flush thresholds of a log. They do not change while it is open.
 struct Rules {
     promise: Promise,
     /// How much may wait to be written.
@@ -146,21 +142,18 @@ impl Rules {
     }
 }
 
-/// What is known about a batch while its effects are checked one after the other.
+/// Accumulates the results of checking the effects of one batch.
 #[derive(Default)]
 struct Checked {
     /// Whether its acknowledgement must wait like that of a vote: it changes a term, a vote or a
     /// stable key, or repeats one that is not durable yet.
     is_vote: bool,
-    /// Number of groups that the batch adds.
     added: u64,
-    /// Number of groups that the batch removes.
     removed: u64,
     /// For each name that the batch assigns or frees: the group that then has this name.
     owners: Option<BTreeMap<GroupId, Option<GroupNo>>>,
 }
 
-/// Everything that the lock of a log guards.
 pub(super) struct State {
     pub(super) tables: Tables,
     pub(super) cache: FrameCache,
@@ -172,15 +165,14 @@ pub(super) struct State {
     rules: Rules,
     /// Accepted batches that no flush has taken yet.
     waiting: Vec<Accepted>,
-    /// Where the waiting batches and those being flushed learn that they have failed.
+    /// The error slot of the waiting batches and of those being flushed.
     failure: Arc<Failure>,
-    /// The amount of data that waits.
     queued: Amount,
-    /// The amount of data that is being flushed.
     in_flight: Amount,
     /// When the oldest waiting batch was accepted. Only set if flushes are delayed.
     waiting_since: Duration,
-    /// Whether a waiting batch must be synced although flushes usually do not sync.
+    /// Whether a waiting batch needs a sync although flushes do not sync at this level. Then the
+    /// flush is not delayed.
     urgent: bool,
     /// Flushed batches whose memory can be used again.
     reusable: Vec<Accepted>,
@@ -188,21 +180,20 @@ pub(super) struct State {
     pub(super) tail: Tail,
     /// A copy of [`Writer::oldest_file`].
     pub(super) oldest_file: SegmentNo,
-    /// The last operation that removes entries and for which its caller got a ticket.
+    /// The last operation from `submit` that removes entries. Its caller may not have waited for
+    /// it.
     pub(super) submitted_removal: OpNo,
-    /// For each group, what accepted batches change, and the operations that its watermarks need.
+    /// For each group, its pending state and the operations from which its watermarks follow.
     pub(super) groups: BTreeMap<GroupNo, (Pending, GroupOps)>,
     /// Groups whose removal may not be durable yet.
     removed_groups: Vec<GroupNo>,
-    /// The groups that the batch being checked has changed, each as it was before.
+    /// Undo log of the batch being checked: the previous pending state of each changed group.
     undo: Vec<(GroupNo, Pending)>,
     /// Names of groups whose creation is accepted but not visible yet.
     names: BTreeMap<GroupId, GroupNo>,
-    /// The number of the next new group.
     next_group: GroupNo,
     /// How many groups there are after all accepted batches.
     group_count: u64,
-    /// The newest operation that has reached each mark.
     pub(super) marks: Watermarks,
     /// The last operation in the current or previous flush.
     flushing: OpNo,
@@ -216,8 +207,8 @@ pub(super) struct State {
     pub(super) sleepers: usize,
     /// Number of threads that sleep or poll while they wait for their own batch.
     pub(super) waiting_submitters: usize,
-    /// Number of threads that wait for the writer or need it exclusively. As long as there are any,
-    /// no batch is accepted.
+    /// Number of threads that have paused submissions, because they wait for the writer or need it
+    /// exclusively.
     pub(super) pauses: u32,
     pub(super) closed: bool,
     /// For each thread of the log, until when it sleeps; `None` if it does not sleep.
@@ -297,7 +288,7 @@ impl State {
         let group = self.next_group;
         match self.tables.names.get(id).or_else(|| self.names.get(id)) {
             Some(group) => Err(Refusal::GroupExists { group: *group }),
-            // The highest number has no successor, so it is never given.
+            // The highest number has no successor, so it is never assigned.
             None if group == GroupNo(u32::MAX) => {
                 Err(Refusal::TooManyGroups { limit: u64::from(u32::MAX) - 1 })
             }
@@ -308,7 +299,8 @@ impl State {
         }
     }
 
-    /// Gives a batch its number and its place, and with memory first makes it visible to readers.
+    /// Assigns a batch its operation number and its position in the log, and with memory first
+    /// makes it visible to readers.
     ///
     /// # Errors
     /// `Refused`, and nothing was changed; `Poisoned` when the batch cannot be applied.
@@ -371,7 +363,7 @@ impl State {
         Ok(checked.is_vote)
     }
 
-    /// Takes back what the effects of a refused batch have changed.
+    /// Rolls back the changes of a refused batch.
     #[cold]
     fn undo(&mut self, refusal: Refusal) -> Refusal {
         for (group, before) in self.undo.drain(..).rev() {
@@ -465,13 +457,13 @@ impl State {
             || (nobody_flushes && !self.waiting.is_empty())
     }
 
-    /// Accepts records that the engine itself writes.
-    pub(super) fn accept_own(&mut self, payload: Payload) -> Result<(), Error> {
+    /// Accepts the base of a purge. It gets the operation number 0.
+    pub(super) fn accept_base(&mut self, payload: Payload) -> Result<(), Error> {
         check_size(&payload)?;
         self.queue(payload, Amount::default(), (OpNo(0), Ack::Written))
     }
 
-    /// Gives a batch its place, and adds it to the waiting ones.
+    /// Assigns a batch its position in the log, and adds it to the waiting ones.
     #[inline(always)]
     fn queue(
         &mut self,
@@ -491,13 +483,12 @@ impl State {
         Ok(())
     }
 
-    /// Makes a batch visible to readers.
     #[inline(always)]
     fn make_visible(&mut self, accepted: &Accepted) -> Result<(), Error> {
         if self.rules.promise.visible == Ack::Accepted || self.cache.keeps_written() {
             self.cache.push(accepted.place, &accepted.bytes);
         }
-        // Batches of the engine itself only repeat the current state.
+        // A base only repeats the current state.
         if accepted.op == OpNo(0) {
             return Ok(());
         }
@@ -561,7 +552,7 @@ impl State {
     }
 
     /// Keeps flushed batches for threads that submit new ones. Returns those that the caller must
-    /// free. `submits` says whether the calling thread submits batches.
+    /// free. `submits` is set if the calling thread submits batches.
     pub(super) fn keep_for_reuse(
         &mut self,
         mut flushed: Vec<Accepted>,
@@ -635,7 +626,7 @@ impl State {
         });
     }
 
-    /// Whether an operation has reached `mark` or has failed; `None` if it has done neither yet.
+    /// `Ok` if an operation has reached `mark`, its error if it has failed, otherwise `None`.
     pub(super) fn reached(
         &self,
         op: OpNo,
@@ -648,8 +639,8 @@ impl State {
         }
     }
 
-    /// Takes the watchers that must be called now. `broken` is the error after which the log makes
-    /// no more progress. If there is one, this takes all watchers.
+    /// Removes the watchers of finished operations, and returns their callbacks with the results.
+    /// If the log is closed or poisoned, all other watchers get the error `broken`.
     pub(super) fn notifications(&mut self, broken: Option<&Error>) -> Vec<Notification> {
         let mut notifications = Vec::new();
         for watcher in std::mem::take(&mut self.watchers) {

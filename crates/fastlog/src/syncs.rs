@@ -1,9 +1,8 @@
 //! Syncs the files of a log, and records how far the log is synced.
 //!
-//! A log is a sequence of numbered frames in files called segments. The active segment is the one
-//! that frames are appended to. A sync point is the number of a frame up to which everything is
-//! durable, which means synced. It is stored in the active segment and in the anchor, a small file
-//! that also names the segments in use.
+//! A sync point is the sequence of a frame up to which everything is durable. It is stored in the
+//! active segment, to which frames are appended, and in the anchor file, which also lists the
+//! segments in use.
 //!
 //! Only one sync runs at a time. After a failed sync every call returns `Poisoned`, because a second
 //! sync may report success for pages that the first one lost.
@@ -29,17 +28,16 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 pub(super) struct Unsynced {
     pub(super) number: SegmentNo,
     pub(super) file: Arc<NamedFile>,
-    /// Number of its last frame. Until the segment is full, this is the largest possible number.
+    /// Sequence of its last frame; `u64::MAX` until the segment is full.
     pub(super) last: Sequence,
     /// The newest sync point that is stored in it.
     pub(super) sync_point: Sequence,
     /// How many sync points were stored in it.
     pub(super) slot_counter: u64,
-    /// Whether the name of the file is durable.
+    /// Whether the directory entry of the file is durable.
     pub(super) name_synced: bool,
 }
 
-/// See the module.
 pub(super) struct Syncs {
     files: Arc<Files>,
     pub(super) uid: LogUid,
@@ -92,7 +90,6 @@ impl Syncs {
         Sequence(self.written.load(Ordering::Acquire))
     }
 
-    /// Records that all frames up to `last` were written.
     pub(super) fn record_written(&self, last: Sequence) {
         self.written.store(last.0, Ordering::Release);
     }
@@ -102,7 +99,7 @@ impl Syncs {
         Sequence(self.durable.load(Ordering::Acquire))
     }
 
-    /// Returns the error if something has failed before.
+    /// Returns `Poisoned` if the log is poisoned.
     pub(super) fn check(&self) -> Result<(), Error> {
         self.poison.get().map_or(Ok(()), |cause| Err(self.error(cause)))
     }
@@ -113,7 +110,7 @@ impl Syncs {
         self.error(self.poison.get_or_init(|| cause.into()))
     }
 
-    /// The error for an accepted batch that cannot be applied. The log cannot continue after that.
+    /// Poisons the log because an accepted batch cannot be applied.
     pub(super) fn apply_failed(&self) -> Error {
         let why = std::io::Error::other("a batch that was accepted cannot be applied");
         self.poison(IoError::new("apply", &self.files.dir, why))
@@ -124,8 +121,8 @@ impl Syncs {
         Error::Poisoned { durable: self.durable(), cause: Arc::clone(cause) }
     }
 
-    /// Adds the new active segment. The previous one is full. `keeps_full` says whether it stays in
-    /// the list until it is synced.
+    /// Adds the new active segment. The previous one is full. With `keeps_full`, it stays in the
+    /// list until it is synced.
     pub(super) fn begin_segment(&self, segment: Unsynced, keeps_full: bool) {
         let (mut segments, last) = (lock(&self.segments), self.written());
         if last <= self.durable() || !keeps_full {
@@ -155,7 +152,7 @@ impl Syncs {
         file.sync().map_err(|error| self.poison(error))
     }
 
-    /// Makes everything that was written durable, unless somebody did so meanwhile.
+    /// Makes everything that was written durable, unless another thread already has.
     pub(super) fn sync(&self, now: Duration) -> Result<(), Error> {
         self.sync_oldest(now, usize::MAX)
     }
@@ -195,7 +192,7 @@ impl Syncs {
         Ok(())
     }
 
-    /// Makes the names of `segments` durable.
+    /// Syncs the directory if the name of one of `segments` is not durable yet.
     fn sync_names(&self, segments: &[Unsynced]) -> Result<(), Error> {
         if segments.iter().all(|segment| segment.name_synced) {
             return Ok(());
@@ -207,8 +204,7 @@ impl Syncs {
         Ok(())
     }
 
-    /// Records in the anchor that the segment `newest` is in use, and the sync point. Syncs the
-    /// anchor.
+    /// Raises the anchor's newest segment and sync point, and syncs it.
     fn advance_anchor(
         &self,
         state: &mut SyncState,
@@ -232,9 +228,9 @@ impl Syncs {
         self.with_anchor(|anchor| anchor.update(change)).map_err(|error| self.poison(error))
     }
 
-    /// Writes `pieces` to the active segment in a way that bypasses the system's cache. After that,
-    /// all frames up to `through` are durable. The caller has checked that no earlier frame waits
-    /// for a sync. Returns `false` without writing if the file system does not support this.
+    /// Writes `pieces` to the active segment and bypasses the page cache. After that, all frames up
+    /// to `through` are durable. The caller has checked that no earlier frame waits for a sync.
+    /// Returns `false` without writing if the file system does not support this.
     ///
     /// # Errors
     /// `Poisoned`: as after a failed sync, it is unknown whether the bytes are on the disk.
@@ -279,7 +275,7 @@ impl Syncs {
     }
 
     /// Writes and syncs a sync point in the active segment and in the anchor. The anchor then also
-    /// says that this segment is in use.
+    /// lists this segment as in use.
     pub(super) fn write_sync_point(&self) -> Result<(), Error> {
         let mut state = lock(&self.state);
         self.check()?;
@@ -289,8 +285,7 @@ impl Syncs {
         }
     }
 
-    /// The active segment, if its newest sync point is outdated because more frames are durable
-    /// now.
+    /// The active segment, if more frames are durable than its sync point records.
     fn outdated_active(&self, state: &SyncState) -> Option<Unsynced> {
         let active = lock(&self.segments).last().cloned()?;
         (self.durable() > active.sync_point && !state.closed).then_some(active)

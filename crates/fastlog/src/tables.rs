@@ -16,7 +16,6 @@ use raftlog_model::{
     GroupId, HardState, IndexRange, LogId, LogIndex, LogState, SharedBytes, SnapshotNote, StableMap,
 };
 
-/// The state of one group.
 #[derive(Default)]
 pub(super) struct Group {
     pub(super) id: GroupId,
@@ -37,8 +36,8 @@ pub(super) struct Group {
 }
 
 impl Group {
-    /// Everything but the entries. The stable keys are returned separately, and the caller copies
-    /// them.
+    /// Everything but the entries. The stable keys are returned separately, so that the caller can
+    /// copy them outside the lock.
     pub(super) fn state(&self) -> (LogState, Arc<StableMap>) {
         let state = LogState {
             committed_term: None,
@@ -89,7 +88,6 @@ impl Group {
     }
 }
 
-/// Why records could not be applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum ApplyError {
     /// The payload cannot be decoded.
@@ -108,12 +106,10 @@ impl From<Malformed> for ApplyError {
     }
 }
 
-/// The state of all groups.
 pub(super) struct Tables {
     pub(super) groups: BTreeMap<GroupNo, Group>,
     pub(super) names: BTreeMap<GroupId, GroupNo>,
-    /// The segment with which the replay begins. Segments are the files of the log. A base that
-    /// needs an older segment is skipped.
+    /// The segment with which the replay begins. A base that needs an older segment is skipped.
     oldest: SegmentNo,
     /// Whether the state is complete, because it was built from the first record or from a base on.
     /// Otherwise earlier records are missing, so holes and unknown groups are accepted.
@@ -126,7 +122,7 @@ pub(super) struct Tables {
     base: BaseProgress,
 }
 
-/// How a base is being applied.
+/// The progress through the batch of a base.
 enum BaseProgress {
     /// The current batch has no base.
     None,
@@ -169,7 +165,6 @@ impl Tables {
         self.groups.get(&group)
     }
 
-    /// Where the entries of a group begin and end.
     pub(super) fn ends(&self, group: GroupNo) -> Ends {
         self.groups.get(&group).map_or(Ends::default(), |known| Ends {
             exists: true,
@@ -178,13 +173,12 @@ impl Tables {
         })
     }
 
-    /// Where an entry is stored.
     pub(super) fn span(&self, group: GroupNo, index: LogIndex) -> Option<Span> {
         self.groups.get(&group)?.entries.span(index)
     }
 
-    /// Applies the records of one frame of a complete batch. `ends_batch` says whether it is the
-    /// last frame of the batch.
+    /// Applies the records of one frame of a complete batch. `ends_batch` is set for its last
+    /// frame.
     pub(super) fn apply(
         &mut self,
         place: FramePlace,

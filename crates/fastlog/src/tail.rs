@@ -1,5 +1,5 @@
-//! Gives each batch its place at the end of the log. A running log and the
-//! [`BulkWriter`](crate::BulkWriter) both do that here.
+//! Assigns each batch its segment and offset at the end of the log, for a running log and for the
+//! [`BulkWriter`](crate::BulkWriter).
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::walk::{Head, Point};
 use crate::watermarks::OpNo;
 use crate::writer::Writer;
 
-/// A batch that was accepted, with its place in the log.
+/// An accepted batch with its position in the log.
 pub(super) struct Accepted {
     /// Where its first frame begins.
     pub(super) place: FramePlace,
@@ -25,9 +25,8 @@ pub(super) struct Accepted {
     pub(super) later_starts: Vec<usize>,
     /// The end of the log after this batch.
     pub(super) end: Point,
-    /// Its number; 0 for a batch that the engine itself writes.
+    /// Its number; 0 for a base and for batches of the bulk writer.
     pub(super) op: OpNo,
-    /// What its acknowledgement waits for.
     pub(super) ack: Ack,
 }
 
@@ -47,9 +46,9 @@ impl Tail {
         Tail { end, salt, segment_bytes: writer.options.segment_bytes }
     }
 
-    /// Adds a batch and completes the headers of its frames. The batch gets a place in the same
-    /// segment if there is room, otherwise in the next one. A batch that is larger than a segment
-    /// gets a segment of its own. `flushed` is an earlier batch whose memory can be used again.
+    /// Adds a batch and completes the headers of its frames. The batch goes into the current
+    /// segment if it fits, otherwise into the next one. A batch that is larger than a segment gets
+    /// a segment of its own. `flushed` is an earlier batch whose memory can be used again.
     #[inline]
     pub(super) fn add(
         &mut self,

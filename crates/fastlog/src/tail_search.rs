@@ -1,4 +1,5 @@
-//! Searches for valid frames after the place where a walk through the log stopped.
+//! Searches for valid frames after the offset at which the replay of a log stopped. They show
+//! whether the log has a torn tail or damage, and where reading can resume.
 
 use std::ops::ControlFlow;
 
@@ -64,12 +65,12 @@ impl Walk<'_> {
 
     /// Number of bytes from `place` through the last byte in its segment that is not zero.
     pub(super) fn bytes_after(&mut self, place: FramePlace) -> Result<u64, Error> {
-        let end = match self.written_ends.get(&place.segment) {
+        let end = match self.data_ends.get(&place.segment) {
             Some(end) => *end,
             None => {
                 let file = self.files.segment(place.segment)?;
                 let end = end_of_data(&file, place.offset)?;
-                self.written_ends.insert(place.segment, end);
+                self.data_ends.insert(place.segment, end);
                 end
             }
         };
@@ -77,7 +78,7 @@ impl Walk<'_> {
     }
 
     /// Whether the bytes at `place`, which are no valid frame, begin like the header of the next
-    /// frame. Otherwise they may be old data, because files are used again.
+    /// frame. Otherwise they may be old data in a recycled file.
     pub(super) fn has_next_header_at(&self, place: FramePlace) -> Result<bool, Error> {
         let mut head = [0; FRAME_HEADER_BYTES];
         let read = self.files.segment(place.segment)?.read(place.offset, &mut head)?;
@@ -131,8 +132,8 @@ impl Walk<'_> {
         Ok(())
     }
 
-    /// The first valid frame after the stop that begins a batch. A batch is all frames that were
-    /// written together. The walk can continue there after damage.
+    /// The first valid frame after the stop that begins a batch. The walk can resume there after
+    /// damage.
     pub(super) fn find_next_batch(
         &mut self,
         stop: &Stop,
@@ -149,9 +150,8 @@ impl Walk<'_> {
         Ok(next_batch)
     }
 
-    /// Makes the next [`Walk::run`] continue with `frame`, which is at `place`. Usually the walk
-    /// compares the checksum of the previous frame with the one that `frame` contains. Here it does
-    /// not, because the previous frame is damaged or missing.
+    /// Makes the next [`Walk::run`] continue with `frame`, which is at `place`. The checksum of the
+    /// previous frame is taken from `frame` unverified, because that frame is damaged or missing.
     pub(super) fn resume_at(&mut self, place: FramePlace, frame: &Frame) -> Result<(), Error> {
         self.tables.accept_missing_records();
         self.head = Head { next: frame.sequence, previous: frame.previous };

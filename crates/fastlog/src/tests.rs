@@ -1,7 +1,5 @@
 //! Tests of a whole log, in a temporary directory or on a simulated disk. The modules below share
 //! the helpers of this file.
-//!
-//! The files of a log are called segments, and they consist of frames.
 
 mod anchors;
 mod batches;
@@ -121,7 +119,6 @@ fn fresh(options: &Options) -> (SimFs, FastLog, GroupNo) {
     (fs, log, group)
 }
 
-/// A batch that appends `entries`.
 fn appended(group: GroupNo, entries: &[Entry]) -> Batch {
     let mut batch = Batch::new();
     batch.append(group, entries).expect("fits");

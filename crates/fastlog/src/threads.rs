@@ -1,5 +1,5 @@
 //! The locks of the engine. Usually they are those of the standard library. If `cfg(shuttle)` is
-//! set, they belong to a checker that runs threads in many different orders
+//! set, they are those of Shuttle, which runs threads in many different orders
 //! (`tests/interleavings/`).
 
 use std::sync::PoisonError;

@@ -1,4 +1,4 @@
-//! Waiting for an accepted batch.
+//! [`Ticket`]: waits for an accepted batch by blocking, with a callback or as a future.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -38,7 +38,7 @@ impl Ticket {
     }
 
     /// Whether it is acknowledged, or why it failed; `None` until that is known. With
-    /// [`Ack::Accepted`] it already was acknowledged, so the result is always `Some(Ok(()))`.
+    /// [`Ack::Accepted`] it was already acknowledged, so the result is always `Some(Ok(()))`.
     pub fn outcome(&self) -> Option<Result<(), Error>> {
         if self.ack == Ack::Accepted {
             return Some(Ok(()));
@@ -102,8 +102,8 @@ impl Ticket {
 
 impl Drop for Ticket {
     fn drop(&mut self) {
-        // A thread of the log must write the batch now, because nobody may wait for it any more.
-        // With `Ack::Accepted`, `submit` already woke that thread.
+        // A thread of the log must write the batch now, because no caller will wait for it. With
+        // `Ack::Accepted`, `submit` already woke that thread.
         if self.ack != Ack::Accepted {
             self.core.outcome(self.op, self.ack, &self.failure);
         }

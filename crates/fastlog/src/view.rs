@@ -27,7 +27,7 @@ const FAULTS_MAX: usize = 10_000;
 /// Maximum number of attempts to read a store that a writer purges at the same time.
 const ATTEMPTS_MAX: usize = 4;
 
-/// A store that is only read. While it lives, no writer can open the store.
+/// A store that is only read. Unless it was opened live, it keeps writers from opening the store.
 pub struct LogView {
     pub(super) files: Arc<Files>,
     pub(super) tables: Arc<Tables>,
@@ -84,8 +84,8 @@ impl LogView {
         LogView::read_once(Files::new(vfs, dir), (live, with_archive), watch)
     }
 
-    /// Like [`LogView::open_watched`], but every frame in `places` counts as a batch. So a repair
-    /// keeps the other frames of a batch that has lost some.
+    /// Like [`LogView::open_watched`], but every frame in `places` is treated as a complete batch.
+    /// So a repair keeps the other frames of a batch that has lost some.
     #[doc(hidden)]
     pub fn open_split(
         vfs: Arc<dyn Vfs>,
@@ -142,8 +142,8 @@ impl LogView {
         Ok(log)
     }
 
-    /// Reads a store. If a writer purged it meanwhile, missing segments are no damage, and it is
-    /// read again.
+    /// Reads a store. A live read that failed or found damage is repeated if a writer has purged
+    /// segments meanwhile.
     fn read(
         vfs: &Arc<dyn Vfs>,
         dir: &Path,
@@ -183,7 +183,7 @@ impl LogView {
             },
             _ => None,
         };
-        // Until the lock was free, a writer may have changed the anchor.
+        // The anchor is read after locking, because a writer may have changed it until then.
         let slots = anchor.map(AnchorSlots::read).transpose()?;
         let mut segments = files.segments()?;
         let mut faults = Vec::new();

@@ -1,5 +1,6 @@
-//! Walks a log from its oldest segment to the first place that does not hold the next frame, and
-//! collects what shows whether the log ends there, a write is incomplete, or data is damaged.
+//! Replays a log into [`Tables`], from its oldest segment until the next frame is missing or
+//! invalid. The walk also collects the sync points with which `recovery.rs` tells the end of the
+//! log from a torn write or damage.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -20,7 +21,7 @@ use raftlog_model::{Code, Fault, FaultKind, Severity};
 /// stops the reading with [`Error::Stopped`].
 pub type OpeningWatch<'w> = dyn FnMut(u64, u64) -> ControlFlow<()> + 'w;
 
-/// The end of the log that was read so far.
+/// The head of the chain of frames: the values that the next frame must contain.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Head {
     /// Sequence of the next frame.
@@ -30,7 +31,7 @@ pub(super) struct Head {
 }
 
 impl Head {
-    /// The end of the log before the segment with this header.
+    /// The head before the first frame of the segment with this header.
     pub(super) fn before(header: &SegmentHeader) -> Head {
         Head { next: header.first, previous: header.previous }
     }
@@ -50,14 +51,14 @@ impl Head {
     }
 }
 
-/// A place between two batches.
+/// A position between two batches, and the head there.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Point {
     pub(super) place: FramePlace,
     pub(super) head: Head,
 }
 
-/// What is known about a segment that was read.
+/// A segment that the walk has entered.
 #[derive(Clone, Debug)]
 pub(super) struct WalkedSegment {
     /// Its header; `None` if it is damaged.
@@ -96,7 +97,7 @@ pub(super) struct Walk<'f> {
     /// Sequence and place of the first frame of every segment, and of some later frames.
     pub(super) known_frames: Vec<(Sequence, FramePlace)>,
     /// Caches, for some segments, the offset after the last byte that is not zero.
-    pub(super) written_ends: BTreeMap<SegmentNo, u64>,
+    pub(super) data_ends: BTreeMap<SegmentNo, u64>,
     /// Whether the next [`Walk::run`] continues inside a segment, and not at the beginning of one.
     pub(super) resumes: bool,
     /// After a stop, the walk searches for valid frames. This is how many more bytes these searches
@@ -104,7 +105,7 @@ pub(super) struct Walk<'f> {
     pub(super) search_budget: Option<u64>,
     /// Sections of later segments that threads have already read.
     pub(super) read_ahead: ReadAhead,
-    /// The function that gets the progress, and the total number of bytes.
+    /// The progress callback, and the total number of bytes.
     pub(super) watch: Option<(&'f mut OpeningWatch<'f>, u64)>,
 }
 
@@ -132,7 +133,7 @@ impl<'f> Walk<'f> {
             frames: 0,
             slot_faults: Vec::new(),
             known_frames: Vec::new(),
-            written_ends: BTreeMap::new(),
+            data_ends: BTreeMap::new(),
             resumes: false,
             search_budget: None,
             read_ahead: ReadAhead::default(),
@@ -151,7 +152,7 @@ impl<'f> Walk<'f> {
         })
     }
 
-    /// Reads on until there is no next frame.
+    /// Replays batches until the next frame is missing or invalid.
     pub(super) fn run(&mut self) -> Result<Stop, Error> {
         loop {
             if !std::mem::take(&mut self.resumes) {
@@ -281,7 +282,7 @@ impl<'f> Walk<'f> {
         Point { place: FramePlace { segment: number, offset }, head: self.head }
     }
 
-    /// Applies batches. After an error, the current place is before the batch that cannot be
+    /// Applies batches. After an error, the walk is positioned before the batch that cannot be
     /// applied.
     fn apply(&mut self, number: SegmentNo, section: Section) -> Result<(), Error> {
         self.sync_point = self.sync_point.max(section.sync_point);

@@ -7,11 +7,11 @@ use crate::policy::Ack;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct OpNo(pub u64);
 
-/// The progress of operations: durable <= written <= accepted. Operations that failed are passed
-/// over.
+/// The progress of operations: durable <= written <= accepted. A watermark skips operations that
+/// have failed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Watermarks {
-    /// The last operation whose place in the order is fixed.
+    /// The last operation whose position in the order is fixed.
     pub accepted: OpNo,
     /// The last operation that was written to a file.
     pub written: OpNo,
@@ -30,7 +30,7 @@ impl Watermarks {
     }
 }
 
-/// Those operations of one group that are needed to know the group's watermarks.
+/// The few operation numbers of one group from which its watermarks follow.
 #[derive(Clone, Debug, Default)]
 pub(super) struct GroupOps(Vec<OpNo>);
 
@@ -49,12 +49,11 @@ impl GroupOps {
         });
     }
 
-    /// The last operation of the group.
     pub(super) fn last(&self) -> OpNo {
         self.0.last().copied().unwrap_or_default()
     }
 
-    /// The last operation of the group through `watermark`.
+    /// The last operation of the group at or below `watermark`.
     pub(super) fn through(&self, watermark: OpNo) -> OpNo {
         self.0.iter().rev().find(|op| **op <= watermark).copied().unwrap_or_default()
     }

@@ -1,6 +1,6 @@
-//! Writes frames to the active segment, and begins the next segment when it is full. The caller
-//! decides the order, and each batch already knows its place. The anchor is a small file that names
-//! the segments in use and says whether the log was closed.
+//! Writes frames to the active segment, and begins the next segment when it is full. Each batch
+//! arrives with its segment and offset already assigned. The writer also updates the anchor, the
+//! small file that lists the segments in use and records whether the log was closed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,18 +18,17 @@ use crate::walk::{Head, Point};
 use crate::{Error, PastCache};
 use raftlog_model::IoError;
 
-/// Zeros that one call writes. The system keeps the bytes of one call as one piece in its cache,
-/// and later small writes into a larger piece are slower.
+/// Maximum number of zeros in one write call. The page cache keeps the bytes of one call as one
+/// unit, and later small writes into a larger unit are slower.
 const ZEROS_BYTES: u64 = 64 << 10;
 static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
 /// Files are filled with zeros in advance as long as flushes are not larger than this on average.
 /// Zeros would only delay larger flushes, because the disk would write everything twice.
 const SMALL_FLUSH_BYTES_MAX: u64 = 128 << 10;
 /// If a sync follows, a large batch is written in pieces of this size. The disk already writes one
-/// piece while the next one is copied into the system's cache, so the sync is shorter.
+/// piece while the next one is copied into the page cache, so the sync is shorter.
 const WRITE_OUT_BYTES: usize = 1 << 20;
 
-/// What does not change while a log is open.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct WriterOptions {
     pub(super) segment_bytes: u64,
@@ -52,7 +51,8 @@ pub(super) enum Syncing {
     Later,
     /// Level -1: the new segment with its name; the full one waits until a caller requests a sync.
     OnRequest,
-    /// Nothing until [`Writer::seal`]. This is for a copy of a log, which nobody uses before that.
+    /// Nothing until [`Writer::seal`]. This is for the bulk writer, whose log nobody uses before
+    /// that.
     AtTheEnd,
 }
 
@@ -64,13 +64,12 @@ pub(super) struct Active {
     pub(super) end: u64,
     /// Offset up to which the file was written, zeros included.
     pub(super) filled: u64,
-    /// Offset up to which the system was asked to write the file to the disk.
+    /// Offset up to which writeback to the disk was started.
     pub(super) written_out: u64,
     /// Whether zeros are written in advance. This ends when a write of zeros fails.
     pub(super) writes_zeros: bool,
 }
 
-/// Writes all frames of a store.
 pub(super) struct Writer {
     pub(super) files: Arc<Files>,
     pub(super) uid: LogUid,
@@ -78,17 +77,17 @@ pub(super) struct Writer {
     pub(super) syncs: Arc<Syncs>,
     pub(super) options: WriterOptions,
     pub(super) active: Option<Active>,
-    /// The end of the log: what the next frame has to continue.
+    /// The sequence and the previous checksum for the next frame.
     head: Head,
     /// Whether a spare was requested since the active segment was begun.
     has_requested_spare: bool,
     /// Whether a durable anchor says that the log is not closed.
     dirty: bool,
-    /// The oldest segment whose file may still exist. It is older than the oldest segment that the
-    /// anchor names if a purge could not remove its file.
+    /// The oldest segment whose file may still exist. It is below the anchor's oldest segment if a
+    /// purge could not remove a file.
     pub(super) oldest_file: SegmentNo,
     bypass: CacheBypass,
-    /// Average size of the recent flushes.
+    /// Moving average of the size of flushes.
     average_bytes: u64,
 }
 
@@ -128,8 +127,8 @@ impl Writer {
         Point { place, head: self.head }
     }
 
-    /// Writes batches in order, each at its place, and syncs them if `durably` is set. Returns how
-    /// many are in the log after that, and why the others are not.
+    /// Writes batches in order, and syncs them if `durably` is set. Returns how many are in the log
+    /// after that, and the error of the others.
     pub(super) fn write(
         &mut self,
         now: Duration,
@@ -204,7 +203,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Writes batches past the cache with one call that also makes them durable, if that is
+    /// Writes batches with one call that bypasses the page cache and makes them durable, if that is
     /// possible and faster. Returns whether it did.
     #[inline(never)]
     fn write_past_cache(&mut self, now: Duration, batches: &[Accepted]) -> Result<bool, Error> {
@@ -305,7 +304,7 @@ impl Writer {
             _ => {}
         }
         let file = Arc::clone(&active.file);
-        // A copy does not keep its full segments open. It opens and syncs them at the end.
+        // The bulk writer does not keep full segments open. It opens and syncs them at the end.
         let keeps_full = syncing != Syncing::AtTheEnd;
         // The last frame is not known until the segment is full.
         let last = Sequence(u64::MAX);
@@ -428,8 +427,8 @@ impl Active {
         end: u64,
         options: &WriterOptions,
     ) -> Result<(), IoError> {
-        // If not every batch is synced, the same call also writes the zeros. Then the system
-        // allocates its cache for the file in larger pieces.
+        // If not every batch is synced, the same call also writes the zeros. Then the page cache of
+        // the file is allocated in larger units.
         if end > self.filled && self.writes_zeros && options.syncing != Syncing::Always {
             let target = end.next_multiple_of(ZEROS_BYTES).min(options.segment_bytes).max(end);
             if self.write_with_zeros(batches, target - end).is_ok() {
@@ -455,8 +454,8 @@ impl Active {
         self.file.write_pieces(self.end, &pieces(batches, count))
     }
 
-    /// Writes `bytes` after the last frame. A sync will follow, so the disk already works while
-    /// more is written.
+    /// Writes `bytes` after the last frame, and starts the writeback of each piece at once, so that
+    /// the following sync is shorter.
     fn write_before_sync(&mut self, bytes: &[u8], syncing: Syncing) -> Result<(), IoError> {
         let mut end = self.end;
         if syncing == Syncing::Always {
@@ -467,7 +466,7 @@ impl Active {
             self.file.write(end, piece)?;
             end += piece.len() as u64;
             if end - self.written_out >= WRITE_OUT_BYTES as u64 {
-                // The last page is not complete. It would be written twice.
+                // Leave out the last, partial page, which would otherwise be written twice.
                 let complete = end - end % PAGE_BYTES;
                 self.file.file.write_out(self.written_out, complete - self.written_out);
                 self.written_out = complete;
@@ -496,13 +495,12 @@ impl Active {
         Ok(())
     }
 
-    /// Makes everything from `from` to `to` zero again, without a sync.
+    /// Overwrites `from..to` with zeros, without extending or syncing the file.
     pub(super) fn erase(&self, from: u64, to: u64) -> Result<(), IoError> {
         write_zeros(&self.file, from, to.min(self.file.size()?))
     }
 }
 
-/// Writes zeros from `from` to `to`.
 pub(super) fn write_zeros(file: &NamedFile, from: u64, to: u64) -> Result<(), IoError> {
     let mut at = from;
     while at < to {

@@ -1,6 +1,5 @@
-//! Chores: work that a log must do at some time although no caller waits for it. The log has a
-//! thread for each kind of chore. With [`Stepping::Caller`] it has no threads, and a caller does
-//! the chores with `FastLog::step`.
+//! Chores: the background work of a log. Each kind of chore has a thread. With [`Stepping::Caller`]
+//! there are no threads, and the caller runs the chores with `FastLog::step`.
 
 use std::sync::{Arc, PoisonError};
 use std::thread::JoinHandle;
@@ -16,7 +15,6 @@ use raftlog_model::IoError;
 /// Longest time for which a thread sleeps before it looks for work again.
 const SLEEP_MAX: Duration = Duration::from_millis(100);
 
-/// A kind of chore. Each has its own thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Chore {
     /// Writes accepted batches.
@@ -42,7 +40,7 @@ impl Chore {
     }
 }
 
-/// For each chore, wakes its thread.
+/// One condition variable for the thread of each chore.
 #[derive(Default)]
 pub(super) struct Chores([Condvar; Chore::ALL.len()]);
 
@@ -52,7 +50,6 @@ pub(super) fn earlier(one: Option<Duration>, other: Option<Duration>) -> Option<
 }
 
 impl Core {
-    /// See [`FastLog::step`](crate::FastLog::step).
     pub(crate) fn step(&self) -> Result<Option<Duration>, Error> {
         let mut due = None;
         for chore in Chore::ALL {
@@ -69,8 +66,8 @@ impl Core {
         Ok(due.map(|due| due.max(now)))
     }
 
-    /// Does a chore if it is due. Returns the time at which it is due again, if [`Core::due`] does
-    /// not know that time.
+    /// Runs a chore if it is due. Returns when the next sync point is due, which [`Core::due`] does
+    /// not cover.
     fn work(&self, chore: Chore) -> Result<Option<Duration>, Error> {
         let mut state = self.state();
         let now = state.clock.now();
@@ -130,7 +127,7 @@ impl Core {
         }
     }
 
-    /// Does a chore again and again, until it fails or the log is dropped.
+    /// The loop of a chore's thread. It ends when the chore fails or the log is dropped.
     fn serve(&self, chore: Chore) {
         while self.work(chore).is_ok() {
             let mut state = self.state();
@@ -155,24 +152,20 @@ impl Core {
         }
     }
 
-    /// Tells the threads to end.
     fn stop(&self) {
         self.state().stopping = true;
         self.chores.0.iter().for_each(Condvar::notify_all);
     }
 }
 
-/// The threads of a log. They end when it is dropped.
+/// The threads of a log. Dropping this value stops and joins them.
 pub(crate) struct Threads {
     core: Arc<Core>,
     running: Vec<JoinHandle<()>>,
 }
 
 impl Threads {
-    /// Starts the threads that the options call for.
-    ///
-    /// # Errors
-    /// `Io` if the system cannot start another thread.
+    /// Fails with `Io` if the system cannot start a thread.
     pub(crate) fn start(core: &Arc<Core>, options: &Options) -> Result<Threads, Error> {
         let mut threads = Threads { core: Arc::clone(core), running: Vec::new() };
         let is_needed = |chore: &Chore| match chore {
@@ -195,8 +188,8 @@ impl Drop for Threads {
         self.core.stop();
         let here = std::thread::current().id();
         for thread in self.running.drain(..) {
-            // If a callback drops the log, this is one of its threads. It cannot wait for itself,
-            // and ends when the callback returns.
+            // If a callback drops the log, this is one of its threads. It cannot join itself, and
+            // ends when the callback returns.
             if thread.thread().id() != here {
                 let _ended = thread.join();
             }

@@ -11,7 +11,6 @@ use crate::threads::lock;
 use crate::{Error, Purged};
 
 impl Core {
-    /// See [`FastLog::purge`](crate::FastLog::purge).
     pub(crate) fn purge(&self) -> Result<Purged, Error> {
         // The sync below runs callbacks, which may call `purge`. So the archive stays unlocked
         // until the sync has ended.
@@ -19,17 +18,16 @@ impl Core {
         // A node may call `purge` after each group's snapshot, and most of these calls can remove
         // nothing. They return here, without pausing the log. A log with an archive goes on,
         // because it may still have to record the archive's path.
-        if !has_archive && let Some(nothing) = self.purge_without_effect() {
+        if !has_archive && let Some(nothing) = self.noop_purge() {
             return self.check_open(&self.state()).map(|()| nothing);
         }
         // All segments before the newest one are full. They are synced before they are archived.
-        // Otherwise a power cut could take the end of an archived segment from the log, and the log
-        // would continue with other entries than its archive.
+        // Otherwise a power cut could lose the end of an archived segment, and the log would
+        // diverge from its archive.
         let newest = self.syncs.with_anchor(|anchor| anchor.current().newest);
         let mut archived = if has_archive { self.sync() } else { Ok(()) };
         let archive = lock(&self.archive);
-        // The first segment that is not archived and so must stay. Without an archive, no segment
-        // has to stay for this reason.
+        // The first segment that must stay because it is not archived; no limit without an archive.
         let mut unarchived = SegmentNo(u64::MAX);
         if let Some(archive) = archive.as_deref() {
             unarchived = self.syncs.with_anchor(|anchor| anchor.current().oldest);
@@ -52,8 +50,8 @@ impl Core {
         archived.and(purged)
     }
 
-    /// The result of a purge, if it is already clear that it can remove no segment.
-    fn purge_without_effect(&self) -> Option<Purged> {
+    /// The result of a purge that can remove no segment; `None` if the full purge must run.
+    fn noop_purge(&self) -> Option<Purged> {
         let (oldest, active) = {
             let state = self.state();
             (!state.purge_must_flush())
@@ -64,9 +62,8 @@ impl Core {
         is_needed.then(|| Purged { segments: 0, needed_by: needed.map(|(_, group)| group) })
     }
 
-    /// Hands the segments that no group needs to the archive, from `next` on and before `newest`.
-    /// Then sets `next` to the first segment that the archive does not have. Writers continue
-    /// meanwhile.
+    /// Archives the segments in `next..newest` that no group needs, and advances `next` past each.
+    /// Writers continue meanwhile.
     fn archive_segments(
         &self,
         archive: &dyn Archive,
@@ -133,7 +130,7 @@ impl Core {
             // being used again.
             base.group_removal(highest);
         }
-        state.accept_own(base)?;
+        state.accept_base(base)?;
         let (mut state, flushed) = self.flush_with(state, guard, 0);
         let now = state.clock.now();
         drop(state);

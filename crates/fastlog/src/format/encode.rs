@@ -16,7 +16,7 @@ use raftlog_model::{
     SnapshotNote, StableMap, StableValue,
 };
 
-// Types of records. `Op` in `decode.rs` says what each of them does.
+// Types of records. `Op` in `decode.rs` describes them.
 pub(super) const ENTRIES: u8 = 1;
 pub(super) const TRUNCATION: u8 = 2;
 pub(super) const COMPACTION: u8 = 3;
@@ -81,8 +81,7 @@ const ENTRY_HEAD_BYTES: usize = 16;
 /// Approximate size of the headers of a frame and of the record in it.
 const RECORD_HEAD_BYTES: usize = FRAME_HEADER_BYTES + 32;
 
-/// What the header of a frame says about the log before this frame. This connects the frames to a
-/// chain.
+/// The header fields that chain a frame to the log before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Chain {
     /// Sequence of the next frame.
@@ -100,12 +99,11 @@ thread_local! {
 }
 /// Maximum size of the memory that a thread keeps for its next batch.
 pub(crate) const REUSABLE_BYTES_MAX: usize = 8 << 20;
-/// Memory is reused only if it is at most twice as large as the new batch. A batch that is smaller
-/// than this size counts as if it had this size.
+/// A buffer is reused only if it is at most twice as large as the new batch, or as this size.
 const REUSABLE_BYTES_MIN: usize = 512;
 
-/// Gives the memory of a written batch to the next batch of this thread, unless the thread has more
-/// already.
+/// Keeps the buffer of a written batch for the next batch of this thread, unless the thread already
+/// has a larger one.
 pub(crate) fn keep_for_reuse(mut bytes: Vec<u8>) {
     if bytes.capacity() <= REUSABLE_BYTES_MAX {
         bytes.clear();
@@ -118,7 +116,8 @@ pub(crate) fn keep_for_reuse(mut bytes: Vec<u8>) {
 }
 
 /// An encoded batch as it will be in the file: frames one after the other, each with room for its
-/// header. [`Payload::seal`] completes the headers once the place of the batch in the log is known.
+/// header. [`Payload::seal`] completes the headers once the position of the batch in the log is
+/// known.
 #[derive(Clone, Debug, Default)]
 pub struct Payload {
     bytes: Vec<u8>,
@@ -219,7 +218,7 @@ impl Payload {
         for entry in entries {
             content_bytes = content_bytes.saturating_add(checked_len(entry)?);
         }
-        // At worst, each frame is half empty, because the next entry does not fit.
+        // A frame may need a second record, for the entry that crosses the target size.
         let frames = (content_bytes / FRAME_PAYLOAD_TARGET).saturating_mul(2) + 1;
         let head_bytes = entries.len().saturating_mul(ENTRY_HEAD_BYTES);
         let head_bytes = head_bytes.saturating_add(frames.saturating_mul(RECORD_HEAD_BYTES));

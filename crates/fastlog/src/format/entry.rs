@@ -1,6 +1,6 @@
 //! Encodes and decodes Raft entries. A record contains consecutive entries of one group, so only
-//! the index of the first one is stored. Each entry begins with a byte of flags that says which
-//! fields it has.
+//! the index of the first one is stored. Each entry begins with a byte of flags for its optional
+//! fields.
 
 use std::ops::Range;
 
@@ -69,10 +69,7 @@ pub(crate) fn count_fitting(entries: &[Entry], room: usize) -> usize {
     entries.iter().take_while(fits).count().max(1)
 }
 
-/// Like [`content_len`], but fails if the format cannot hold the entry.
-///
-/// # Errors
-/// When the entry is larger than the format allows, or its append time is invalid.
+/// Like [`content_len`], but fails if the entry is too large or its append time is invalid.
 pub(super) fn checked_len(entry: &Entry) -> Result<usize, TooLarge> {
     let len = content_len(entry);
     if len > ENTRY_CONTENT_MAX {

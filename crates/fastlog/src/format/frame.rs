@@ -1,5 +1,5 @@
-//! Frames. A frame has a payload and, before it, a header of 32 bytes with its type, its checksum
-//! and the checksum of the previous frame.
+//! Writes and verifies frames. A frame is a header of 32 bytes, with its type, its checksum and the
+//! checksum of the previous frame, followed by a payload.
 
 use crate::format::{
     FILLER_PAYLOAD_MAX, FRAME_HEADER_BYTES, FRAME_PAYLOAD_MAX, Masked, Salt, Sequence,
@@ -66,7 +66,7 @@ impl Frame {
     }
 }
 
-/// What was found at a place where a frame may begin.
+/// The result of checking the bytes at which a frame may begin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Found {
     /// A valid frame.

@@ -80,8 +80,7 @@ pub struct SyncSlot {
     pub uid: LogUid,
     /// Number of the segment.
     pub number: SegmentNo,
-    /// Counts how often a sync slot of this segment was written, from 1. The lowest bit of this
-    /// number chooses the slot.
+    /// Number of this write to the segment's sync slots, from 1. Its lowest bit selects the slot.
     pub counter: u64,
     /// Highest sequence that was durable when the slot was written.
     pub sync_point: Sequence,
@@ -106,8 +105,7 @@ pub struct Settings {
 pub struct Anchor {
     /// The log.
     pub uid: LogUid,
-    /// Counts how often the anchor was written, from 1. The lowest bit of this number chooses the
-    /// slot.
+    /// Number of this write to the anchor, from 1. Its lowest bit selects the slot.
     pub counter: u64,
     /// Oldest segment that is needed; older files are ignored.
     pub oldest: SegmentNo,
@@ -246,7 +244,7 @@ impl Anchor {
     }
 }
 
-/// Checks that a slot with this counter belongs to the place `slot` (0 or 1).
+/// Checks that this counter belongs to the slot `slot` (0 or 1).
 fn check_counter(counter: u64, slot: u64) -> Result<(), SectorError> {
     if counter == 0 || counter & 1 != slot {
         return Err(SectorError::Field { what: "slot counter", value: counter });

@@ -117,7 +117,8 @@ impl<'a> PayloadReader<'a> {
         }
     }
 
-    /// The length of a part of an entry, at most [`ENTRY_CONTENT_MAX`]; `None` without `is_there`.
+    /// The length of a part of an entry, at most [`ENTRY_CONTENT_MAX`]; `None` unless `is_there` is
+    /// set.
     #[inline(always)]
     pub(super) fn optional_len(
         &mut self,

@@ -82,7 +82,6 @@ fn busy_log(closing: bool) -> Disk {
     fs.disk()
 }
 
-/// The result of a walk.
 #[derive(Debug, PartialEq)]
 struct WalkResult {
     stop: Option<(Option<FramePlace>, FaultKind, bool)>,
@@ -93,7 +92,7 @@ struct WalkResult {
     /// Each segment with its end and the counter of its newest sync slot.
     walked: Vec<(SegmentNo, u64, u64)>,
     known_frames: Vec<(Sequence, FramePlace)>,
-    /// Each group with its state and the places of its entries.
+    /// Each group with its state and the spans of its entries.
     groups: Vec<(GroupId, LogState, Vec<Option<Span>>)>,
 }
 

@@ -1,8 +1,7 @@
 //! When a log writes its anchor and its sync points, and where damage to them is reported.
 //!
-//! The files of a log are called segments. The anchor is a small file that says which segments are
-//! in use. A sync point says how far the log was synced. Each segment has two slots for sync
-//! points.
+//! The anchor is a small file that lists the segments in use. A sync point records how far the log
+//! was synced; each segment has two slots for it.
 
 use super::*;
 use crate::BulkWriter;

@@ -1,5 +1,5 @@
-//! Tests of batches. A batch is a list of changes that a log writes together. It can change
-//! entries, groups, and the HardState of a group (term, vote and commit index).
+//! Tests of batches: which changes to entries, groups and HardState a log accepts, and when it
+//! acknowledges them.
 
 use super::*;
 use crate::format::TooLarge;

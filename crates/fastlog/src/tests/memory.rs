@@ -146,9 +146,8 @@ fn memory_stays_near_its_budget_and_drops_entries_that_were_not_read() {
     }
 }
 
-/// A block holds the frames that follow each other from one place in a file. Searching a frame
-/// between two blocks does not count as a read of the block before it, so that block leaves memory
-/// first.
+/// A lookup that misses between two blocks does not mark the first one as read, so that block is
+/// evicted first.
 #[test]
 fn a_read_of_a_missing_frame_does_not_keep_the_block_before_it() {
     let place = |offset| FramePlace { segment: SegmentNo(1), offset };
@@ -164,7 +163,7 @@ fn a_read_of_a_missing_frame_does_not_keep_the_block_before_it() {
     assert!(cache.find(place(3 << 20)).is_some());
 }
 
-/// If a batch cannot be written, the next batch gets its place in the file. A read of this place
+/// If a batch cannot be written, the next batch gets its offset in the file. A read at this offset
 /// must not return the failed batch from memory.
 #[test]
 fn entries_that_could_not_be_written_are_not_kept_in_memory() {
@@ -238,7 +237,7 @@ fn after_opening_a_log_the_oldest_entries_leave_memory_first() {
     }
 }
 
-/// A reader looks up the places of many entries at once. At the next look-up it must notice that
+/// A reader looks up the positions of many entries at once. At the next lookup it must notice that
 /// entries were replaced meanwhile.
 #[test]
 fn a_reader_fails_where_its_entries_were_replaced() {

@@ -1,8 +1,7 @@
-//! Tests of the options that say when a log writes and syncs. The durability level says what an
-//! acknowledgement promises: entries are synced before it (1, `High`), soon after it (0, `Mid`) or
-//! only on request (-1, `Low`). With the strategy `MemFirst`, an entry is visible and acknowledged
-//! before it is written. The flush policy says how long batches wait for others. Watermarks are the
-//! newest operations that were accepted, written and synced.
+//! Tests of the modes, which decide when a log writes, syncs and acknowledges. At level 1 (`High`)
+//! each flush syncs, at level 0 (`Mid`) a sync follows within about a second, and at level -1
+//! (`Low`) only on request. With the strategy `MemFirst`, an entry is visible and acknowledged
+//! before it is written. The flush policy decides how long batches wait for others.
 //!
 //! [`FastLog::step`] does the work that is due, and returns when the next work is due.
 

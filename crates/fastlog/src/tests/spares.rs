@@ -1,5 +1,5 @@
 //! Tests of spares. A spare is the file of a future segment: the log creates it in advance, piece
-//! by piece, or takes a purged segment and uses its file again.
+//! by piece, or recycles the file of a purged segment.
 
 use super::*;
 use crate::format::SegmentHeader;
@@ -24,7 +24,6 @@ fn header(fs: &SimFs, number: u64) -> Option<SegmentHeader> {
     SegmentHeader::decode(&sector).ok()
 }
 
-/// Whether the file of a segment was used for an earlier segment.
 fn is_recycled(fs: &SimFs, number: u64) -> bool {
     header(fs, number).expect("a header").recycled
 }
@@ -215,7 +214,7 @@ fn with_spares_turned_off_no_segment_is_created_in_advance() {
 }
 
 /// A purged segment still contains the frames that the log wrote to it (one for each batch). They
-/// must not be taken for new ones.
+/// must not be mistaken for new ones.
 #[test]
 fn purged_segments_are_used_again_and_their_old_frames_are_ignored() {
     for level in [Durability::High, Durability::Mid] {
