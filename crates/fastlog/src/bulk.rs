@@ -1,6 +1,7 @@
 //! Writes a copy of a log as a new store. This is faster than appending to a running log, because
 //! the files are synced only once, at the end.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +21,9 @@ pub struct BulkWriter {
     writer: Writer,
     /// The last batch, whose memory is used again unless it is very large.
     written: Option<Accepted>,
+    /// The current group; 0 before the first one.
     group: GroupNo,
+    names: BTreeMap<GroupId, GroupNo>,
     /// The index before the next entry; `None` if the next entry may have any index.
     previous: Option<LogIndex>,
     /// Keeps other processes from opening the store.
@@ -68,42 +71,51 @@ impl BulkWriter {
         let clock = FixedClock(created);
         let opener = Opener { vfs, clock: &clock, dir, options: &options, bulk: true };
         let Opened { writer, lock, .. } = opener.create()?;
-        Ok(BulkWriter { writer, written: None, group: GroupNo(0), previous: None, _lock: lock })
+        let (group, names) = (GroupNo(0), BTreeMap::new());
+        Ok(BulkWriter { writer, written: None, group, names, previous: None, _lock: lock })
     }
 
     /// Begins the next group, and writes its state.
     ///
     /// # Errors
-    /// `Refused` if the format cannot store something, `Io`.
+    /// `Refused` if the group exists or the format cannot store something, `Io`.
     pub fn begin_group(&mut self, id: &GroupId, state: &LogState) -> Result<(), Error> {
-        self.group = GroupNo(self.group.0.saturating_add(1));
-        self.previous = state.compacted.map(|compacted| compacted.index);
-        let mut payload = Payload::default();
-        payload.state(self.group, id, state, &state.stable)?;
-        self.write(payload)
+        if let Some(&group) = self.names.get(id) {
+            return Err(Refusal::GroupExists { group }.into());
+        }
+        let (group, mut payload) = (GroupNo(self.group.0.saturating_add(1)), Payload::default());
+        payload.state(group, id, state, &state.stable)?;
+        self.write(payload)?;
+        self.names.insert(id.clone(), group);
+        (self.group, self.previous) = (group, state.compacted.map(|compacted| compacted.index));
+        Ok(())
     }
 
     /// Appends entries with consecutive indexes to the current group. Call
     /// [`BulkWriter::begin_group`] first.
     ///
     /// # Errors
-    /// `Refused` for a gap in the indexes or an entry that is too large, `Io`.
+    /// `Refused` for a gap in the indexes or an entry that is too large, `Io`. The entries
+    /// before the refused one may have been written.
     pub fn append(&mut self, entries: &[Entry]) -> Result<(), Error> {
+        if self.names.is_empty() {
+            return Err(Refusal::UnknownGroup { group: self.group }.into());
+        }
         let mut rest = entries;
         while !rest.is_empty() {
             let (now, later) = rest.split_at(count_fitting(rest, FRAME_PAYLOAD_TARGET));
+            let mut previous = self.previous;
             for found in now.iter().map(|entry| entry.index) {
-                if let Some(before) = self.previous
+                if let Some(before) = previous.replace(found)
                     && before.next() != Some(found)
                 {
                     return Err(Refusal::NotConsecutive { before, found }.into());
                 }
-                self.previous = Some(found);
             }
             let mut payload = Payload::default();
             payload.entries(self.group, now)?;
             self.write(payload)?;
-            rest = later;
+            (self.previous, rest) = (previous, later);
         }
         Ok(())
     }
