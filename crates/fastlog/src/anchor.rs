@@ -8,7 +8,7 @@ use std::io::ErrorKind;
 use std::sync::Arc;
 
 use crate::Error;
-use crate::fault::{newer_error, sector_fault};
+use crate::fault::{refuse_newer, sector_fault};
 use crate::format::{ANCHOR_FILE_BYTES, Anchor, PAGE_BYTES, SECTOR_BYTES, SectorError};
 use crate::segment::{Files, NamedFile};
 use raftlog_model::{Code, Fault, FaultKind, IoError, Place};
@@ -38,10 +38,8 @@ impl AnchorSlots {
     pub(super) fn read(file: NamedFile) -> Result<AnchorSlots, Error> {
         let slots =
             [Anchor::decode(&file.sector(0)?, 0), Anchor::decode(&file.sector(PAGE_BYTES)?, 1)];
-        for slot in &slots {
-            if let Err(SectorError::Version(version)) = slot {
-                return Err(newer_error(&file.path, "format version", u64::from(*version)));
-            }
+        for error in slots.iter().filter_map(|slot| slot.as_ref().err()) {
+            refuse_newer(&file.path, error)?;
         }
         Ok(AnchorSlots { file, slots })
     }

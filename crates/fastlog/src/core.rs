@@ -253,7 +253,7 @@ impl Core {
             state.submitted_removal = state.submitted_removal.max(op);
         }
         drop(state);
-        Ok(Ticket { core: Arc::clone(self), op, ack, failure })
+        Ok(Ticket { core: Arc::clone(self), op, ack, failure, reports_error: false.into() })
     }
 
     #[inline]
@@ -422,6 +422,22 @@ impl Core {
             self.wake_thread(&mut state, Chore::Flush);
         }
         known
+    }
+
+    /// Lets a thread of the log write the operation `op`, whose ticket is gone. Unless the ticket
+    /// has reported an error, the log keeps the error of `op` for the next `sync` or `close`.
+    pub(super) fn abandon(&self, op: OpNo, failure: &Failure, is_reported: bool) {
+        let mut state = self.state();
+        match failure.of(op) {
+            Some(error) if !is_reported => state.unreported = Some(error.clone()),
+            None if op > state.marks.written => {
+                if !is_reported {
+                    state.abandoned = state.abandoned.max(op);
+                }
+                self.wake_thread(&mut state, Chore::Flush);
+            }
+            _ => {}
+        }
     }
 
     /// Wakes all waiting threads. Must be called after every change that they may wait for.

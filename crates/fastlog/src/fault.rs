@@ -106,6 +106,11 @@ pub(super) fn apply_error(place: &Place, at: usize, error: ApplyError) -> Error 
     fault.at(from(0)).into()
 }
 
+/// Fails if `error` shows that a newer version wrote a sector of the file `path`.
+pub(super) fn refuse_newer(path: &Path, error: &SectorError) -> Result<(), Error> {
+    error.newer().map_or(Ok(()), |(what, value)| Err(newer_error(path, what, value)))
+}
+
 /// The error for a field `what` that has a valid checksum but a value from a newer version.
 pub(super) fn newer_error(path: &Path, what: &str, value: u64) -> Error {
     unsupported(path, &format!("{what} {value}"))

@@ -10,9 +10,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use crate::Error;
-use crate::format::{
-    FRAME_HEADER_BYTES, FRAMES_OFFSET, Found, GroupNo, LogUid, Op, Records, SegmentNo,
-};
+use crate::format::{FRAME_HEADER_BYTES, FRAMES_OFFSET, GroupNo, LogUid, Op, Records, SegmentNo};
 use crate::index::{Chunk, EntryIndex};
 use crate::read::{Lookup, PlacedEntry, RangeReader, Source};
 use crate::scan::{Scan, StepOp};
@@ -80,6 +78,7 @@ impl LogView {
 
 impl Follower {
     /// Calls `visit` for the entries of all batches that were completed since the previous look.
+    /// After [`Followed::Ended`] or an error, further looks may return [`Followed::Lost`].
     ///
     /// # Errors
     /// `Io` when a file cannot be read, `Unsupported` when a newer version writes, `Fault` for
@@ -166,9 +165,8 @@ impl Follower {
 
     /// The place of the next frame, if the writer has begun it.
     fn next_frame(&self, file: &NamedFile) -> Result<Option<Place>, IoError> {
-        let (mut header, Point { place, head }) = ([0; FRAME_HEADER_BYTES], self.next);
-        file.read(place.offset, &mut header)?;
-        let is_begun = Found::plausible(&header, head.next, head.next);
+        let Point { place, head } = self.next;
+        let is_begun = file.has_frame_header(place.offset, head.next)?;
         Ok(is_begun.then(|| file.place(place.offset, FRAME_HEADER_BYTES as u64)))
     }
 

@@ -18,7 +18,7 @@ use crate::read::PlacedEntry;
 use crate::state::{Failure, Watcher};
 use crate::ticket::Ticket;
 use crate::watermarks::{OpNo, Watermarks};
-use crate::{Error, Options, Stepping};
+use crate::{Error, Options, Refusal, Stepping};
 use raftlog_model::{Entry, GroupId, IndexRange, LogIndex, LogState};
 use raftlog_vfs::os::{OsClock, OsFs};
 use raftlog_vfs::{Clock, Vfs};
@@ -164,11 +164,15 @@ impl FastLog {
     /// The number of a group. Creates the group if it does not exist.
     ///
     /// # Errors
-    /// As [`FastLog::create_group`]. `Refused` if another thread is creating the same group.
+    /// As [`FastLog::create_group`].
     pub fn group_or_create(&self, id: &GroupId) -> Result<GroupNo, Error> {
-        match self.group(id) {
-            Some(group) => Ok(group),
-            None => self.create_group(id),
+        let find_or_create = || self.group(id).map_or_else(|| self.create_group(id), Ok);
+        match find_or_create() {
+            // Another thread is creating the group. It is visible once a later batch is.
+            Err(Error::Refused(Refusal::GroupExists { .. })) => {
+                self.write(Batch::new()).and_then(|()| find_or_create())
+            }
+            result => result,
         }
     }
 
@@ -196,14 +200,18 @@ impl FastLog {
         self.core.write(batch)
     }
 
-    /// Writes and syncs everything that was accepted so far, whatever the durability level is. This
-    /// does not report a batch that an earlier flush failed to write; only its [`Ticket`] does.
+    /// Writes and syncs everything that was accepted so far, whatever the durability level is.
     ///
     /// # Errors
-    /// `Io`, `Poisoned`.
+    /// `Io`, `Poisoned`. `Io` may also be the error of an earlier batch whose [`Ticket`] was
+    /// dropped without reporting it. A ticket that still exists reports its error itself.
     pub fn sync(&self) -> Result<Watermarks, Error> {
-        self.core.sync()?;
+        self.core.sync().and(self.take_unreported())?;
         Ok(self.watermarks())
+    }
+
+    fn take_unreported(&self) -> Result<(), Error> {
+        self.core.state().unreported.take().map_or(Ok(()), Err)
     }
 
     /// Bytes of entries that are kept in memory; see [`Options::memory`].
@@ -312,10 +320,10 @@ impl FastLog {
     /// Makes everything durable and records that the log ends here.
     ///
     /// # Errors
-    /// `Io`, `Poisoned`. In both cases, the next opening has to recover the log.
+    /// As [`FastLog::sync`]. The next opening may then have to recover the log.
     pub fn close(mut self) -> Result<(), Error> {
         drop(self.threads.take());
-        self.core.close(true)
+        self.core.close(true).and(self.take_unreported())
     }
 }
 

@@ -2,6 +2,7 @@
 //! crash.
 
 use std::hash::{BuildHasher, Hasher, RandomState};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,8 +22,6 @@ use crate::{Error, Options};
 use raftlog_model::{Code, Fault, FaultKind, IoError};
 use raftlog_vfs::{Clock, Held, LockMode, OpenMode, Vfs, parent_of};
 
-/// Maximum number of attempts to open or create a log while other processes do the same.
-const ATTEMPTS_MAX: usize = 4;
 /// Maximum number of bytes that are filled with zeros in advance if flushes are not synced.
 const FILL_UNSYNCED_BYTES: u64 = 64 << 10;
 /// Maximum number of bytes that [`rewrite`] reads and writes at once.
@@ -65,7 +64,6 @@ pub(super) struct Opened {
     pub(super) lock: Box<dyn Held>,
 }
 
-#[derive(Clone)]
 pub(super) struct Opener<'a> {
     pub(super) vfs: Arc<dyn Vfs>,
     pub(super) clock: &'a dyn Clock,
@@ -118,18 +116,21 @@ impl Opener<'_> {
                 paths.retain(|path| !path.ends_with("lost+found"));
                 Ok(Some(paths))
             }
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
             Err(error) => Err(IoError::new("list", self.dir, error)),
         }
     }
 
-    pub(super) fn create(self) -> Result<Opened, Error> {
+    pub(super) fn create(&self) -> Result<Opened, Error> {
         match self.paths()? {
             Some(paths) if paths.is_empty() => {}
             Some(_) => return Err(Error::NotEmpty { path: self.dir.to_owned() }),
             None => {
-                let created = self.vfs.create_dir(self.dir);
-                created.map_err(|error| IoError::new("create", self.dir, error))?;
+                match self.vfs.create_dir(self.dir) {
+                    // Another process was faster. Only one of the two can create the anchor.
+                    Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
+                    created => created.map_err(|error| IoError::new("create", self.dir, error))?,
+                }
             }
         }
         // An interrupted creation may have left this empty directory, and then its name may not be
@@ -139,6 +140,10 @@ impl Opener<'_> {
         let files = self.files();
         let file = files.open(&files.anchor_path(), OpenMode::CreateNew)?;
         let lock = files.lock(LockMode::Exclusive)?;
+        // Before the lock was taken, another process may have opened and used the empty anchor.
+        if file.size()? > 0 {
+            return Err(Error::NotEmpty { path: self.dir.to_owned() });
+        }
         self.write_first_files(files, file, lock)
     }
 
@@ -255,28 +260,11 @@ impl Opener<'_> {
     /// Opens the log, or creates it if there is none. If two processes do this at the same time,
     /// one creates the log and the other finds it locked.
     pub(super) fn open_or_create(self) -> Result<Opened, Error> {
-        let mut attempts_left = ATTEMPTS_MAX;
-        loop {
-            if self.paths()?.is_some_and(|paths| !paths.is_empty()) {
-                return self.open();
-            }
-            match self.clone().create() {
-                Err(error) if attempts_left > 1 && was_created_meanwhile(&error) => {
-                    attempts_left -= 1
-                }
-                other => return other,
-            }
+        match self.create() {
+            Err(Error::NotEmpty { .. }) => self.open(),
+            Err(Error::Io(error)) if error.source.kind() == ErrorKind::AlreadyExists => self.open(),
+            created => created,
         }
-    }
-}
-
-/// Whether a creation failed because another process has created the log since the directory was
-/// listed.
-fn was_created_meanwhile(error: &Error) -> bool {
-    match error {
-        Error::NotEmpty { .. } => true,
-        Error::Io(error) => error.source.kind() == std::io::ErrorKind::AlreadyExists,
-        _ => false,
     }
 }
 
@@ -403,7 +391,7 @@ fn rewrite(file: &NamedFile, from: u64, to: u64) -> Result<(), IoError> {
         let room = buffer.get_mut(..len).unwrap_or_default();
         let read = file.read(at, room)?;
         if read == 0 {
-            let eof = std::io::ErrorKind::UnexpectedEof.into();
+            let eof = ErrorKind::UnexpectedEof.into();
             return Err(file.error_at("read", at)(eof));
         }
         file.write(at, buffer.get(..read).unwrap_or_default())?;

@@ -11,7 +11,8 @@ use crate::Error;
 use crate::archive;
 use crate::format::{
     ANCHOR_FILE, FRAME_HEADER_BYTES, FRAME_OFFSET_MAX, FRAMES_OFFSET, Found, Frame, FrameType,
-    LogUid, SECTOR_BYTES, SYNC_PAGE_OFFSET, Salt, SectorError, SegmentHeader, SegmentNo, SyncSlot,
+    LogUid, SECTOR_BYTES, SYNC_PAGE_OFFSET, Salt, SectorError, SegmentHeader, SegmentNo, Sequence,
+    SyncSlot,
 };
 use raftlog_model::bytes::first_nonzero;
 use raftlog_model::{IoError, Place};
@@ -101,6 +102,17 @@ impl NamedFile {
         let mut head = vec![0; usize::try_from(FRAMES_OFFSET).unwrap_or_default()];
         let read = self.read(0, &mut head)?;
         Ok(head.get(..read).is_none_or(|head| first_nonzero(head).is_none()))
+    }
+
+    /// Whether the header of the frame `sequence` seems to be at `offset`. Checks no checksum.
+    pub(super) fn has_frame_header(
+        &self,
+        offset: u64,
+        sequence: Sequence,
+    ) -> Result<bool, IoError> {
+        let mut header = [0; FRAME_HEADER_BYTES];
+        let is_whole = self.read(offset, &mut header)? == header.len();
+        Ok(is_whole && Found::plausible(&header, sequence, sequence))
     }
 
     pub(super) fn header(&self) -> Result<Result<SegmentHeader, SectorError>, IoError> {
@@ -410,7 +422,7 @@ impl SegmentReader {
     /// may checksum without finding a frame.
     pub(super) fn find_valid(
         &mut self,
-        range: std::ops::RangeInclusive<crate::format::Sequence>,
+        range: std::ops::RangeInclusive<Sequence>,
         budget: &mut u64,
     ) -> Result<Option<Found>, IoError> {
         let header = FRAME_HEADER_BYTES as u64;

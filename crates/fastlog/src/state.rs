@@ -172,7 +172,8 @@ pub(super) struct State {
     /// When the oldest waiting batch was accepted. Only set if flushes are delayed.
     waiting_since: Duration,
     /// Whether a waiting batch needs a sync although flushes do not sync at this level. Then the
-    /// flush is not delayed.
+    /// Whether a caller waits longer than the mode usually requires, as for a vote. Its batch is
+    /// flushed without delay.
     urgent: bool,
     /// Flushed batches whose memory can be used again.
     reusable: Vec<Accepted>,
@@ -183,6 +184,10 @@ pub(super) struct State {
     /// The last operation from `submit` that removes entries. Its caller may not have waited for
     /// it.
     pub(super) submitted_removal: OpNo,
+    /// The last operation whose ticket was dropped before the operation was written.
+    pub(super) abandoned: OpNo,
+    /// The error of such an operation. The next `sync` or `close` returns it.
+    pub(super) unreported: Option<Error>,
     /// For each group, its pending state and the operations from which its watermarks follow.
     pub(super) groups: BTreeMap<GroupNo, (Pending, GroupOps)>,
     /// Groups whose removal may not be durable yet.
@@ -236,6 +241,8 @@ impl State {
             tail: Tail::of(&writer),
             oldest_file: writer.oldest_file,
             submitted_removal: OpNo(0),
+            abandoned: OpNo(0),
+            unreported: None,
             syncs: Arc::clone(&writer.syncs),
             writer: Some(Box::new(writer)),
             rules: Rules::new(promise, &settings, options),
@@ -331,7 +338,7 @@ impl State {
         self.marks.accepted = op;
         let promise = &self.rules.promise;
         let ack = promise.ack_of(batch.entries, is_vote);
-        self.urgent |= ack > promise.ack.max(promise.flush_to);
+        self.urgent |= ack > promise.ack;
         self.queue(std::mem::take(&mut batch.payload), amount, (op, ack))?;
         Ok(Receipt { op, ack, failure: Arc::clone(&self.failure) })
     }
@@ -541,6 +548,9 @@ impl State {
     #[cold]
     pub(super) fn fail_batches(&mut self, error: &Error, tail: Tail) {
         std::mem::take(&mut self.failure).0.get_or_init(|| (self.marks.written, error.clone()));
+        if std::mem::take(&mut self.abandoned) > self.marks.written {
+            self.unreported = Some(error.clone());
+        }
         self.take();
         (self.in_flight, self.tail) = (Amount::default(), tail);
         for (pending, ops) in self.groups.values_mut() {

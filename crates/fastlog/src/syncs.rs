@@ -170,6 +170,10 @@ impl Syncs {
         let Some(newest) = segments.last() else { return Ok(()) };
         let through = if is_all { written } else { newest.last };
         if through <= self.durable() {
+            if !is_all {
+                // A sync that ran during a rotation leaves the full segment in the list.
+                lock(&self.segments).retain(|segment| segment.number > newest.number);
+            }
             return Ok(());
         }
         if state.closed {

@@ -177,14 +177,8 @@ impl Tables {
         self.groups.get(&group)?.entries.span(index)
     }
 
-    /// Applies the records of one frame of a complete batch. `ends_batch` is set for its last
-    /// frame.
-    pub(super) fn apply(
-        &mut self,
-        place: FramePlace,
-        payload: &[u8],
-        ends_batch: bool,
-    ) -> Result<(), ApplyError> {
+    /// Applies the records of one frame of a complete batch.
+    pub(super) fn apply(&mut self, place: FramePlace, payload: &[u8]) -> Result<(), ApplyError> {
         let mut records = Records::new(payload);
         while let Some(record) = records.next_record()? {
             match &record.op {
@@ -193,9 +187,6 @@ impl Tables {
                 })?,
                 _ => self.change_state(record)?,
             }
-        }
-        if ends_batch {
-            self.end_batch();
         }
         Ok(())
     }

@@ -94,7 +94,7 @@ impl Accepted {
             let records = self.bytes.get(start + FRAME_HEADER_BYTES..end).unwrap_or_default();
             let offset = self.place.offset.saturating_add(start as u64);
             let place = FramePlace { offset, ..self.place };
-            tables.apply(place, records, end == self.bytes.len())?;
+            tables.apply(place, records)?;
             start = end;
         }
         Ok(())

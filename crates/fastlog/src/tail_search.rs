@@ -80,10 +80,7 @@ impl Walk<'_> {
     /// Whether the bytes at `place`, which are no valid frame, begin like the header of the next
     /// frame. Otherwise they may be old data in a recycled file.
     pub(super) fn has_next_header_at(&self, place: FramePlace) -> Result<bool, Error> {
-        let mut head = [0; FRAME_HEADER_BYTES];
-        let read = self.files.segment(place.segment)?.read(place.offset, &mut head)?;
-        let next = self.head.next;
-        Ok(read == head.len() && Found::plausible(&head, next, next))
+        Ok(self.files.segment(place.segment)?.has_frame_header(place.offset, self.head.next)?)
     }
 
     /// Calls `visit` for every valid frame from `place` on and in all segments that were not read

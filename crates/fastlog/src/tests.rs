@@ -3,6 +3,7 @@
 
 mod anchors;
 mod batches;
+mod bulk;
 mod cut_off_data;
 mod memory;
 mod modes;
@@ -20,8 +21,7 @@ use crate::{
     Stepping, Ticket,
 };
 use raftlog_model::{
-    Code, Entry, EntryExtra, EntryKind, GroupId, HardState, IndexRange, LogId, LogIndex,
-    SharedBytes, Term,
+    Code, Entry, EntryExtra, GroupId, HardState, IndexRange, LogId, LogIndex, SharedBytes, Term,
 };
 use raftlog_vfs::os::{OsClock, OsFs};
 use raftlog_vfs::sim::{
@@ -49,14 +49,7 @@ fn open(dir: &Path) -> FastLog {
 }
 
 fn entry(index: u64, term: u64, len: usize) -> Entry {
-    Entry {
-        index: LogIndex(index),
-        term: Term(term),
-        kind: EntryKind::Command,
-        kind_code: None,
-        payload: Some(SharedBytes::from(vec![index as u8; len])),
-        extra: EntryExtra::default(),
-    }
+    Entry::command(LogIndex(index), Term(term), &vec![index as u8; len])
 }
 
 #[test]
@@ -287,6 +280,60 @@ fn a_failed_write_is_undone_and_the_log_stays_usable() {
     let log = sim_log(&fs, &options()).expect("opens");
     assert!(log.recovery().clean);
     assert_eq!(log.read(group, LogIndex(2)).expect("reads"), Some(entry(2, 2, 10)));
+}
+
+#[test]
+fn the_error_of_a_ticket_that_was_dropped_unread_goes_to_the_next_sync_or_close() {
+    let (fs, log, group) = fresh(&options());
+    let submit = || {
+        fs.set_faults(FaultPlan::new().at(fs.calls(), Fault::Fails(DiskRefusal::Enospc)));
+        log.submit(appended(group, &[entry(1, 1, 10)])).expect("accepted")
+    };
+    let read = submit();
+    read.wait().expect_err("no space");
+    drop(read);
+    log.sync().expect("the caller already has the error");
+
+    drop(submit());
+    finish_due_work(&log);
+    assert!(matches!(log.sync(), Err(Error::Io(_))));
+    log.sync().expect("the error is reported once");
+
+    let unread = submit();
+    finish_due_work(&log);
+    drop(unread);
+    assert!(matches!(log.close(), Err(Error::Io(_))));
+    assert!(sim_log(&fs, &options()).expect("opens").recovery().clean);
+}
+
+#[test]
+fn group_or_create_returns_a_group_that_another_caller_is_creating() {
+    let (_fs, log, _) = fresh(&options());
+    let (id, mut batch) = (GroupId::named("new"), Batch::new());
+    batch.name_group(GroupNo(7), &id, None, &[]).expect("fits");
+    let _not_flushed = log.submit(batch).expect("accepted");
+    assert_eq!(log.group_or_create(&id).expect("found"), GroupNo(7));
+}
+
+#[test]
+fn an_unknown_flag_or_setting_with_a_valid_checksum_is_a_newer_version() {
+    let (anchor, segment) = ("/log/anchor.fastlog", "/log/00000001.seg");
+    // The flags are at offset 12, and the level, strategy and flush policy begin at offset 72.
+    let fields = [(anchor, 0, 12), (anchor, 0, 72), (anchor, 0, 73), (anchor, 4096, 74)];
+    for (path, offset, field) in fields.into_iter().chain([(segment, 0, 12), (segment, 4608, 12)]) {
+        let (fs, log, _) = fresh(&options());
+        log.close().expect("closed");
+        let file = fs.open(Path::new(path), OpenMode::ReadWrite).expect("opens");
+        let mut sector = [0; 512];
+        read_exact_at(file.as_ref(), offset, &mut sector).expect("reads");
+        sector[field] = 0x40;
+        let salt = Salt::new(options().uid.expect("set"), SegmentNo(u64::from(path == segment)));
+        let checksum = salt.checksum(&sector[..508]);
+        sector[508..].copy_from_slice(&checksum.0.to_le_bytes());
+        file.write_at(offset, &sector).expect("written");
+        let opened = sim_log(&fs, &options()).map(drop);
+        assert!(matches!(opened, Err(Error::Unsupported { .. })), "{path} {field}: {opened:?}");
+    }
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use std::future::Future;
 use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
@@ -12,8 +13,9 @@ use crate::policy::Ack;
 use crate::state::{Failure, Watcher};
 use crate::watermarks::OpNo;
 
-/// A batch that was accepted, as one operation of the log. Dropping the ticket changes nothing
-/// about the batch.
+/// A batch that was accepted, as one operation of the log. Dropping the ticket does not cancel the
+/// batch. If the batch fails and the ticket is dropped without having reported that, the next
+/// [`FastLog::sync`](crate::FastLog::sync) or `close` returns the error.
 ///
 /// [`Ticket::wait`] waits for the acknowledgement. The other functions wait until the batch is
 /// accepted, written or durable, as their argument `mark` says: [`Ticket::wait_for`] blocks,
@@ -24,6 +26,8 @@ pub struct Ticket {
     pub(super) op: OpNo,
     pub(super) ack: Ack,
     pub(super) failure: Arc<Failure>,
+    /// Whether the ticket has returned the error of its batch, or has a callback that gets it.
+    pub(super) reports_error: AtomicBool,
 }
 
 impl Ticket {
@@ -43,7 +47,7 @@ impl Ticket {
         if self.ack == Ack::Accepted {
             return Some(Ok(()));
         }
-        self.core.outcome(self.op, self.ack, &self.failure)
+        self.report(self.core.outcome(self.op, self.ack, &self.failure))
     }
 
     /// Waits for the acknowledgement. The first thread that waits flushes for all.
@@ -62,7 +66,8 @@ impl Ticket {
     /// # Errors
     /// As [`Ticket::wait`].
     pub fn wait_for(&self, mark: Ack) -> Result<(), Error> {
-        self.core.wait(None, self.op, mark, &self.failure, None).unwrap_or(Err(Error::Closed))
+        self.report(self.core.wait(None, self.op, mark, &self.failure, None))
+            .unwrap_or(Err(Error::Closed))
     }
 
     /// Like [`Ticket::wait_for`], but returns `None` when [`FastLog::now`](crate::FastLog::now)
@@ -71,7 +76,14 @@ impl Ticket {
     /// # Errors
     /// As [`Ticket::wait`].
     pub fn wait_until(&self, mark: Ack, deadline: Duration) -> Option<Result<(), Error>> {
-        self.core.wait(None, self.op, mark, &self.failure, Some(deadline))
+        self.report(self.core.wait(None, self.op, mark, &self.failure, Some(deadline)))
+    }
+
+    fn report(&self, result: Option<Result<(), Error>>) -> Option<Result<(), Error>> {
+        if matches!(result, Some(Err(_))) {
+            self.reports_error.store(true, Ordering::Relaxed);
+        }
+        result
     }
 
     /// Calls `callback` once the operation has reached `mark` or has failed: at once, or later in a
@@ -79,6 +91,7 @@ impl Ticket {
     /// may use the log.
     pub fn when(&self, mark: Ack, callback: impl FnOnce(Result<(), Error>) + Send + 'static) {
         let (op, failure) = (self.op, Arc::clone(&self.failure));
+        self.reports_error.fetch_or(mark > Ack::Accepted, Ordering::Relaxed);
         self.core.watch(Watcher { op, mark, failure, callback: Box::new(callback) });
     }
 
@@ -105,7 +118,7 @@ impl Drop for Ticket {
         // A thread of the log must write the batch now, because no caller will wait for it. With
         // `Ack::Accepted`, `submit` already woke that thread.
         if self.ack != Ack::Accepted {
-            self.core.outcome(self.op, self.ack, &self.failure);
+            self.core.abandon(self.op, &self.failure, *self.reports_error.get_mut());
         }
     }
 }

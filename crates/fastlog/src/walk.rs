@@ -7,7 +7,7 @@ use std::ops::ControlFlow;
 
 use crate::Error;
 use crate::anchor::AnchorSlots;
-use crate::fault::{apply_error, newer_error, sector_fault};
+use crate::fault::{apply_error, refuse_newer, sector_fault};
 use crate::format::{
     FRAMES_OFFSET, Frame, FrameType, LogUid, Masked, SECTOR_BYTES, SectorError, SegmentHeader,
     SegmentNo, Sequence,
@@ -202,10 +202,10 @@ impl<'f> Walk<'f> {
                     FaultKind::field("a sync slot", expected, "from another segment")
                 }
                 Err(SectorError::Blank) => continue,
-                Err(SectorError::Version(version)) => {
-                    return Err(newer_error(&file.path, "format version", u64::from(version)));
+                Err(error) => {
+                    refuse_newer(&file.path, &error)?;
+                    sector_fault("a sync slot", &error)
                 }
-                Err(error) => sector_fault("a sync slot", &error),
             };
             let fault = Fault::new(Code::R116, kind).at(file.place(offset, SECTOR_BYTES as u64));
             // This is only a warning, because the other slot and the frames also have sync points.
@@ -240,10 +240,10 @@ impl<'f> Walk<'f> {
                 };
                 FaultKind::field("segment header", expected, found)
             }
-            Err(SectorError::Version(version)) => {
-                return Err(newer_error(&file.path, "format version", u64::from(version)));
+            Err(error) => {
+                refuse_newer(&file.path, &error)?;
+                sector_fault("segment header", &error)
             }
-            Err(error) => sector_fault("segment header", &error),
         };
         Ok(Err(reason))
     }
@@ -296,7 +296,7 @@ impl<'f> Walk<'f> {
                         Ok(())
                     })
                 }
-                StepOp::Record(bytes) => self.tables.apply(step.frame, &bytes, false),
+                StepOp::Record(bytes) => self.tables.apply(step.frame, &bytes),
                 StepOp::BaseEnd => {
                     self.tables.end_batch();
                     Ok(())

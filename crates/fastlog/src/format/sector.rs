@@ -55,6 +55,25 @@ pub enum SectorError {
     },
 }
 
+/// The fields for which a later version may define more values.
+const FLAGS: &str = "flags";
+const LEVEL: &str = "durability level";
+const STRATEGY: &str = "strategy";
+const FLUSH: &str = "flush policy";
+
+impl SectorError {
+    /// The field and its value, if they show that a newer version wrote the sector.
+    pub(crate) fn newer(&self) -> Option<(&'static str, u64)> {
+        match *self {
+            SectorError::Version(version) => Some(("format version", version.into())),
+            SectorError::Field { what: what @ (FLAGS | LEVEL | STRATEGY | FLUSH), value } => {
+                Some((what, value))
+            }
+            _ => None,
+        }
+    }
+}
+
 /// The content of a segment header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SegmentHeader {
@@ -326,7 +345,7 @@ impl Sector {
         }
         let flags = self.u32_at(FLAGS_AT);
         if flags & !known_flags != 0 {
-            return Err(SectorError::Field { what: "flags", value: u64::from(flags) });
+            return Err(SectorError::Field { what: FLAGS, value: u64::from(flags) });
         }
         Ok(())
     }
@@ -335,12 +354,12 @@ impl Sector {
         let [level, strategy, flush, _] = self.array::<4>(72);
         let invalid = |what, value: u8| Err(SectorError::Field { what, value: u64::from(value) });
         let Some(level) = Durability::from_i8(level.cast_signed()) else {
-            return invalid("durability level", level);
+            return invalid(LEVEL, level);
         };
         let strategy = match strategy {
             0 => Strategy::DiskFirst,
             1 => Strategy::MemFirst,
-            other => return invalid("strategy", other),
+            other => return invalid(STRATEGY, other),
         };
         let flush = match flush {
             0 => Flush::Immediate,
@@ -348,7 +367,7 @@ impl Sector {
                 threshold_entries: self.u32_at(76),
                 interval: Duration::from_millis(u64::from(self.u32_at(80))),
             },
-            other => return invalid("flush policy", other),
+            other => return invalid(FLUSH, other),
         };
         Ok(Settings { level, strategy, flush, segment_bytes: self.u64_at(64) })
     }

@@ -140,6 +140,17 @@ fn level_0_syncs_once_a_second_and_at_once_for_a_vote() {
 /// If a caller repeats a vote because the first call has not returned, the second one must not be
 /// acknowledged before the vote is durable.
 #[test]
+fn with_mem_first_a_vote_does_not_wait_for_the_batch_interval() {
+    let flush = Flush::Batch { threshold_entries: 100, interval: Duration::from_secs(10) };
+    for level in [Durability::Mid, Durability::High] {
+        let (_fs, _clock, log, group) = log_with_clock(&mode(level, Strategy::MemFirst, flush));
+        let before = log.now();
+        log.write(vote_batch(group, 5, 0)).expect("written");
+        assert_eq!(log.now(), before, "{level:?}");
+    }
+}
+
+#[test]
 fn a_repeated_vote_waits_for_the_sync_of_the_first_one() {
     use Durability::{High, Mid};
     use Strategy::{DiskFirst, MemFirst};
