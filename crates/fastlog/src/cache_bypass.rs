@@ -1,9 +1,13 @@
 //! Decides whether a flush bypasses the page cache. This is faster on some disks and slower on
 //! others. So the log measures both ways while it is used, and then bypasses the cache for some
 //! time, unless that was clearly slower.
+//!
+//! The choice holds for small and large flushes alike, because each change is expensive: after a
+//! write has bypassed the cache, a cached write must first read its page from the disk.
 
 use std::time::Duration;
 
+use crate::format::PAGE_BYTES;
 use crate::options::PastCache;
 
 /// Number of flushes that are measured each way before one way is chosen.
@@ -13,19 +17,25 @@ const FLUSHES_MEASURED: usize = 16;
 const FLUSHES_MEASURED_MIN: usize = 3;
 /// Number of flushes after which both ways are measured again.
 const MEASURE_AGAIN_AFTER: u32 = 4096;
-/// Only flushes of the same size class are compared. These are the upper bounds of the classes.
-const CLASS_BYTES_MAX: [u64; 4] = [8 << 10, 32 << 10, 128 << 10, 1 << 20];
+/// Both ways are also measured again if the usual size of flushes has doubled or halved more often
+/// than this.
+const DOUBLINGS_MAX: f32 = 2.0;
 
 pub(super) struct CacheBypass {
     option: PastCache,
-    trials: [Trial; CLASS_BYTES_MAX.len() + 1],
-    /// The size class of the current flush and whether it bypasses the cache, if it had the choice.
-    current: Option<(usize, bool)>,
+    /// The usual size of recent flushes: a moving average of the binary logarithm of their pages.
+    /// With the logarithm, a single large flush has little weight.
+    size: f32,
+    trial: Trial,
+    /// Whether the current flush bypasses the cache, if it had the choice.
+    current: Option<bool>,
 }
 
-/// The measurement for one size class.
+/// One measurement of both ways.
 #[derive(Default)]
 struct Trial {
+    /// [`CacheBypass::size`] when the measurement began.
+    size: f32,
     /// Times of flushes through the cache.
     cached: Vec<Duration>,
     /// Times of flushes that bypassed the cache.
@@ -40,9 +50,6 @@ impl Trial {
     fn record_time(&mut self, bypassed: bool, time: Duration) {
         if self.choice.is_some() {
             self.flushes_since += 1;
-            if self.flushes_since >= MEASURE_AGAIN_AFTER {
-                *self = Trial::default();
-            }
             return;
         }
         if bypassed { &mut self.bypassed } else { &mut self.cached }.push(time);
@@ -68,27 +75,27 @@ fn median(times: &mut [Duration]) -> Duration {
 
 impl CacheBypass {
     pub(super) fn new(option: PastCache) -> CacheBypass {
-        CacheBypass { option, trials: Default::default(), current: None }
+        CacheBypass { option, size: 0.0, trial: Trial::default(), current: None }
     }
 
     pub(super) fn is_allowed(&self) -> bool {
         self.option != PastCache::Never
     }
 
-    /// Whether to bypass the cache for a flush of this size. The cached way is measured first, then
-    /// the other. They do not alternate: if a write has bypassed the cache, the next cached write
-    /// must first read the page from the disk, and would look slower than it is.
+    /// Whether to bypass the cache for a flush of this size. The cached way is measured first.
     pub(super) fn should_bypass(&mut self, bytes: u64) -> bool {
         match self.option {
             PastCache::Never => false,
             PastCache::Always => true,
             PastCache::Measured => {
-                let class = CLASS_BYTES_MAX.partition_point(|max| *max < bytes);
-                let bypasses = self.trials.get(class).is_some_and(|trial| {
-                    trial.choice.unwrap_or(trial.cached.len() >= FLUSHES_MEASURED)
-                });
-                self.current = Some((class, bypasses));
-                bypasses
+                let pages = u16::try_from(bytes.div_ceil(PAGE_BYTES).max(1)).unwrap_or(u16::MAX);
+                self.size += (f32::from(pages).log2() - self.size) / 8.0;
+                let has_changed = (self.size - self.trial.size).abs() > DOUBLINGS_MAX;
+                if has_changed || self.trial.flushes_since >= MEASURE_AGAIN_AFTER {
+                    self.trial = Trial { size: self.size, ..Trial::default() };
+                }
+                let Trial { choice, cached, .. } = &self.trial;
+                *self.current.insert(choice.unwrap_or(cached.len() >= FLUSHES_MEASURED))
             }
         }
     }
@@ -97,10 +104,8 @@ impl CacheBypass {
     /// called for this flush. Other flushes had no choice, and may be slower because their file
     /// grows.
     pub(super) fn record_time(&mut self, time: Duration) {
-        if let Some((class, bypassed)) = self.current.take()
-            && let Some(trial) = self.trials.get_mut(class)
-        {
-            trial.record_time(bypassed, time);
+        if let Some(bypassed) = self.current.take() {
+            self.trial.record_time(bypassed, time);
         }
     }
 
@@ -154,13 +159,21 @@ mod tests {
     }
 
     #[test]
-    fn each_size_class_is_measured_alone() {
+    fn a_single_flush_of_another_size_goes_the_same_way() {
+        for (usual, other) in [(100, 1 << 20), (1 << 20, 100)] {
+            let mut bypass = CacheBypass::new(PastCache::Measured);
+            flush(&mut bypass, usual, 100, [200, 100]);
+            assert_eq!(flush(&mut bypass, other, 1, [200, 100]), 1);
+            assert_eq!(flush(&mut bypass, usual, 100, [200, 100]), 100);
+        }
+    }
+
+    #[test]
+    fn both_ways_are_measured_again_when_the_usual_size_changes() {
         let mut bypass = CacheBypass::new(PastCache::Measured);
-        flush(&mut bypass, 8 << 10, 32, [200, 100]);
-        assert_eq!(flush(&mut bypass, (8 << 10) + 1, 32, [200, 300]), 3);
-        assert_eq!(flush(&mut bypass, 128 << 10, 32, [900, 800]), 16);
-        assert_eq!(flush(&mut bypass, 1, 100, [200, 100]), 100);
-        assert_eq!(flush(&mut bypass, 64 << 20, 100, [9000, 8000]), 84);
+        flush(&mut bypass, 100, 100, [200, 100]);
+        flush(&mut bypass, 1 << 20, 50, [800, 2000]);
+        assert_eq!(flush(&mut bypass, 1 << 20, 100, [800, 2000]), 0);
     }
 
     #[test]
@@ -168,7 +181,7 @@ mod tests {
         let mut bypass = CacheBypass::new(PastCache::Measured);
         flush(&mut bypass, 100, 16, [200, 100]);
         (0..1000).for_each(|_| bypass.record_time(Duration::from_micros(900)));
-        assert_eq!(bypass.trials[0].cached.len(), 16);
+        assert_eq!(bypass.trial.cached.len(), 16);
     }
 
     #[test]
