@@ -19,7 +19,7 @@ const FLUSHES_MEASURED_MIN: usize = 3;
 const MEASURE_AGAIN_AFTER: u32 = 4096;
 /// Both ways are also measured again if the usual size of flushes has doubled or halved more often
 /// than this.
-const DOUBLINGS_MAX: f32 = 2.0;
+const DOUBLINGS_MAX: f32 = 1.5;
 
 pub(super) struct CacheBypass {
     option: PastCache,

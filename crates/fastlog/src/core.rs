@@ -512,6 +512,7 @@ impl Core {
     }
 
     /// Like [`Core::flush`], but the calling thread already has the writer.
+    #[inline(always)]
     fn flush_with<'c>(
         &'c self,
         mut state: Locked<'c>,

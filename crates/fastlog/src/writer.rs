@@ -22,6 +22,8 @@ use raftlog_model::IoError;
 /// unit, and later small writes into a larger unit are slower.
 const ZEROS_BYTES: u64 = 64 << 10;
 static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
+/// If no sync follows, a write that extends the file is padded with zeros to a multiple of this.
+const PADDING_BYTES: u64 = 32 << 10;
 /// Files are filled with zeros in advance as long as flushes are not larger than this on average.
 /// Zeros would only delay larger flushes, because the disk would write everything twice.
 const SMALL_FLUSH_BYTES_MAX: u64 = 128 << 10;
@@ -234,19 +236,23 @@ impl Writer {
         self.bypass.record_time(time);
     }
 
-    /// Requests the next segment when the active one is a quarter full. Returns whether it did.
+    /// Requests the next segment when the active one is full enough. Returns whether it did.
     pub(super) fn request_spare(&mut self) -> bool {
         let WriterOptions { segment_bytes, fill_step, spares, syncing, .. } = self.options;
-        let is_quarter_full =
-            self.active.as_ref().is_some_and(|active| active.end > segment_bytes / 4);
-        let requests = spares && is_quarter_full && !self.has_requested_spare;
+        let is_small = self.average_bytes <= SMALL_FLUSH_BYTES_MAX;
+        let (quarters, size) = match syncing {
+            Syncing::Always if fill_step > 0 && is_small => (1, segment_bytes),
+            // An empty spare is quickly made, but a file that grows is slow to sync. So this waits
+            // for a purge, which may provide a full-size file.
+            Syncing::Always => (3, FRAMES_OFFSET),
+            // The zeros of a spare are synced. This is extra work, except at level 1.
+            _ => (1, FRAMES_OFFSET),
+        };
+        let is_due = self.end().place.offset > segment_bytes / 4 * quarters;
+        let requests = spares && is_due && !self.has_requested_spare;
         if requests {
             self.has_requested_spare = true;
-            // The zeros of a spare are synced. This is extra work, except at level 1.
-            let writes_zeros = fill_step > 0
-                && self.average_bytes <= SMALL_FLUSH_BYTES_MAX
-                && syncing == Syncing::Always;
-            self.spares.request(if writes_zeros { segment_bytes } else { FRAMES_OFFSET });
+            self.spares.request(size);
         }
         requests
     }
@@ -430,7 +436,7 @@ impl Active {
         // If not every batch is synced, the same call also writes the zeros. Then the page cache of
         // the file is allocated in larger units.
         if end > self.filled && self.writes_zeros && options.syncing != Syncing::Always {
-            let target = end.next_multiple_of(ZEROS_BYTES).min(options.segment_bytes).max(end);
+            let target = end.next_multiple_of(PADDING_BYTES).min(options.segment_bytes).max(end);
             if self.write_with_zeros(batches, target - end).is_ok() {
                 self.filled = target;
                 return Ok(());
