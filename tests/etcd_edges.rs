@@ -19,7 +19,9 @@ use crate::support::codes::{
     SERVER_REFUSES, STATE_MACHINE_DIFFERS, WRONG_HARD_STATE,
 };
 use crate::support::etcd::INSTALLED;
-use crate::support::etcd_builder::{WalBuilder, bytes, numbers, write_snap};
+use crate::support::etcd_builder::{
+    WalBuilder, bytes, numbers, write_snap, write_snap_with_members,
+};
 use crate::support::{findings, raftlog, result_of, run_json, text};
 
 /// Runs `verify --json`. Returns its exit code, the codes of its warnings and errors, and its
@@ -559,4 +561,29 @@ fn a_vote_is_not_for_the_member_whose_hexadecimal_id_has_its_decimal_digits() {
     let report = report_on_vote(16);
     assert!(report.contains("its last vote went to 10, which is not a member"), "{report}");
     assert!(!report_on_vote(0x16).contains("its last vote went to"));
+}
+
+#[test]
+fn a_snapshot_may_be_taken_during_joint_consensus() {
+    let membership = |leaves: bool| {
+        let mut log = WalBuilder::with_entries(5, 1);
+        log.marker(5, 1);
+        if leaves {
+            change_members(&mut log, 6, 0, &[]);
+            log.state(1, 1, 6);
+        }
+        let temp = tempfile::tempdir().expect("directory");
+        log.write(temp.path());
+        // Field 1 has the new voters, 3 the old ones, and 4 those that become learners.
+        let members = numbers(&[(1, 1), (1, 4), (3, 1), (3, 2), (3, 3), (4, 3)]);
+        write_snap_with_members(temp.path(), 5, 1, &members);
+        let (_, report) = run_json(&["inspect", text(temp.path())]);
+        let membership = &report["result"]["groups"][0]["membership"];
+        let servers = membership["servers"].as_array().expect("servers").iter();
+        let servers = servers.map(|server| json!([server["id"], server["suffrage"]]));
+        (servers.collect::<Value>(), membership["joint"].clone())
+    };
+    let left = json!([["1", "voter"], ["4", "voter"], ["3", "nonvoter"]]);
+    assert_eq!(membership(true), (left, json!([])));
+    assert_eq!(membership(false).1, json!([["1", "2", "3"], ["1", "4"]]));
 }

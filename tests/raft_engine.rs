@@ -8,18 +8,21 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 
-use raftlog::model::{Entry, GroupId, HardState, LogIndex, LogState, Term};
+use raftlog::model::{
+    Candidate, Entry, EntryKind, GroupId, HardState, LogIndex, LogState, StableValue, Term, Vote,
+};
 use raftlog::store::open::create_sink;
 use raftlog::store::target::Target;
 use raftlog::store::{Format, SinkOptions};
 use raftlog::vfs::os::OsFs;
 use rustix::fs::{FlockOperation, flock};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::rocksdb;
 use crate::support;
 use crate::support::codes::{DAMAGE, STATE_MACHINE_DIFFERS, UNKNOWN_TYPE};
 use crate::support::etcd::contents;
+use crate::support::etcd_builder::{bytes, numbers};
 use crate::support::raft_engine::{DUMPED, batches, dumped, inspected, unpacked};
 use crate::support::{ci_or_deep, fixtures, migrate, peak_kib, raftlog, result_of, run_json, text};
 
@@ -382,4 +385,70 @@ fn a_tikv_without_its_database_is_not_called_sound() {
         expect_exit(1, &["verify", text(&store)])
             .contains("Found raft data set when it should not")
     );
+}
+
+/// Writes the log of a region that has applied entry 6, and returns what `inspect` says about it.
+/// Each of `peers` is an id and a role: 0 voter, 2 incoming voter, 3 demoting voter. The committed
+/// `changes` follow entry 6. Each is a list of types and peers: 0 adds a voter, and 1 removes it.
+fn inspect_region(peers: &[(u64, u64)], vote: u64, changes: &[&[(u64, u64)]]) -> Value {
+    let mut entries = vec![Entry::command(LogIndex(6), Term(5), b"data")];
+    for (index, change) in (7..).zip(changes) {
+        let single = |(kind, id): &(u64, u64)| bytes(2, &numbers(&[(1, *kind), (2, *id)]));
+        let payload: Vec<u8> = change.iter().flat_map(single).collect();
+        let entry = Entry::command(LogIndex(index), Term(5), &payload);
+        entries.push(Entry { kind: EntryKind::ConfChangeV2, ..entry });
+    }
+    let peer = |(id, role): &(u64, u64)| bytes(5, &numbers(&[(1, *id), (2, id % 100), (3, *role)]));
+    let region = bytes(2, &peers.iter().flat_map(peer).collect::<Vec<u8>>());
+    let applied = [numbers(&[(1, 6)]), bytes(2, &numbers(&[(1, 5), (2, 5)]))].concat();
+    let key = |kind: u8| [&[kind][..], &6u64.to_be_bytes()].concat();
+    let commit = Some(LogIndex(6 + changes.len() as u64));
+    let vote = Some(Vote { term: Some(Term(5)), candidate: Some(Candidate::Id(vote)) });
+    let hard = HardState { term: Some(Term(5)), vote, commit };
+    let mut state = LogState { hard, ..LogState::default() };
+    state.stable.insert(key(3), StableValue::bytes(&region[..]));
+    state.stable.insert(key(4), StableValue::bytes(&applied[..]));
+
+    let dir = tempfile::tempdir().expect("directory");
+    let path = dir.path().join("raft-engine");
+    let replace_partial = false;
+    let target = Target::check(Arc::new(OsFs), &path, replace_partial).expect("a target");
+    let options = SinkOptions::default();
+    let mut sink = create_sink(Format::RaftEngine, target, &options).expect("created");
+    sink.begin_group(&GroupId::named("2"), &state).expect("begun");
+    sink.append(&entries).expect("written");
+    sink.seal().expect("sealed").publish().expect("published");
+    run_json(&["inspect", text(&path)]).1
+}
+
+#[test]
+fn a_region_in_joint_consensus_has_two_sets_of_voters() {
+    let peers = [(1, 0), (2, 0), (3, 3), (4, 2)];
+    let server = |id: u64, suffrage: &str| {
+        let address = format!("store {id}");
+        json!({"id": id.to_string(), "address": address, "suffrage": suffrage})
+    };
+    let report = inspect_region(&peers, 1, &[]);
+    let membership = &report["result"]["groups"][0]["membership"];
+    assert_eq!(membership["joint"], json!([["1", "2", "3"], ["1", "2", "4"]]), "{report:#}");
+    assert_eq!(membership["servers"], json!([1, 2, 3, 4].map(|id| server(id, "voter"))));
+    // An empty change leaves joint consensus.
+    let report = inspect_region(&peers, 1, &[&[]]);
+    let membership = &report["result"]["groups"][0]["membership"];
+    assert_eq!(membership["joint"], json!([]), "{report:#}");
+    assert_eq!(membership["servers"][2], server(3, "nonvoter"));
+}
+
+#[test]
+fn changes_that_tikv_has_not_applied_name_peers_in_decimal() {
+    let ids = |report: &Value| {
+        let servers = report["result"]["groups"][0]["membership"]["servers"].as_array();
+        json!(servers.expect("servers").iter().map(|server| &server["id"]).collect::<Vec<_>>())
+    };
+    let report = inspect_region(&[(1001, 0), (1002, 0)], 1002, &[&[(0, 1003)], &[(1, 1001)]]);
+    assert_eq!(ids(&report), json!(["1002", "1003"]), "{report:#}");
+    // The vote is read as decimal even if no peer with a known store is left.
+    let report = inspect_region(&[(1001, 0)], 1003, &[&[(0, 1003)], &[(1, 1001)]]);
+    assert_eq!(ids(&report), json!(["1003"]), "{report:#}");
+    assert!(!report.to_string().contains("not a member"), "{report:#}");
 }

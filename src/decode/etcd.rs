@@ -154,19 +154,35 @@ pub(crate) fn joint_step(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> O
     }
 }
 
+/// How the numeric ids of a list of members are written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum IdNotation {
+    /// As in etcd, and in every decoded change.
+    Hexadecimal,
+    /// As in TiKV.
+    Decimal,
+}
+
 /// Applies a change of membership to `servers`. Returns false if the change cannot be decoded. As
 /// in etcd, a change to an address that another member already has is ignored; the result is true.
-pub(super) fn apply_change(
-    dialect: Dialect,
+pub(crate) fn apply_change(
+    (dialect, notation): (Dialect, IdNotation),
     kind: EntryKind,
     payload: &[u8],
     servers: &mut Vec<Server>,
 ) -> bool {
     let Some(decoded) = conf_change(dialect, kind, payload) else { return false };
+    let id_of = |change: &Value| {
+        let hex = change["node"].as_str().unwrap_or_default();
+        match (notation, u64::from_str_radix(hex, 16)) {
+            (IdNotation::Decimal, Ok(id)) => id.to_string(),
+            _ => hex.to_owned(),
+        }
+    };
     let urls = decoded["member"]["peerURLs"].as_array().map_or(&[][..], Vec::as_slice);
     let is_address_in_use = |server: &Server| {
-        Some(server.id.as_str()) != decoded["node"].as_str()
-            && urls.iter().any(|url| url.as_str() == Some(server.address.as_str()))
+        urls.iter().any(|url| url.as_str() == Some(server.address.as_str()))
+            && server.id != id_of(&decoded)
     };
     if servers.iter().any(is_address_in_use) {
         return true;
@@ -175,7 +191,7 @@ pub(super) fn apply_change(
     let address = address.unwrap_or_default();
     let single = std::slice::from_ref(&decoded);
     for change in decoded["changes"].as_array().map_or(single, Vec::as_slice) {
-        let id = change["node"].as_str().unwrap_or_default().to_owned();
+        let id = id_of(change);
         let position = servers.iter().position(|server| server.id == id);
         let suffrage = match change["change"].as_str() {
             Some("add-node") => Suffrage::Voter,
@@ -272,7 +288,8 @@ mod tests {
         };
         let mut servers = Vec::new();
         let mut apply = |change: &[u8]| {
-            assert!(apply_change(Dialect::Any, EntryKind::ConfChange, change, &mut servers));
+            let encoding = (Dialect::Any, IdNotation::Hexadecimal);
+            assert!(apply_change(encoding, EntryKind::ConfChange, change, &mut servers));
             servers.iter().map(|server| server.id.clone()).collect::<Vec<_>>()
         };
         assert_eq!(apply(&add(1, "http://a:1")), ["1"]);

@@ -19,7 +19,7 @@ use serde_json::Value;
 
 use crate::model::{Dialect, Entry, EntryKind, Server};
 
-pub(crate) use etcd::{JointStep, joint_step};
+pub(crate) use etcd::{IdNotation, JointStep, apply_change, joint_step};
 pub use program::{Program, RequestType, request_type};
 
 /// The servers of a cluster, in the order of the entry.
@@ -237,7 +237,7 @@ pub fn take_change_of(
     payload: &[u8],
     servers: &mut Vec<Server>,
 ) -> bool {
-    etcd::apply_change(dialect, kind, payload, servers)
+    apply_change((dialect, IdNotation::Hexadecimal), kind, payload, servers)
 }
 
 /// The bytes of an entry that hold its membership in a log of `dialect`.

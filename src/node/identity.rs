@@ -2,6 +2,7 @@
 //! directory.
 
 use crate::model::{Candidate, Server, Vote};
+use crate::node::membership::is_tikv_peer;
 use crate::node::{Log, Membership, Node};
 use crate::store::{Description, Product, Whose};
 
@@ -53,8 +54,7 @@ pub(super) fn member_id<'m>(
         if let Some(server) = membership.servers.iter().find(|server| server.address == store) {
             return Some(server.id.clone());
         }
-        let has_store = |server: &Server| server.address.starts_with("store ");
-        has_all_stores |= at == 0 && membership.servers.iter().all(has_store);
+        has_all_stores |= at == 0 && membership.servers.iter().all(is_tikv_peer);
     }
     // The newest membership names the store of each member, and this store is none of them.
     has_all_stores.then_some(store)

@@ -7,7 +7,7 @@ use crate::model::{
     Code, EntryHead, EntryKind, Fault, GroupId, HeadRun, IndexRange, LogId, LogIndex, LogState,
     Term,
 };
-use crate::node::membership::{MembershipEntries, whole_membership};
+use crate::node::membership::{MembershipEntries, is_tikv_peer, whole_membership};
 use crate::node::{Membership, Source};
 use crate::store::open::{memberships, names_first_members};
 use crate::store::{Snapshot, StoreError};
@@ -80,9 +80,11 @@ impl Log {
     /// membership, and in the regions of TiKV, where an address names a store.
     pub(super) fn has_hex_ids(&self) -> bool {
         let mut counts = EntryKind::ALL.into_iter().zip(self.by_kind);
-        let mut servers = self.membership.iter().flat_map(|membership| &membership.servers);
+        // A change that TiKV has not applied adds a peer without an address.
+        let memberships = self.membership.iter().chain(&self.earlier);
+        let mut servers = memberships.flat_map(|membership| &membership.servers);
         !counts.any(|(kind, count)| kind == EntryKind::Configuration && count > 0)
-            && !servers.any(|server| server.address.starts_with("store "))
+            && !servers.any(is_tikv_peer)
     }
 
     /// Indexes that are neither in the log nor in its snapshot, although the log has later entries.
@@ -186,10 +188,11 @@ impl LogReader {
         let commit = state.hard.commit.max(applied);
         let mut memberships = self.membership_entries.memberships(
             (store, &group, dialect),
-            (has_all_changes, commit, state.snapshot_id()),
+            (has_all_changes, commit, &state),
             newest,
         )?;
-        memberships.extend(newest.and_then(Membership::of_snapshot));
+        memberships
+            .extend(newest.and_then(|newest| Membership::of_snapshot_beside(newest, &state)));
         memberships.sort_by_key(|membership| Reverse(membership.since.index));
         let mut memberships = memberships.into_iter();
         let founders = match self.first {

@@ -5,10 +5,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::decode::{self, JointStep, joint_majority};
+use crate::decode::{self, IdNotation, JointStep, joint_majority};
 use crate::model::{
-    Dialect, EntryKind, GroupId, HeadRun, IndexRange, LogId, LogIndex, Server, Suffrage,
+    Dialect, EntryKind, GroupId, HeadRun, IndexRange, LogId, LogIndex, LogState, Server, Suffrage,
 };
+use crate::store::snapshots::etcd;
 use crate::store::{Snapshot, Store, StoreError};
 
 /// Maximum number of changes of a membership that are remembered: the oldest ones. If a log has
@@ -38,17 +39,11 @@ impl Membership {
         (!servers.is_empty()).then_some(Membership { since, servers, joint: Vec::new() })
     }
 
-    /// The membership that changes lead to. During joint consensus, `outgoing` has the old voters.
-    /// They still vote, even if the changes removed them from `servers` or made them learners.
-    fn of_changes(since: LogId, servers: Vec<Server>, outgoing: Vec<Server>) -> Membership {
-        if outgoing.is_empty() {
-            return Membership { since, servers, joint: Vec::new() };
-        }
-        let ids = |all: &[Server]| all.iter().map(|one| one.id.clone()).collect::<Vec<_>>();
-        let joint = vec![ids(&outgoing), ids(&voters(&servers))];
-        let old_ids: BTreeSet<&String> = outgoing.iter().map(|one| &one.id).collect();
-        let others = servers.into_iter().filter(|one| !old_ids.contains(&one.id));
-        Membership { since, servers: outgoing.iter().cloned().chain(others).collect(), joint }
+    /// As [`Membership::of_snapshot`], but with both sets of a joint consensus. `state` is that of
+    /// the log beside the snapshot.
+    pub(super) fn of_snapshot_beside(snapshot: &Snapshot, state: &LogState) -> Option<Membership> {
+        let since = Membership::of_snapshot(snapshot)?.since;
+        Some(Members::of_snapshot(snapshot, state).into_membership(since))
     }
 
     /// The ids of the voters. There are two sets during joint consensus, and a majority of each
@@ -77,6 +72,73 @@ impl Membership {
         decode::same_servers(&self.servers, &other.servers)
             && self.voter_sets() == other.voter_sets()
     }
+}
+
+/// The members to which changes are applied.
+#[derive(Clone, Debug, Default)]
+struct Members {
+    /// During joint consensus, these are the members that remain when it ends.
+    servers: Vec<Server>,
+    /// The old voters during joint consensus. They still vote, even if they are learners in
+    /// `servers`, or missing there.
+    outgoing: Vec<Server>,
+}
+
+impl Members {
+    /// The members in a snapshot. It lists old and new voters together. But if it is one of etcd,
+    /// the `state` of the log has its ConfState, which tells them apart.
+    fn of_snapshot(snapshot: &Snapshot, state: &LogState) -> Members {
+        let known = state.snapshot.as_ref().filter(|known| known.index == snapshot.index);
+        let (outgoing, servers) = match known {
+            Some(known) if etcd::members(&known.note) == snapshot.servers => {
+                etcd::old_voters_and_new_members(&known.note)
+            }
+            _ => (Vec::new(), snapshot.servers.clone()),
+        };
+        Members { servers, outgoing }
+    }
+
+    /// The members that a database beside the log names. For a region of TiKV in joint consensus,
+    /// the address of a voter that is in only one set ends with its role.
+    fn of_database(listed: &[Server]) -> Members {
+        let mut members = Members::default();
+        let mut is_joint = false;
+        for server in listed {
+            let with_role = server.address.split_once(" (").filter(|_| is_tikv_peer(server));
+            let (address, role) = with_role.unwrap_or((&server.address, ""));
+            let mut server = Server { address: address.to_owned(), ..server.clone() };
+            is_joint |= with_role.is_some();
+            if server.suffrage == Suffrage::Voter && role != "incoming voter)" {
+                members.outgoing.push(server.clone());
+            }
+            if role == "demoting voter)" {
+                server.suffrage = Suffrage::Nonvoter;
+            }
+            members.servers.push(server);
+        }
+        if !is_joint {
+            members.outgoing.clear();
+        }
+        members
+    }
+
+    fn into_membership(self, since: LogId) -> Membership {
+        let Members { servers, outgoing } = self;
+        if outgoing.is_empty() {
+            return Membership { since, servers, joint: Vec::new() };
+        }
+        let ids = |all: &[Server]| all.iter().map(|one| one.id.clone()).collect::<Vec<_>>();
+        let joint = vec![ids(&outgoing), ids(&voters(&servers))];
+        let old_ids: BTreeSet<&String> = outgoing.iter().map(|one| &one.id).collect();
+        let others = servers.into_iter().filter(|one| !old_ids.contains(&one.id));
+        Membership { since, servers: outgoing.iter().cloned().chain(others).collect(), joint }
+    }
+}
+
+/// Whether a member is a peer of a region of TiKV. Its address then names a store, and its id is
+/// decimal.
+pub(super) fn is_tikv_peer(server: &Server) -> bool {
+    server.address.starts_with("store ")
 }
 
 fn voters(servers: &[Server]) -> Vec<Server> {
@@ -128,11 +190,10 @@ impl MembershipEntries {
     ///
     /// The server may have refused a committed change. So if a database beside the log names the
     /// members, its list replaces the result of all changes that the database has applied.
-    /// `snapshot_id` is the last entry of the snapshot that the log names.
     pub(super) fn memberships(
         &self,
         (store, group, dialect): EncodedLog<'_>,
-        (has_all_changes, commit, snapshot_id): (bool, Option<LogIndex>, Option<LogId>),
+        (has_all_changes, commit, state): (bool, Option<LogIndex>, &LogState),
         snapshot: Option<&Snapshot>,
     ) -> Result<Vec<Membership>, StoreError> {
         let mut memberships = Vec::new();
@@ -142,25 +203,28 @@ impl MembershipEntries {
         if !memberships.is_empty() {
             return Ok(memberships);
         }
-        let members = store.members_in(group);
-        let applied = store.applied_in(group).filter(|_| !members.is_empty());
+        let listed = store.members_in(group);
+        let applied = store.applied_in(group).filter(|_| !listed.is_empty());
         let mut since = None;
-        let (mut servers, after) = match (snapshot, applied) {
-            (Some(newest), _) => (newest.servers.clone(), newest.index),
-            (None, _) if has_all_changes => (Vec::new(), LogIndex(0)),
+        let (mut members, after) = match (snapshot, applied) {
+            (Some(newest), _) => (Members::of_snapshot(newest, state), newest.index),
+            (None, _) if has_all_changes => (Members::default(), LogIndex(0)),
             (None, Some(applied)) => {
                 let mut heads = store.heads(group, IndexRange::single(applied))?;
                 let head = heads.find_map(Result::ok).map(|located| located.head);
                 since = head.map(|head| LogId { index: head.index, term: head.term });
-                since = since.or(snapshot_id.filter(|id| id.index == applied));
-                (members.clone(), applied)
+                since = since.or(state.snapshot_id().filter(|id| id.index == applied));
+                (Members::of_database(&listed), applied)
             }
             (None, None) => return Ok(memberships),
         };
+        let of_database = since.map(|since| members.clone().into_membership(since));
+        let notation = match listed.iter().any(is_tikv_peer) {
+            true => IdNotation::Decimal,
+            false => IdNotation::Hexadecimal,
+        };
         let must_apply =
             |index: &&LogIndex| **index > after && commit.is_none_or(|at| **index <= at);
-        // The old voters during joint consensus.
-        let mut outgoing = Vec::new();
         for index in self.changes.iter().filter(must_apply) {
             for located in store.entries(group, IndexRange::single(*index))? {
                 let entry = match located {
@@ -170,24 +234,24 @@ impl MembershipEntries {
                     Err(error) => return Err(error),
                 };
                 let apply = |servers: &mut Vec<Server>| {
-                    decode::take_change_of(dialect, entry.kind, entry.payload_bytes(), servers)
+                    let payload = entry.payload_bytes();
+                    decode::apply_change((dialect, notation), entry.kind, payload, servers)
                 };
                 match decode::joint_step(dialect, entry.kind, entry.payload_bytes()) {
-                    Some(JointStep::Enter) => outgoing = voters(&servers),
-                    Some(JointStep::Leave) => outgoing.clear(),
+                    Some(JointStep::Enter) => members.outgoing = voters(&members.servers),
+                    Some(JointStep::Leave) => members.outgoing.clear(),
                     None => {}
                 }
-                if !apply(&mut servers) {
+                if !apply(&mut members.servers) {
                     // The change does not decode, so the current membership is not known.
                     return Ok(memberships);
                 }
                 if applied.is_some_and(|applied| entry.index <= applied) {
-                    servers.clone_from(&members);
-                    outgoing.clear();
+                    members = Members::of_database(&listed);
                     // If the database lacks a server that the entry adds, the change was refused.
                     let mut added = Vec::new();
                     apply(&mut added);
-                    let is_member = |one: &Server| members.iter().any(|member| member.id == one.id);
+                    let is_member = |one: &Server| listed.iter().any(|member| member.id == one.id);
                     if !added.iter().all(is_member) {
                         continue;
                     }
@@ -195,8 +259,11 @@ impl MembershipEntries {
                 since = Some(entry.id());
             }
         }
-        let since = since.filter(|_| !self.has_too_many_changes && !servers.is_empty());
-        memberships.extend(since.map(|since| Membership::of_changes(since, servers, outgoing)));
+        let is_known = !self.has_too_many_changes && !members.servers.is_empty();
+        if let Some(since) = since.filter(|_| is_known) {
+            memberships.push(members.into_membership(since));
+            memberships.extend(of_database.filter(|earlier| earlier.since != since));
+        }
         Ok(memberships)
     }
 }

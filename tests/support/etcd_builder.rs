@@ -116,8 +116,12 @@ impl WalBuilder {
 
 /// Writes the `.snap` file of a snapshot into `member/snap` of a data directory.
 pub fn write_snap(data_dir: &Path, index: u64, term: u64) -> PathBuf {
-    let members = bytes(1, &numbers(&[(1, 0x1111)]));
-    let metadata = [members, numbers(&[(2, index), (3, term)])].concat();
+    write_snap_with_members(data_dir, index, term, &numbers(&[(1, 0x1111)]))
+}
+
+/// As [`write_snap`], with the members in this encoded ConfState.
+pub fn write_snap_with_members(data_dir: &Path, index: u64, term: u64, members: &[u8]) -> PathBuf {
+    let metadata = [bytes(1, members), numbers(&[(2, index), (3, term)])].concat();
     let data = [bytes(1, b"{\"Root\":{}}"), bytes(2, &metadata)].concat();
     let whole = [numbers(&[(1, crc32c::crc32c(&data).into())]), bytes(2, &data)].concat();
     let dir = data_dir.join("member").join("snap");

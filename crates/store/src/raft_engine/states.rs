@@ -155,6 +155,8 @@ pub struct RegionState {
     pub is_removed: bool,
     /// Whether TiKV was installing a snapshot of the region.
     pub is_installing: bool,
+    /// The address of a member names its store, as in `store 4`. During joint consensus, the role
+    /// of a voter that is in only one set follows: ` (incoming voter)` or ` (demoting voter)`.
     pub members: Vec<Server>,
 }
 
@@ -164,16 +166,23 @@ impl RegionState {
         // Values of PeerState in TiKV's protocol.
         const APPLYING: u64 = 1;
         const TOMBSTONE: u64 = 2;
-        // A value of PeerRole.
+        // Values of PeerRole.
         const LEARNER: u64 = 1;
+        const INCOMING_VOTER: u64 = 2;
+        const DEMOTING_VOTER: u64 = 3;
         let [state] = numbers(message)?;
         let mut members = Vec::new();
         for field in fields(inner_message(message, 2).unwrap_or_default()) {
             let (5, Field::Bytes(peer)) = field.ok()? else { continue };
             let [id, store, role] = numbers(peer)?.map(Option::unwrap_or_default);
+            let joint_role = match role {
+                INCOMING_VOTER => " (incoming voter)",
+                DEMOTING_VOTER => " (demoting voter)",
+                _ => "",
+            };
             members.push(Server {
                 id: id.to_string(),
-                address: format!("store {store}"),
+                address: format!("store {store}{joint_role}"),
                 suffrage: if role == LEARNER { Suffrage::Nonvoter } else { Suffrage::Voter },
             });
         }

@@ -322,24 +322,46 @@ fn read_metadata(bytes: &[u8], contents: &mut Contents) -> bool {
 /// The members in an encoded ConfState, voters first. During joint consensus, outgoing voters still
 /// count as voters.
 pub fn members(conf_state: &[u8]) -> Vec<Server> {
-    let mut lists: [Vec<u64>; 3] = Default::default();
-    let [voters, learners, outgoing] = &mut lists;
+    let [voters, learners, mut outgoing, _] = id_lists(conf_state);
+    // A damaged file may list very many ids.
+    let known: BTreeSet<u64> = voters.iter().copied().collect();
+    outgoing.retain(|id| !known.contains(id));
+    let voters = servers([voters, outgoing].concat(), Suffrage::Voter);
+    voters.chain(servers(learners, Suffrage::Nonvoter)).collect()
+}
+
+/// The old voters in an encoded ConfState, and the members that remain when joint consensus ends.
+/// There are no old voters outside of joint consensus.
+pub fn old_voters_and_new_members(conf_state: &[u8]) -> (Vec<Server>, Vec<Server>) {
+    let [voters, learners, outgoing, next_learners] = id_lists(conf_state);
+    let learners = servers([learners, next_learners].concat(), Suffrage::Nonvoter);
+    let members = servers(voters, Suffrage::Voter).chain(learners).collect();
+    (servers(outgoing, Suffrage::Voter).collect(), members)
+}
+
+/// The lists of a ConfState: voters, learners, outgoing voters, and those outgoing voters that
+/// become learners.
+fn id_lists(conf_state: &[u8]) -> [Vec<u64>; 4] {
+    let mut lists: [Vec<u64>; 4] = Default::default();
+    let [voters, learners, outgoing, next_learners] = &mut lists;
     for field in fields(conf_state).map_while(Result::ok) {
         match field {
             (1, value) => add_numbers(value, voters),
             (2, value) => add_numbers(value, learners),
             (3, value) => add_numbers(value, outgoing),
+            (4, value) => add_numbers(value, next_learners),
             _ => {}
         }
     }
-    // A damaged file may list very many ids.
-    let known: BTreeSet<u64> = voters.iter().copied().collect();
-    outgoing.retain(|id| !known.contains(id));
-    let server = |suffrage| {
-        move |id: &u64| Server { id: format!("{id:x}"), address: String::new(), suffrage }
-    };
-    let all = voters.iter().chain(outgoing.iter()).map(server(Suffrage::Voter));
-    all.chain(learners.iter().map(server(Suffrage::Nonvoter))).collect()
+    lists
+}
+
+fn servers(ids: Vec<u64>, suffrage: Suffrage) -> impl Iterator<Item = Server> {
+    ids.into_iter().map(move |id| Server {
+        id: format!("{id:x}"),
+        address: String::new(),
+        suffrage,
+    })
 }
 
 /// Adds the numbers of a repeated protobuf field, packed or not.
