@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::support::redb_builder::{openraft_json, write_redb_format_2};
-use crate::support::{bolt, fixtures, raftlog, result_of, run_json, text};
+use crate::support::{bolt, fixtures, raftlog, result_of, run_json, strace, text};
 
 /// Unpacks OpenBao's data directory, whose log takes 16 MiB for 64 entries. Returns the temporary
 /// directory around it, the data directory and the log.
@@ -285,4 +285,12 @@ fn compact_refuses_formats_that_do_not_need_it() {
     let (code, _, err) = result_of(&raftlog(["compact", text(&dir), "--in-place"]));
     assert_eq!(code, 15);
     assert!(err.contains("etcdctl defrag"), "{err}");
+}
+
+/// Without the sync, a power cut could bring back the old file after the server wrote to the new.
+#[test]
+fn the_exchange_of_the_files_is_synced() {
+    let (_temp, dir, _) = openbao();
+    let Some(calls) = strace::calls(&dir, &["compact", ".", "--in-place"]) else { return };
+    assert!(strace::is_synced_after(&calls, "RENAME_EXCHANGE", "/raft"), "{calls:#?}");
 }

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use crate::support;
-use crate::support::result_of;
+use crate::support::{result_of, strace};
 
 const RAFTLOG: &str = env!("CARGO_BIN_EXE_raftlog");
 /// The ids of the server's user and of its group.
@@ -129,4 +129,18 @@ fn other_users_get_the_chown_command_and_their_group_gets_no_access() {
     let (_, out, _) = run(reader, &["repair", "node", "--out", "new", "--json"]);
     let json: serde_json::Value = serde_json::from_str(&out).unwrap();
     assert_eq!(json["chown"], "chown -R 12345:54321 new");
+}
+
+/// Without the syncs, a power cut could leave a log that its server may not open.
+#[test]
+fn owner_and_mode_of_files_and_directories_are_synced() {
+    let dir = support::temp_with_node();
+    let source = dir.path().join("node/raft/raft.db");
+    fs::set_permissions(source, fs::Permissions::from_mode(0o660)).unwrap();
+    let arguments = ["migrate", "node/raft/raft.db", "new", "--to", "fastlog"];
+    let Some(calls) = strace::calls(dir.path(), &arguments) else { return };
+    // A change of mode ends with the path and the mode.
+    let are_synced = [("/new.partial", "0770"), ("/anchor.fastlog", "0660")]
+        .map(|(path, mode)| strace::is_synced_after(&calls, &format!("{path}>, {mode}"), path));
+    assert_eq!(are_synced, [true, true], "{calls:#?}");
 }

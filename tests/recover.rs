@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::support::bolt::unpack;
 use crate::support::codes::NO_TERM;
-use crate::support::{self, raftlog, result_of, run_json, text};
+use crate::support::{self, raftlog, result_of, run_json, strace, text};
 
 #[test]
 fn the_most_complete_node_is_kept_and_gets_its_peers_json() {
@@ -198,4 +198,14 @@ fn a_log_without_members_does_not_show_whether_its_cluster_can_start() {
     let (code, _, err) = result_of(&raftlog(["recover", text(&node)]));
     assert!(code == 12 && err.contains("who the voters are"), "{code} {err}");
     assert!(!err.contains("no recovery is needed"), "{err}");
+}
+
+/// Without the sync, a power cut could leave an empty `peers.json`.
+#[test]
+fn peers_json_is_synced_before_it_gets_its_name() {
+    let temp = tempfile::tempdir().expect("directory");
+    unpack("dkron-3node", temp.path());
+    let arguments = ["recover", "dkron-3node/n2", "--member", "n2", "--write"];
+    let Some(calls) = strace::calls(temp.path(), &arguments) else { return };
+    assert!(strace::is_synced_after(&calls, "pwrite", "/peers.json.partial"), "{calls:#?}");
 }

@@ -35,6 +35,7 @@ pub mod raft_wal;
 pub mod redb_builder;
 pub mod schema;
 pub mod stores;
+pub mod strace;
 
 /// Copies the binary into `directory`, where another user may run it. `cp` makes the copy in a
 /// process of its own. If this process made it, a child that another test forks meanwhile would

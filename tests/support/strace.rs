@@ -1,0 +1,33 @@
+//! Records the system calls of the real binary, to test the syncs that the simulated disk cannot:
+//! those of the command line, which always uses the real disk, and those after a change of owner.
+#![allow(clippy::print_stdout)]
+
+use std::fs;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+/// Runs the real binary in `dir`, where it must succeed. Returns its writes, syncs, renames and
+/// changes of mode in order, one line of strace for each. A line names the path of a descriptor as
+/// `3</path>`. `None` if the test has to be skipped.
+pub fn calls(dir: &Path, arguments: &[&str]) -> Option<Vec<String>> {
+    if !Command::new("strace").arg("true").output().is_ok_and(|probe| probe.status.success()) {
+        println!("skipped: strace is not installed, or may not trace a process");
+        return None;
+    }
+    let trace = tempfile::NamedTempFile::new().expect("a file");
+    let mut strace = Command::new("strace");
+    strace.args(["-f", "-y", "-e", "trace=/^(pwrite|fsync|fdatasync|fchmod|rename)", "-o"]);
+    strace.arg(trace.path()).arg(env!("CARGO_BIN_EXE_raftlog")).args(arguments);
+    let output = strace.current_dir(dir).stdin(Stdio::null()).output().expect("strace runs");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let trace = fs::read_to_string(trace.path()).expect("the trace");
+    Some(trace.lines().filter(|line| line.contains('(')).map(str::to_owned).collect())
+}
+
+/// Whether the last call that contains `change` is directly followed by a sync of a path that ends
+/// with `path`.
+pub fn is_synced_after(calls: &[String], change: &str, path: &str) -> bool {
+    let at = calls.iter().rposition(|call| call.contains(change));
+    let next = at.and_then(|at| calls.get(at + 1));
+    next.is_some_and(|call| call.contains("sync(") && call.contains(&format!("{path}>")))
+}
