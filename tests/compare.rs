@@ -487,11 +487,19 @@ fn during_joint_consensus_a_majority_of_each_set_must_be_certain() {
     };
     let overlapping = [[1, 2, 3], [1, 2, 4]];
     let (_, shown) = verdict(overlapping, &[200, 200, 200, 190]);
-    assert!(shown.contains("on a majority (2 of 4 servers): up to 200"), "{shown}");
+    assert!(shown.contains("on a majority of both sets: up to 200   "), "{shown}");
+    assert!(shown.contains("old voters (1, 2, 3) and of the new ones (1, 2, 4)"), "{shown}");
+    assert!(shown.contains("lacks nothing that may be committed"), "{shown}");
     // The two longer logs are a majority if they belong to 1 and 2, but not if to 3 and 4.
     let (group, shown) = verdict(overlapping, &[200, 200, 190, 190]);
     let through = json!([group["majority_through"], group["may_be_committed_through"]]);
     assert_eq!(through, json!([190, 200]), "{shown}");
+    assert!(shown.contains("of both sets: up to 190, perhaps up to 200"), "{shown}");
+    // If these two nodes are 3 and 4, then 1 and 2 may have committed more entries.
+    let (_, shown) = verdict(overlapping, &[200, 200]);
+    assert!(shown.contains("lacks nothing that another node here has"), "{shown}");
+    assert!(shown.contains("NO MAJORITY: 2 of 4 voters were given, but"), "{shown}");
+    assert!(shown.contains("may lead: none of these, because"), "{shown}");
     // Two nodes are never a majority of two sets without a common member.
     let (group, shown) = verdict([[1, 2, 3], [4, 5, 6]], &[200, 200]);
     assert_eq!(json!([group["majority_through"], group["may_lead"]]), json!([null, []]), "{shown}");

@@ -10,7 +10,7 @@ use crate::cli::opening::source_at;
 use crate::cli::quote::{group_flag, quoted_path};
 use crate::cli::session::{Session, exit_of};
 use crate::compare::nodes::{
-    self, Cluster, Conflict, ConflictKind, Given, LeftOutKind, Outcome, WhyNotKind,
+    self, Cluster, Conflict, ConflictKind, Given, JointGroups, LeftOutKind, Outcome, WhyNotKind,
 };
 use crate::compare::recover::is_supported;
 use crate::report::findings::explain_commands;
@@ -20,8 +20,14 @@ use crate::vfs::{FileKind, Fs, Metadata, OpenMode, have_same_bytes};
 
 pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
     session.run("compare", |answer| {
-        let (outcome, stores) = open_and_compare(session, arguments, &mut answer.sources)?;
-        answer.text = cluster::text(&outcome.cluster, &outcome.findings, session.out);
+        let (outcome, joint_groups, stores) =
+            open_and_compare(session, arguments, &mut answer.sources)?;
+        answer.text = cluster::text_with_joint_groups(
+            &outcome.cluster,
+            &joint_groups,
+            &outcome.findings,
+            session.out,
+        );
         answer.exit = exit_code(&outcome);
         answer.next = next_commands(session, arguments, &outcome, &stores);
         answer.findings = outcome.findings;
@@ -38,7 +44,7 @@ pub fn open_and_compare(
     session: &Session,
     arguments: &Compare,
     sources: &mut Sources,
-) -> Result<(Outcome, Vec<OpenedNode>)> {
+) -> Result<(Outcome, JointGroups, Vec<OpenedNode>)> {
     let (paths, options) = (&arguments.nodes, session.open_options());
     let mut described: Vec<_> = paths.iter().map(|path| source_at(path)).collect();
     let mut stores = Vec::new();
@@ -80,12 +86,12 @@ pub fn open_and_compare(
         });
     }
     let group = arguments.group.chosen();
-    let outcome = nodes::compare_given(&nodes, group.as_ref(), &mut session.watch());
-    let outcome = outcome.map_err(|error| {
+    let compared = nodes::compare_with_joint_groups(&nodes, group.as_ref(), &mut session.watch());
+    let (outcome, joint_groups) = compared.map_err(|error| {
         let path = paths.first().map_or(Path::new(""), PathBuf::as_path);
         advice::for_compare(error, &session.context(path))
     })?;
-    Ok((outcome, stores))
+    Ok((outcome, joint_groups, stores))
 }
 
 fn next_commands(

@@ -16,7 +16,7 @@ use crate::store::{Level, Opened};
 
 pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
     session.run("recover", |answer| {
-        let (compared, stores) =
+        let (compared, _, stores) =
             compare::open_and_compare(session, &arguments.compare, &mut answer.sources)?;
         let are_unsupported = stores.iter().flatten().all(is_unsupported);
         let mut nodes = arguments.compare.nodes.iter().zip(&stores);

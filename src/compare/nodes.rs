@@ -13,6 +13,7 @@ mod left_out;
 mod merge;
 mod verdict;
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use schemars::JsonSchema;
@@ -242,6 +243,27 @@ pub struct GroupVerdict {
     pub conflict: Option<Conflict>,
 }
 
+/// A group in joint consensus. There, the numbers of a [`GroupVerdict`] do not say whether nodes
+/// are a majority, because that depends on which members they are.
+#[derive(Clone, Debug)]
+pub(crate) struct Joint {
+    /// The ids of the old voters, and those of the new ones.
+    pub(crate) voters: [Vec<String>; 2],
+    /// Whether the given nodes are certainly a majority of both sets.
+    pub(crate) is_majority_given: bool,
+}
+
+/// The groups that are in joint consensus.
+pub(crate) type JointGroups = BTreeMap<GroupId, Joint>;
+
+impl GroupVerdict {
+    /// Whether the given nodes are certainly a majority. `joint` is the joint consensus of this
+    /// group, if it is in one.
+    pub(crate) fn is_majority_given(&self, joint: Option<&Joint>) -> bool {
+        joint.map_or(self.given >= self.majority, |joint| joint.is_majority_given)
+    }
+}
+
 /// Two nodes with different entries at one index.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Conflict {
@@ -307,6 +329,15 @@ pub fn compare_given(
     group: Option<&GroupId>,
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Error> {
+    compare_with_joint_groups(nodes, group, observer).map(|(outcome, _)| outcome)
+}
+
+/// As [`compare_given`], but also returns the groups that are in joint consensus.
+pub(crate) fn compare_with_joint_groups(
+    nodes: &[Given<'_>],
+    group: Option<&GroupId>,
+    observer: &mut dyn Observer,
+) -> Result<(Outcome, JointGroups), Error> {
     let mut contents: Vec<Option<node::Node>> = Vec::new();
     let mut left_out = Vec::new();
     let mut failure = None;
@@ -330,7 +361,7 @@ pub fn compare_given(
     for (reason, found) in left_out.iter_mut().zip(left_out::left_out(&contents, nodes)) {
         *reason = reason.take().or(found);
     }
-    let mut outcome = loop {
+    let (mut outcome, joint_groups) = loop {
         let all = nodes.iter().zip(&contents).zip(&left_out).enumerate();
         let compared = all.filter(|(_, (_, reason))| reason.is_none());
         let (positions, compared): (Vec<usize>, Vec<ComparedNode<'_>>) = compared
@@ -343,7 +374,7 @@ pub fn compare_given(
             return Err(error.into());
         }
         match compare_logs(&compared, group, observer) {
-            Ok(outcome) => break outcome,
+            Ok(result) => break result,
             // The entries of one node cannot be read. Compare the other nodes again without it.
             Err(Failure { node: Some(at), error: Error::Store(error) }) => {
                 let reason = positions.get(at).and_then(|position| left_out.get_mut(*position));
@@ -370,7 +401,7 @@ pub fn compare_given(
     outcome.cluster.nodes.extend(left_out.filter_map(|((node, reason), content)| {
         Some(NodeView::left_out(node, content.as_ref(), reason?))
     }));
-    Ok(outcome)
+    Ok((outcome, joint_groups))
 }
 
 /// The reason to leave out a node that cannot be read.
@@ -409,7 +440,7 @@ fn compare_logs(
     nodes: &[ComparedNode<'_>],
     group: Option<&GroupId>,
     observer: &mut dyn Observer,
-) -> Result<Outcome, Failure> {
+) -> Result<(Outcome, JointGroups), Failure> {
     let logs = nodes.iter().flat_map(|node| &node.content.logs);
     let groups = chosen_groups(logs.map(|log| log.group.clone()).collect(), group)?;
     let mut sides: Vec<Side<'_>> = nodes.iter().map(|node| Side::new(node.source.store)).collect();
@@ -422,10 +453,12 @@ fn compare_logs(
     let mut meter = Meter::start(Phase::Comparing, None, Some(EntryCount(total)), observer)?;
     let fields = merge::fields(nodes);
     let mut cluster = Cluster { not_comparable: fields.not_comparable(), ..Cluster::default() };
+    let mut joint_groups = JointGroups::new();
     for group in &groups {
         let mut merge = LogMerge::new(nodes, group, fields);
         merge.run(&mut sides, &mut meter, observer)?;
-        let (views, verdict) = judge(nodes, group, merge);
+        let (views, verdict, joint) = judge(nodes, group, merge);
+        joint_groups.extend(joint.map(|joint| (group.clone(), joint)));
         cluster.nodes.extend(views);
         cluster.groups.push(verdict);
     }
@@ -451,7 +484,7 @@ fn compare_logs(
             findings.add(fault);
         }
     }
-    Ok(Outcome { cluster, findings, unreadable })
+    Ok((Outcome { cluster, findings, unreadable }, joint_groups))
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::compare::nodes::{
-    Cluster, Conflict, ConflictKind, GroupVerdict, NodeView, WhyNot, WhyNotKind,
+    Cluster, Conflict, ConflictKind, GroupVerdict, Joint, JointGroups, NodeView, WhyNot, WhyNotKind,
 };
 use crate::model::{Findings, IndexRange, LogIndex};
 use crate::report::table::Grid;
@@ -13,6 +13,16 @@ use crate::store::rejoin;
 
 /// The comparison of a cluster's nodes as text.
 pub fn text(cluster: &Cluster, damage: &Findings, paint: Paint) -> String {
+    text_with_joint_groups(cluster, &JointGroups::new(), damage, paint)
+}
+
+/// As [`text`], but explains the majorities of the groups that are in joint consensus.
+pub(crate) fn text_with_joint_groups(
+    cluster: &Cluster,
+    joint_groups: &JointGroups,
+    damage: &Findings,
+    paint: Paint,
+) -> String {
     let with_group = cluster.groups.iter().any(|verdict| verdict.group.name().is_some());
     let mut text = table(cluster, with_group, paint);
     let has_left_out = cluster.nodes.iter().any(|node| node.left_out.is_some());
@@ -23,7 +33,8 @@ pub fn text(cluster: &Cluster, damage: &Findings, paint: Paint) -> String {
             let heading = format!("group {}", words::group(&verdict.group));
             text.push_str(&format!("{}\n", paint.strong(heading)));
         }
-        text.push_str(&verdict_text(verdict, &nodes, (has_left_out, damage), paint));
+        let joint = joint_groups.get(&verdict.group);
+        text.push_str(&verdict_text((verdict, joint), &nodes, (has_left_out, damage), paint));
     }
     if !cluster.not_comparable.is_empty() {
         let fields = cluster.not_comparable.join(", ");
@@ -109,20 +120,18 @@ fn tail(node: &NodeView, from: LogIndex) -> String {
 }
 
 fn verdict_text(
-    verdict: &GroupVerdict,
+    (verdict, joint): (&GroupVerdict, Option<&Joint>),
     nodes: &[&NodeView],
     (has_left_out, damage): (bool, &Findings),
     paint: Paint,
 ) -> String {
     let mut text = format!(
-        "{}{}may lead: {}\nentries on a majority ({} of {}): {}   on all of these nodes: {}   known to \
-         be committed: {}\n",
-        most_complete(verdict, nodes, paint),
-        missing_voters(verdict, nodes, has_left_out, paint),
-        possible_leaders(verdict, nodes),
-        verdict.majority,
-        words::count(verdict.servers, "server", "servers"),
-        up_to(verdict.majority_through, "none"),
+        "{}{}{}may lead: {}\n{}   on all of these nodes: {}   known to be committed: {}\n",
+        most_complete((verdict, joint), nodes, paint),
+        joint.map(voter_sets).unwrap_or_default(),
+        missing_voters((verdict, joint), nodes, has_left_out, paint),
+        possible_leaders((verdict, joint), nodes),
+        entries_on_majority(verdict, joint),
         up_to(verdict.common_through, "none"),
         up_to(verdict.committed_through, "not stored"),
     );
@@ -132,7 +141,38 @@ fn verdict_text(
     text
 }
 
-fn possible_leaders(verdict: &GroupVerdict, nodes: &[&NodeView]) -> String {
+/// The line that names the old and the new voters.
+fn voter_sets(joint: &Joint) -> String {
+    const SHOWN: usize = 9;
+    let [old, new] = joint.voters.each_ref().map(|ids| {
+        let mut shown: Vec<String> = ids.iter().take(SHOWN).map(|id| words::harmless(id)).collect();
+        shown.extend((ids.len() > SHOWN).then(|| "and more".to_owned()));
+        shown.join(", ")
+    });
+    format!(
+        "joint consensus: a majority of the old voters ({old}) and of the new ones ({new}) must \
+         agree\n"
+    )
+}
+
+fn entries_on_majority(verdict: &GroupVerdict, joint: Option<&Joint>) -> String {
+    let through = up_to(verdict.majority_through, "none");
+    if joint.is_none() {
+        let servers = words::count(verdict.servers, "server", "servers");
+        return format!("entries on a majority ({} of {servers}): {through}", verdict.majority);
+    }
+    // More entries are on a majority if the nodes that have them are the right members.
+    let perhaps = match verdict.may_be_committed_through > verdict.majority_through {
+        true => format!(", perhaps {}", up_to(verdict.may_be_committed_through, "none")),
+        false => String::new(),
+    };
+    format!("entries on a majority of both sets: {through}{perhaps}")
+}
+
+fn possible_leaders(
+    (verdict, joint): (&GroupVerdict, Option<&Joint>),
+    nodes: &[&NodeView],
+) -> String {
     use WhyNotKind::{Empty, Fault, NoVote, Outdated};
     if nodes.iter().any(|node| node.may_lead.is_none()) {
         return "not known, because a store does not record terms".to_owned();
@@ -141,18 +181,26 @@ fn possible_leaders(verdict: &GroupVerdict, nodes: &[&NodeView]) -> String {
         let paths = verdict.may_lead.iter().map(|path| words::harmless(path));
         return paths.collect::<Vec<_>>().join(", ");
     }
+    if joint.is_some() && is_one_history(verdict) {
+        return "none of these, because none that can lead is sure to win a majority of both sets"
+            .to_owned();
+    }
     let can_vote = |node: &&&NodeView| {
         let why = node.why_not.as_ref().map(|why| why.kind);
         !matches!(why, Some(Fault | NoVote | Empty | Outdated))
     };
     let voting = nodes.iter().filter(can_vote).count() as u64;
-    match verdict.given >= verdict.majority && voting < verdict.majority {
+    match verdict.is_majority_given(joint) && voting < verdict.majority {
         true => "none of these, because too few of them can start and vote".to_owned(),
         false => "none of these".to_owned(),
     }
 }
 
-fn most_complete(verdict: &GroupVerdict, nodes: &[&NodeView], paint: Paint) -> String {
+fn most_complete(
+    (verdict, joint): (&GroupVerdict, Option<&Joint>),
+    nodes: &[&NodeView],
+    paint: Paint,
+) -> String {
     let best: Vec<&&NodeView> =
         nodes.iter().filter(|node| verdict.most_complete.contains(&node.path)).collect();
     let Some(first) = best.first() else { return String::new() };
@@ -162,7 +210,7 @@ fn most_complete(verdict: &GroupVerdict, nodes: &[&NodeView], paint: Paint) -> S
     let (term, index) = log.max(snapshot).unwrap_or_default();
     let its_log = if best.len() == 1 { "its log" } else { "each log" };
     let lacks = match first.lacks.as_slice() {
-        [] if verdict.given >= verdict.majority && verdict.voters.is_some() => {
+        [] if verdict.is_majority_given(joint) && verdict.voters.is_some() => {
             "lacks nothing that may be committed".to_owned()
         }
         [] => "lacks nothing that another node here has".to_owned(),
@@ -181,7 +229,7 @@ fn most_complete(verdict: &GroupVerdict, nodes: &[&NodeView], paint: Paint) -> S
 }
 
 fn missing_voters(
-    verdict: &GroupVerdict,
+    (verdict, joint): (&GroupVerdict, Option<&Joint>),
     nodes: &[&NodeView],
     has_left_out: bool,
     paint: Paint,
@@ -189,7 +237,7 @@ fn missing_voters(
     let GroupVerdict { servers, given, majority, .. } = *verdict;
     // "Given" would be wrong for a voter whose node was given, but left out of the comparison.
     let verb = if has_left_out { "compared" } else { "given" };
-    if given >= majority {
+    if verdict.is_majority_given(joint) {
         return match servers.saturating_sub(given) {
             0 if verdict.voters.is_none() => {
                 "nothing says who the voters are, so only these nodes are counted: if the cluster has \
@@ -202,6 +250,14 @@ fn missing_voters(
                 format!("{missing} voters were not {verb}, so their entries are not known\n")
             }
         };
+    }
+    // During joint consensus, the right number of voters may be the wrong members.
+    if given >= majority {
+        return format!(
+            "{}: {given} of {servers} voters were {verb}, but they are not known to be a majority \
+             of both sets. The missing voters may have committed more entries\n",
+            paint.warning("NO MAJORITY")
+        );
     }
     let part = if given == 0 { "none".to_owned() } else { format!("only {given}") };
     let was = if given > 1 { "were" } else { "was" };

@@ -5,7 +5,7 @@
 
 use crate::compare::nodes::merge::{Lane, LogMerge};
 use crate::compare::nodes::{
-    ComparedNode, ConflictKind, Given, GroupVerdict, LeftOut, NodeView, WhyNot, WhyNotKind,
+    ComparedNode, ConflictKind, Given, GroupVerdict, Joint, LeftOut, NodeView, WhyNot, WhyNotKind,
 };
 use crate::model::{GroupId, HardStateView, IndexRange, LogIndex, SnapshotView, Term};
 use crate::node::{self, Cluster, Hindrance, Log};
@@ -18,12 +18,13 @@ const RANGES_LISTED_MAX: usize = 4;
 /// Selects nodes by their positions.
 type NodeFilter<'f> = dyn Fn(usize) -> bool + 'f;
 
-/// Returns a row of the report for each node, and the verdict on the group.
+/// Returns a row of the report for each node, the verdict on the group, and its joint consensus if
+/// it is in one.
 pub(super) fn judge(
     nodes: &[ComparedNode<'_>],
     group: &GroupId,
     merge: LogMerge<'_>,
-) -> (Vec<NodeView>, GroupVerdict) {
+) -> (Vec<NodeView>, GroupVerdict, Option<Joint>) {
     let cluster = Cluster::of(nodes.iter().map(|node| node.content), group);
     let committed_through = cluster.committed();
     let lanes = &merge.lanes;
@@ -128,7 +129,10 @@ pub(super) fn judge(
         may_lead: may_lead.map(|view| view.path.clone()).collect(),
         conflict,
     };
-    (views, verdict)
+    let voters = cluster.membership.as_ref().and_then(|known| known.joint.clone().try_into().ok());
+    let joint =
+        voters.map(|voters| Joint { voters, is_majority_given: cluster.is_majority(|_| true) });
+    (views, verdict, joint)
 }
 
 /// Whether two different histories were committed. Either of these cases proves it:
