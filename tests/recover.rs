@@ -200,6 +200,19 @@ fn a_log_without_members_does_not_show_whether_its_cluster_can_start() {
     assert!(!err.contains("no recovery is needed"), "{err}");
 }
 
+#[test]
+fn suggested_commands_keep_the_group_and_the_redb_flags() {
+    let temp = tempfile::tempdir().expect("directory");
+    unpack("dkron-3node", temp.path());
+    let dir = temp.path().join("dkron-3node");
+    let arguments = ["recover", "n1", "n2", "--unnamed", "--redb-logs-table", "logs"];
+    let (_, _, err) = support::raftlog_in(&dir, &arguments);
+    assert!(err.contains("raftlog compare n1 n2 --unnamed --redb-logs-table logs\n"), "{err}");
+    fs::remove_file(dir.join("n2/raft/raft.db")).expect("removed");
+    let (_, _, err) = support::raftlog_in(&dir, &arguments);
+    assert!(err.contains("raftlog verify n2 --redb-logs-table logs\n"), "{err}");
+}
+
 /// Without the sync, a power cut could leave an empty `peers.json`.
 #[test]
 fn peers_json_is_synced_before_it_gets_its_name() {

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use crate::cli::arguments::Recover;
 use crate::cli::failure::{Failure, Kind, Result};
-use crate::cli::quote::quoted_path;
+use crate::cli::quote::{group_flag, quoted_path};
 use crate::cli::session::Session;
 use crate::cli::{advice, compare};
 use crate::compare::nodes::Cluster;
@@ -24,7 +24,7 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
         // `plan` opens one of the nodes again, so their locks must be free.
         drop(stores);
         if are_unsupported {
-            return Err(refused(&Refusal::UnknownProgram, arguments));
+            return Err(refused(session, &Refusal::UnknownProgram, arguments));
         }
         if let Some(path) = lost {
             let message = format!(
@@ -32,7 +32,8 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
                  node and leave it out of the command",
                 path.display()
             );
-            let hint = format!("raftlog verify {}", quoted_path(path));
+            let flags = session.flags.redb.as_flags();
+            let hint = format!("raftlog verify {}{flags}", quoted_path(path));
             return Err(Failure::new(Kind::Refused, message).hint(hint));
         }
         let mut recovery = plan(session, arguments, &compared.cluster)?;
@@ -70,7 +71,7 @@ fn is_beyond_repair(opened: &Result<Opened>) -> bool {
 
 /// Chooses the node to keep, and opens it again to read its identity from its files.
 fn plan(session: &Session, arguments: &Recover, cluster: &Cluster) -> Result<Recovery> {
-    let refused = |why| refused(&why, arguments);
+    let refused = |why| refused(session, &why, arguments);
     let (verdict, best) = recover::choice(cluster).map_err(refused)?;
     let path = Path::new(&best.path);
     let opened = session
@@ -83,7 +84,7 @@ fn plan(session: &Session, arguments: &Recover, cluster: &Cluster) -> Result<Rec
     recover::plan((verdict, best), (&node, &opened.description), member).map_err(refused)
 }
 
-fn refused(why: &Refusal, arguments: &Recover) -> Box<Failure> {
+fn refused(session: &Session, why: &Refusal, arguments: &Recover) -> Box<Failure> {
     let kind = match why {
         Refusal::UnknownProgram => Kind::Unsupported,
         Refusal::NoLog => Kind::NotFound,
@@ -91,12 +92,16 @@ fn refused(why: &Refusal, arguments: &Recover) -> Box<Failure> {
     };
     let paths = arguments.compare.nodes.iter().map(|path| quoted_path(path));
     let quoted = |path: &String| quoted_path(path.as_ref());
+    let group = group_flag(arguments.compare.group.chosen().as_ref());
+    let flags = session.flags.redb.as_flags();
     Failure::new(kind, why.to_string()).hint(match why {
         Refusal::UnknownMember { .. } => "say which member the node is: --member ID".to_owned(),
         Refusal::NoSuchMember { .. } => "name one of these members: --member ID".to_owned(),
-        Refusal::Unreadable { path } => format!("raftlog repair {} --out REPAIRED", quoted(path)),
-        Refusal::DoesNotStart { path, .. } => format!("raftlog verify {}", quoted(path)),
-        _ => format!("raftlog compare {}", paths.collect::<Vec<_>>().join(" ")),
+        Refusal::Unreadable { path } => {
+            format!("raftlog repair {} --out REPAIRED{flags}", quoted(path))
+        }
+        Refusal::DoesNotStart { path, .. } => format!("raftlog verify {}{flags}", quoted(path)),
+        _ => format!("raftlog compare {}{group}{flags}", paths.collect::<Vec<_>>().join(" ")),
     })
 }
 
