@@ -820,20 +820,27 @@ fn a_server_is_healthy_if_its_api_names_a_leader_and_it_has_applied_its_log() {
 fn the_script_says_what_to_do_if_dkron_lists_no_jobs() {
     let cluster = Cluster::dkron();
     let address = api("[]");
-    let run = |step: &str, health: &str| {
-        let variables = ["ADDRESS_1", "ADDRESS_2", "ADDRESS_3"].map(|name| (name, &*address));
+    let run = |step: &str, address: &str, health: &str| {
+        let variables = ["ADDRESS_1", "ADDRESS_2", "ADDRESS_3"].map(|name| (name, address));
         cluster.run("dkron-fastlog", &[step], &[&variables[..], &[("HEALTH", health)]].concat())
     };
     // With this lock, n1 seems to run, so `plan` checks its health.
     let log = fs::File::options().write(true).open(cluster.log("n1")).expect("log");
     rustix::fs::flock(&log, rustix::fs::FlockOperation::LockExclusive).expect("locked");
     let advice = "If the cluster has no jobs, set HEALTH";
-    for step in ["plan", "health"] {
-        let (code, _, err) = run(step, "");
-        assert!(code == 1 && err.contains(advice), "{step}: {err}");
-    }
-    let (code, _, err) = run("health", "false");
+    let (code, _, err) = run("plan", &address, "false");
     assert!(code == 1 && !err.contains(advice), "{err}");
+    // A server that closes each connection says nothing about its jobs.
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let silent = format!("http://{}", listener.local_addr().expect("an address"));
+    std::thread::spawn(move || listener.incoming().for_each(drop));
+    let (code, _, err) = run("plan", &silent, "");
+    assert!(code == 1 && err.contains("not healthy") && !err.contains(advice), "{err}");
+    let setting = r#"HEALTH='curl -fsS -m 5 "http://$NODE:8080/v1/leader"'"#;
+    for step in ["plan", "health"] {
+        let (code, _, err) = run(step, &address, "");
+        assert!(code == 1 && err.contains(advice) && err.contains(setting), "{step}: {err}");
+    }
 }
 
 #[test]

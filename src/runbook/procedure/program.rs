@@ -17,11 +17,8 @@ pub(in crate::runbook) struct Program {
     sign_of_health: &'static str,
     /// The shell commands that check whether a server works. `$1` is the node, `$2` its data
     /// directory, `$3` the address. `$LAST` is the last index that every node had before the
-    /// switch.
+    /// switch. If they fail although the server may work, they say in `advice` what to do.
     health: &'static str,
-    /// What to do if `health` fails although the server may work; empty if there is no such case.
-    /// The script puts this text in single quotes, so it must not contain any.
-    health_advice: &'static str,
 }
 
 impl Program {
@@ -35,7 +32,6 @@ impl Program {
             ("service", self.service),
             ("sign_of_health", self.sign_of_health),
             ("health", self.health),
-            ("health_advice", self.health_advice),
             ("and_address", and_address),
             ("or_address", or_address),
             ("tools", tools),
@@ -54,13 +50,14 @@ pub(super) static DKRON: Program = Program {
     service: "dkron",
     address: "http://127.0.0.1:8080",
     sign_of_health: "its API names a leader and lists jobs",
-    health: r#"    curl -fsS -m 5 "$3/v1/leader" > /dev/null 2>&1 &&
-        curl -fsS -m 5 "$3/v1/jobs" 2> /dev/null | grep -q '"name":'"#,
-    health_advice: "\
-a server that lists no jobs does not count as healthy, because it may have lost them.
+    health: r#"    curl -fsS -m 5 "$3/v1/leader" > /dev/null 2>&1 || return 1
+    job_list=$(curl -fsS -m 5 "$3/v1/jobs" 2> /dev/null) || return 1
+    case $job_list in *'"name":'*) return 0 ;; esac
+    advice="a server that lists no jobs does not count as healthy, because it may have lost them.
 If the cluster should have jobs, create none before you know from the output of the server why they
-are missing. If the cluster has no jobs, set HEALTH to a command that only asks for the leader, such
-as: curl -fsS http://HOST:8080/v1/leader",
+are missing. If the cluster has no jobs, set HEALTH to a command that only asks for the leader:
+HEALTH='curl -fsS -m 5 \"http://\$NODE:8080/v1/leader\"'"
+    return 1"#,
 };
 
 pub(super) static CONSUL: Program = Program {
@@ -72,7 +69,6 @@ pub(super) static CONSUL: Program = Program {
     health: r#"    applied=$(curl -fsS -m 5 -H "X-Consul-Token: ${CONSUL_HTTP_TOKEN:-}" "$3/v1/agent/self" 2> /dev/null |
         sed -n '/"leader_addr": *"[^"]/s/.*"applied_index": *"\([0-9]*\).*/\1/p')
     [ "${applied:-0}" -ge "$LAST" ] && [ -n "$applied" ]"#,
-    health_advice: "",
 };
 
 pub(super) static NOMAD: Program = Program {
@@ -84,7 +80,6 @@ pub(super) static NOMAD: Program = Program {
     health: r#"    applied=$(curl -fsS -m 5 -H "X-Nomad-Token: ${NOMAD_TOKEN:-}" "$3/v1/agent/self" 2> /dev/null |
         sed -n '/"leader_addr": *"[^"]/s/.*"applied_index": *"\([0-9]*\).*/\1/p')
     [ "${applied:-0}" -ge "$LAST" ] && [ -n "$applied" ]"#,
-    health_advice: "",
 };
 
 pub(super) static VAULT: Program = Program {
@@ -96,7 +91,6 @@ pub(super) static VAULT: Program = Program {
     health: r#"    applied=$(curl -fsS -m 5 "$3/v1/sys/leader" 2> /dev/null |
         sed -n '/"leader_address": *"[^"]/s/.*"raft_applied_index": *\([0-9]*\).*/\1/p')
     [ "${applied:-0}" -ge "$LAST" ] && [ -n "$applied" ]"#,
-    health_advice: "",
 };
 
 /// Stands for any program that keeps its log in redb. `scheduler` is only an example name.
@@ -107,5 +101,4 @@ pub(super) static ANY_REDB_PROGRAM: Program = Program {
     address: "",
     sign_of_health: "it has its log open",
     health: r#"    is_open "$(log_of "$2")""#,
-    health_advice: "",
 };
