@@ -190,7 +190,7 @@ impl Cluster {
             true => unidentified_count.saturating_sub(member_count),
             false => 0,
         };
-        // A log without a membership does not show how ids are written, and does not object.
+        // Ids are hexadecimal unless some log shows that they are decimal.
         let has_hex_ids = logs().all(Log::has_hex_ids);
         let later_candidacy = |id: Option<&String>, log: Option<&Log>| {
             let (id, term) = (id?, log?.state.hard.term?);
@@ -347,8 +347,8 @@ impl Cluster {
     }
 
     /// Whether the known voters that `is_counted` selects are a majority together with
-    /// `other_count` other voters. `outside` says how many of the voters without a known id do not
-    /// count in a set.
+    /// `other_count` other voters. `outside(set)` is the number of unidentified nodes that may
+    /// belong only to the other set.
     fn reaches_majority(
         &self,
         is_counted: &dyn Fn(usize) -> bool,
