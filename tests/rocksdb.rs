@@ -658,6 +658,12 @@ fn a_table_with_an_unknown_feature_is_damaged_only_if_its_checksum_is_wrong() {
         fs::write(&file, &table).expect("written");
         let said = verified(&path, 15);
         assert!(said.contains(words) && said.contains("000009.sst"), "{said}");
+        // After a flush, no readable row shows whose database this is.
+        let log = path.join("000008.log");
+        let logged = fs::read(&log).expect("read");
+        fs::write(&log, b"").expect("written");
+        assert!(verified(&path, 15).contains(words), "{words}");
+        fs::write(&log, logged).expect("written");
         let archive = dir.path().join("backup.tar.gz");
         let (_, out, err) = result_of(&raftlog(["backup", text(&path), text(&archive)]));
         assert!(archive.exists(), "{words}: {out}{err}");
@@ -716,4 +722,53 @@ fn a_lost_table_does_not_hide_newer_entries_of_d_engine() {
     let (code, said) = run_json(&["inspect", text(&path)]);
     assert_eq!((code, &said["result"]["groups"][0]["last_index"]), (1, &40.into()), "{said:#}");
     assert!(verified(&path, 1).contains("000099.sst is missing"));
+}
+
+/// Unpacks a TiKV that does not start with region 14, and logs `operation` in its `db`.
+fn tikv_with_operation(dir: &Path, operation: &[u8]) -> PathBuf {
+    let store = crate::support::raft_engine::unpacked("tikv-store", dir);
+    let batch = [&1u64.to_le_bytes()[..], &1u32.to_le_bytes(), operation].concat();
+    append_record(&store.join("db/000014.log"), &batch);
+    store
+}
+
+#[test]
+fn an_unsupported_db_of_tikv_is_a_warning_and_hides_no_damage() {
+    let dir = tempfile::tempdir().expect("directory");
+    // A wide column.
+    let store = tikv_with_operation(dir.path(), &[22, 1, b'k', 1, b'v']);
+    let said = verified(&store, 3);
+    assert!(said.contains("R128") && said.contains("type 22"), "{said}");
+    for number in 15..=17 {
+        fs::remove_file(store.join(format!("db/0000{number}.sst"))).expect("removed");
+    }
+    let said = verified(&store, 1);
+    assert!(said.contains("R128") && said.contains(".sst is missing"), "{said}");
+}
+
+#[test]
+fn regions_of_tikv_are_checked_even_if_its_data_cannot_be_read() {
+    // References to blob files, without and with the number of the column family.
+    for operation in [&[17, 1, b'z', 1, b'v'][..], &[16, 0, 1, b'z', 1, b'v']] {
+        let dir = tempfile::tempdir().expect("directory");
+        let store = tikv_with_operation(dir.path(), operation);
+        let said = verified(&store, 1);
+        assert!(said.contains("R118") && !said.contains("R128"), "{said}");
+        // The column family `default` gets another comparator.
+        append_record(&store.join("db/MANIFEST-000005"), &[1, 1, b'x']);
+        let said = verified(&store, 1);
+        assert!(said.contains("R118") && said.contains("R128"), "{said}");
+    }
+}
+
+#[test]
+fn a_raftdb_of_tikv_with_only_unknown_operations_is_unsupported() {
+    let dir = tempfile::tempdir().expect("directory");
+    let log = dir.path().join("raft");
+    fs::rename(unpack(TIKV, dir.path()), &log).expect("renamed");
+    // Column family 0 loses table 9 in level 0.
+    append_record(&log.join("MANIFEST-000005"), &[6, 0, 9]);
+    fs::write(log.join("000008.log"), b"").expect("written");
+    append_record(&log.join("000008.log"), &[&[0; 12][..], &[9]].concat());
+    assert!(verified(&log, 15).contains("type 9"));
 }

@@ -20,7 +20,7 @@ use crate::raft_engine::states::{ApplyState, LocalState, RegionState, store_iden
 use crate::rocksdb::database::{CURRENT, Database};
 use crate::{StoreError, broken, note};
 use raftlog_model::{
-    Code, Fault, GroupId, HardState, IndexRange, LogId, LogIndex, SharedBytes, Term,
+    Code, Fault, GroupId, HardState, IndexRange, LogId, LogIndex, Severity, SharedBytes, Term,
 };
 use raftlog_vfs::Fs;
 
@@ -73,24 +73,9 @@ impl TikvDatabase {
     /// Reads the database in `dir`. The result is empty if there is no database.
     ///
     /// # Errors
-    /// When its files cannot be read. Damage is not an error but listed in
-    /// [`TikvDatabase::faults`].
+    /// When its files cannot be read. Damage and unsupported features are not errors but listed in
+    /// [`TikvDatabase::faults`], because the log can be read without this database.
     pub fn read(fs: &Arc<dyn Fs>, dir: &Path) -> Result<TikvDatabase, StoreError> {
-        match TikvDatabase::read_rows(fs, dir) {
-            // The log can be read without this database.
-            Err(StoreError::Unsupported { path, what, .. }) => {
-                let found = format!(
-                    "{}: {what}. So it is not known whether TiKV starts on every region",
-                    path.display()
-                );
-                let faults = vec![note(Code::R128, found)];
-                Ok(TikvDatabase { faults, ..TikvDatabase::default() })
-            }
-            read => read,
-        }
-    }
-
-    fn read_rows(fs: &Arc<dyn Fs>, dir: &Path) -> Result<TikvDatabase, StoreError> {
         let mut database = TikvDatabase::default();
         if fs.metadata(&dir.join(CURRENT)).is_err() {
             return Ok(database);
@@ -101,15 +86,12 @@ impl TikvDatabase {
             DATA => Some(STORE_IDENT),
             _ => None,
         };
-        let opened = match Database::open(fs, dir, &needed_prefix) {
+        let (opened, unsupported) = match Database::open_supported(fs, dir, &needed_prefix) {
             Ok(opened) => opened,
-            Err(StoreError::Fault(fault)) => {
-                database.faults.push(*fault);
-                return Ok(database);
-            }
-            Err(error) => return Err(error),
+            Err(error) => return database.add_fault(error).map(|()| database),
         };
         database.faults.extend(opened.faults().iter().cloned());
+        unsupported.map_or(Ok(()), |error| database.add_fault(error))?;
         for (family, from) in [(REGIONS, OWN_KEY_PREFIX), (DATA, STORE_IDENT)] {
             for row in opened.rows(family, from, Some(OWN_KEYS_END)) {
                 match row {
@@ -120,12 +102,36 @@ impl TikvDatabase {
                         break;
                     }
                     Ok(row) => database.add_row(&row.key, row.value()),
-                    Err(StoreError::Fault(fault)) => database.faults.push(*fault),
-                    Err(error) => return Err(error),
+                    Err(error @ StoreError::Unsupported { .. }) => {
+                        // The members are in the last row of a region. Without that row, a region
+                        // that was removed would seem to stop TiKV from starting.
+                        if family == REGIONS {
+                            database.regions.retain(|_, found| !found.region.members.is_empty());
+                        }
+                        database.add_fault(error)?;
+                        break;
+                    }
+                    Err(error) => database.add_fault(error)?,
                 }
             }
         }
         Ok(database)
+    }
+
+    /// Records damage or an unsupported feature. Returns every other error.
+    fn add_fault(&mut self, error: StoreError) -> Result<(), StoreError> {
+        self.faults.push(match error {
+            StoreError::Fault(fault) => *fault,
+            StoreError::Unsupported { path, what, .. } => {
+                let found = format!(
+                    "{}: {what}. So raftlog could not check all that TiKV needs to start",
+                    path.display()
+                );
+                note(Code::R128, found).as_severity(Severity::Warning)
+            }
+            error => return Err(error),
+        });
+        Ok(())
     }
 
     /// Processes a row of the column family `raft`.

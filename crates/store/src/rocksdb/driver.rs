@@ -159,7 +159,13 @@ impl Driver for RocksDbDriver {
             return Ok(is_lost.then(|| vec!["meta-data of SOFAJRaft, but not its log".to_owned()]));
         }
         let found = match sample(fs, dir) {
-            Ok(sample) => layouts::of(&sample),
+            Ok(sample) => match layouts::of(&sample) {
+                None if layouts::is_unsupported_log(&sample, tikv_data_dir(dir).is_some()) => {
+                    let evidence = "a database of RocksDB with the column families of a Raft log";
+                    return Ok(Some(vec![evidence.to_owned()]));
+                }
+                found => found,
+            },
             // A damaged database is recognised by its path.
             Err(StoreError::Fault(_) | StoreError::Unsupported { .. }) => None,
             Err(error) => return Err(error),

@@ -202,12 +202,7 @@ pub fn region_key(key: &[u8]) -> Option<(u64, RegionKey)> {
 /// Determines the layout of a database and the encoding of its entries, from its column families
 /// and a row that is only valid in this layout and encoding.
 pub fn of(sample: &Sample) -> Option<(&'static Layout, ValueCodec)> {
-    let has = |name: &&str| sample.families.iter().any(|family| family == name);
-    let matches_families = |layout: &&Layout| {
-        let is_complete = layout.families.len() == sample.families.len();
-        layout.families.iter().all(has) && (is_complete || layout.may_have_more)
-    };
-    let matching = || ALL.iter().filter(matches_families);
+    let matching = || ALL.iter().filter(|layout| layout.has_families_of(sample));
     let found_by_row = matching().find_map(|layout| {
         let codec_of_row = |row| layout.codecs.iter().find(|codec| layout.proves(**codec, row));
         Some((layout, *sample.rows.iter().find_map(codec_of_row)?))
@@ -219,6 +214,17 @@ pub fn of(sample: &Sample) -> Option<(&'static Layout, ValueCodec)> {
         return Some((layout, *layout.codecs.first()?));
     }
     found_by_row
+}
+
+/// Whether rows that raftlog cannot read are probably a Raft log. Many other databases also have
+/// only the column family `default`, so TiKV's is recognised by its keys or by `has_name_of_tikv`.
+pub fn is_unsupported_log(sample: &Sample, has_name_of_tikv: bool) -> bool {
+    let is_of_tikv =
+        has_name_of_tikv || sample.table_bounds.iter().any(|key| region_key(key).is_some());
+    let fits = |layout: &Layout| {
+        layout.has_families_of(sample) && (layout.keys != Keys::Regions || is_of_tikv)
+    };
+    sample.unsupported.is_some() && ALL.iter().any(fits)
 }
 
 /// The path of a file that a layout names relative to the database in `dir`.
@@ -243,6 +249,13 @@ pub fn of_file_beside(fs: &dyn Fs, dir: &Path) -> Option<(&'static Layout, Value
 }
 
 impl Layout {
+    /// Whether a database with this layout can have the column families of `sample`.
+    fn has_families_of(&self, sample: &Sample) -> bool {
+        let has = |name: &&str| sample.families.iter().any(|family| family == name);
+        let is_complete = self.families.len() == sample.families.len();
+        self.families.iter().all(has) && (is_complete || self.may_have_more)
+    }
+
     /// Whether a row is only valid in this layout and this encoding.
     fn proves(&self, codec: ValueCodec, (family, key, value): &(String, Vec<u8>, Vec<u8>)) -> bool {
         if family == self.logs {

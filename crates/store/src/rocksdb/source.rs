@@ -502,6 +502,9 @@ fn layout_in(fs: &dyn Fs, dir: &Path) -> Result<(&'static Layout, ValueCodec), S
     }
     let sample = sample?;
     let is_tikv_data = sample.families.iter().any(|name| name == "raft");
+    if let Some(error) = sample.unsupported.filter(|_| !is_tikv_data) {
+        return Err(error);
+    }
     let reason = match is_tikv_data {
         true => "the data of a TiKV store; its Raft log lies beside it, in raft-engine or raft",
         false => "a database of RocksDB without a Raft log of a known layout",

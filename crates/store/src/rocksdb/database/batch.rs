@@ -72,11 +72,12 @@ pub fn operations(record: &[u8]) -> Result<Vec<Operation<'_>>, Unreadable> {
             6 => (2, true),
             8 => (7, true),
             14 => (15, true),
+            16 => (17, true),
             other => (other, false),
         };
         match code {
-            // Deletions and puts, and the merge operation 2.
-            0..=2 | 7 | 15 => {}
+            // Deletions and puts, the merge operation 2, and 17, a reference to a blob file.
+            0..=2 | 7 | 15 | 17 => {}
             // Data that a program attached to the batch. It has no key.
             3 => {
                 string(&mut cursor, "a write batch")?;
@@ -93,8 +94,11 @@ pub fn operations(record: &[u8]) -> Result<Vec<Operation<'_>>, Unreadable> {
         let too_large =
             FaultKind::Bounds { what: "column family", value: family, limit: u32::MAX.into() };
         let key = string(&mut cursor, "a write batch")?;
-        let value =
-            if matches!(code, 1 | 2 | 15) { string(&mut cursor, "a write batch")? } else { &[] };
+        let value = if matches!(code, 1 | 2 | 15 | 17) {
+            string(&mut cursor, "a write batch")?
+        } else {
+            &[]
+        };
         operations.push(Operation {
             family: u32::try_from(family).map_err(|_| too_large)?,
             sequence: first.saturating_add(operations.len() as u64),

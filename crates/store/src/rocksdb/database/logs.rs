@@ -13,7 +13,7 @@ use crate::rocksdb::database::records::{BLOCK_BYTES, Ending, Records, Stop};
 use crate::rocksdb::database::row::{LoggedValue, StoredValue, Version};
 use crate::rocksdb::database::unsupported;
 use crate::window::Source;
-use raftlog_model::{FaultKind, IoError, SharedBytes};
+use raftlog_model::{FaultKind, IoError, Place, SharedBytes};
 use raftlog_vfs::Fs;
 
 pub struct Log {
@@ -118,11 +118,8 @@ impl Log {
         while let Some(record) = records.next()? {
             let found = match operations(&record.bytes) {
                 Ok(found) => found,
-                // The checksum of the record is valid, so RocksDB wrote this operation.
                 Err(Unreadable::UnknownOperation(code)) => {
-                    let place = source.place(record.offset_bytes, 0);
-                    let (what, expected) = ("operation in a write batch", "a put or a deletion");
-                    return Err(unsupported(&place, what, expected, &format!("type {code}")));
+                    return Err(unknown_operation(&source.place(record.offset_bytes, 0), code));
                 }
                 Err(Unreadable::Damage(kind)) => {
                     let len = source.size_bytes.saturating_sub(record.offset_bytes);
@@ -192,4 +189,10 @@ impl Log {
         }
         Ok(SharedBytes::from(bytes))
     }
+}
+
+/// The error for an unknown operation. The checksum of its record is valid, so RocksDB wrote it.
+pub fn unknown_operation(place: &Place, code: u8) -> StoreError {
+    let (what, expected) = ("operation in a write batch", "a put or a deletion");
+    unsupported(place, what, expected, &format!("type {code}"))
 }

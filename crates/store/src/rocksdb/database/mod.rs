@@ -107,22 +107,38 @@ impl Database {
         dir: &Path,
         requested: &dyn Fn(&str) -> Option<&'static [u8]>,
     ) -> Result<Database, StoreError> {
+        let (database, unsupported) = Database::open_supported(fs, dir, requested)?;
+        unsupported.map_or(Ok(database), Err)
+    }
+
+    /// As [`Database::open`], but a column family that needs an unsupported feature only has no
+    /// rows. Also returns the error for the first such feature.
+    ///
+    /// # Errors
+    /// `Unsupported` if no column family can be listed, `Io` if a file cannot be read.
+    pub fn open_supported(
+        fs: &Arc<dyn Fs>,
+        dir: &Path,
+        requested: &dyn Fn(&str) -> Option<&'static [u8]>,
+    ) -> Result<(Database, Option<StoreError>), StoreError> {
         let mut files = Files::list(fs.as_ref(), dir)?;
         let (manifest, mut faults) = read_manifest(fs.as_ref(), &files)?;
         let mut is_refused = !faults.is_empty();
         faults.extend_from_slice(&manifest.faults);
         let families = manifest.families.iter();
-        let requested: Vec<(u32, &Family, &'static [u8])> = families
+        let mut requested: Vec<(u32, &Family, &'static [u8])> = families
             .filter_map(|(id, family)| Some((*id, family, requested(&family.name)?)))
             .collect();
-        if let Some((_, family, _)) = requested.iter().find(|(_, family, _)| !family.is_bytewise())
-        {
-            return Err(unsupported_key_order(dir, family));
-        }
-        if let Some((_, family, _)) = requested.iter().find(|(_, family, _)| family.has_blob_files)
-        {
-            return Err(unsupported_blob_files(dir, family));
-        }
+        let mut unsupported = None;
+        requested.retain(|(_, family, _)| {
+            let error = match (family.is_bytewise(), family.has_blob_files) {
+                (false, _) => unsupported_key_order(dir, family),
+                (true, true) => unsupported_blob_files(dir, family),
+                (true, false) => return true,
+            };
+            unsupported.get_or_insert(error);
+            false
+        });
         let first_log =
             requested.iter().map(|(_, family, _)| family.log_number).min().unwrap_or(u64::MAX);
         let first_log = first_log.max(manifest.log_number_min);
@@ -130,11 +146,17 @@ impl Database {
             (*id, LoggedRows::new(family.log_number, prefix))
         };
         let mut logged: BTreeMap<u32, LoggedRows> = requested.iter().map(no_rows).collect();
-        let logs = read_logs(fs.as_ref(), &files, first_log, &mut logged)?;
+        let (logs, are_logs_read) = match read_logs(fs.as_ref(), &files, first_log, &mut logged) {
+            Err(error @ StoreError::Unsupported { .. }) => {
+                unsupported.get_or_insert(error);
+                (Vec::new(), false)
+            }
+            logs => (logs?, true),
+        };
         let (found, is_refused_for_logs) = log_faults(&logs, &manifest);
         faults.extend(found);
         is_refused |= is_refused_for_logs;
-        if logs.is_empty() && !requested.is_empty() {
+        if are_logs_read && logs.is_empty() && !requested.is_empty() {
             faults.push(missing_logs_fault(&manifest, &files));
         } else if let Some(LogDir::Used(log_dir)) = &files.log_dir {
             faults.push(logs_elsewhere_fault(dir, log_dir));
@@ -148,6 +170,7 @@ impl Database {
                 let (first, last) = (file.smallest.as_slice(), file.largest.as_slice());
                 last >= prefix && (first < prefix || first.starts_with(prefix))
             };
+            let mut is_supported = are_logs_read;
             for file in family.tables.values().filter(may_have_prefix) {
                 match open_table(fs.as_ref(), &files, file) {
                     Ok((table, found)) => {
@@ -168,8 +191,16 @@ impl Database {
                             fault,
                         });
                     }
+                    Err(error @ StoreError::Unsupported { .. }) => {
+                        unsupported.get_or_insert(error);
+                        is_supported = false;
+                    }
                     Err(error) => return Err(error),
                 }
+            }
+            // The files that were not read may replace any row of the others.
+            if !is_supported {
+                continue;
             }
             open.tables.sort_by(|a, b| {
                 let order = |table: &Table| (table.file.level, table.file.smallest.clone());
@@ -181,7 +212,7 @@ impl Database {
         let oldest_log = manifest.families.values().map(|family| family.log_number).min();
         files.retain_live(&manifest, oldest_log.unwrap_or(0).max(manifest.log_number_min));
         let fs = Arc::clone(fs);
-        Ok(Database { fs, manifest, families, logs, faults, is_refused, files })
+        Ok((Database { fs, manifest, families, logs, faults, is_refused, files }, unsupported))
     }
 
     /// The names of all column families.

@@ -3,8 +3,10 @@
 use std::path::Path;
 
 use crate::StoreError;
-use crate::rocksdb::database::batch::{Kind, operations};
+use crate::rocksdb::database::batch::{Kind, Unreadable, operations};
 use crate::rocksdb::database::files::Files;
+use crate::rocksdb::database::logs::unknown_operation;
+use crate::rocksdb::database::manifest::{Manifest, TableFile};
 use crate::rocksdb::database::records::Records;
 use crate::rocksdb::database::row::{Found, StoredValue};
 use crate::rocksdb::database::table::{Table, TableRows};
@@ -19,6 +21,10 @@ pub struct Sample {
     pub families: Vec<String>,
     /// Column family, key and value of some rows. They may have been replaced or deleted since.
     pub rows: Vec<(String, Vec<u8>, Vec<u8>)>,
+    /// The first and the last key of some tables, from the MANIFEST.
+    pub table_bounds: Vec<Vec<u8>>,
+    /// The error for the first feature that kept rows from being read.
+    pub unsupported: Option<StoreError>,
 }
 
 /// Reads the first rows of each log in `dir`, and of two tables of each column family.
@@ -26,41 +32,78 @@ pub fn sample(fs: &dyn Fs, dir: &Path) -> Result<Sample, StoreError> {
     let files = Files::list(fs, dir)?;
     let (manifest, _) = super::read_manifest(fs, &files)?;
     let names = manifest.families.values().map(|family| family.name.clone());
-    let mut sample = Sample { families: names.collect(), rows: Vec::new() };
+    let mut sample = Sample { families: names.collect(), ..Sample::default() };
     for (number, path) in &files.logs {
-        let source = Source::open(fs, path)?;
-        let mut records = Records::new(&source, Some(*number));
-        let end = sample.rows.len().saturating_add(ROWS_MAX);
-        while sample.rows.len() < end
-            && let Some(record) = records.next()?
-        {
-            let operations = operations(&record.bytes).unwrap_or_default();
-            for operation in operations.iter().filter(|one| one.kind == Kind::Put).take(ROWS_MAX) {
-                let Some(family) = manifest.families.get(&operation.family) else { continue };
-                let (key, value) = (operation.key.to_vec(), operation.value.to_vec());
-                sample.rows.push((family.name.clone(), key, value));
-            }
-        }
+        let read = sample.add_log(&Source::open(fs, path)?, *number, &manifest);
+        sample.keep_unsupported(read)?;
     }
     for family in manifest.families.values() {
         for file in family.tables.values().take(2) {
-            let Ok((table, _)) = Table::open(fs, files.table(file.number), file) else { continue };
-            let mut rows = TableRows::new(fs, &table, &[])?;
-            for _ in 0..ROWS_MAX {
-                let found = match rows.next() {
-                    // Other rows may show the layout. Opening the database then names the feature.
-                    Err(StoreError::Unsupported { .. }) => None,
-                    found => found?,
-                };
-                let Some(found) = found else { break };
-                let Found::Version(version) = found else { continue };
-                let StoredValue::InTable { buffer, range, .. } = version.stored else { continue };
-                if version.kind == Kind::Put {
-                    let value = buffer.get(range).unwrap_or_default().to_vec();
-                    sample.rows.push((family.name.clone(), version.key, value));
-                }
-            }
+            sample.table_bounds.extend([file.smallest.clone(), file.largest.clone()]);
+            let read = sample.add_table(fs, &files, &family.name, file);
+            sample.keep_unsupported(read)?;
         }
     }
     Ok(sample)
+}
+
+impl Sample {
+    /// An unsupported feature does not end the sample, because other files may show the layout.
+    fn keep_unsupported(&mut self, read: Result<(), StoreError>) -> Result<(), StoreError> {
+        let Err(error @ StoreError::Unsupported { .. }) = read else { return read };
+        self.unsupported.get_or_insert(error);
+        Ok(())
+    }
+
+    fn add_log(
+        &mut self,
+        source: &Source,
+        number: u64,
+        manifest: &Manifest,
+    ) -> Result<(), StoreError> {
+        let mut records = Records::new(source, Some(number));
+        let end = self.rows.len().saturating_add(ROWS_MAX);
+        while self.rows.len() < end
+            && let Some(record) = records.next()?
+        {
+            let operations = operations(&record.bytes);
+            if let Err(Unreadable::UnknownOperation(code)) = operations {
+                let place = source.place(record.offset_bytes, 0);
+                self.unsupported.get_or_insert_with(|| unknown_operation(&place, code));
+            }
+            let operations = operations.unwrap_or_default();
+            for operation in operations.iter().filter(|one| one.kind == Kind::Put).take(ROWS_MAX) {
+                let Some(family) = manifest.families.get(&operation.family) else { continue };
+                let (key, value) = (operation.key.to_vec(), operation.value.to_vec());
+                self.rows.push((family.name.clone(), key, value));
+            }
+        }
+        Ok(())
+    }
+
+    fn add_table(
+        &mut self,
+        fs: &dyn Fs,
+        files: &Files,
+        family: &str,
+        file: &TableFile,
+    ) -> Result<(), StoreError> {
+        let table = match Table::open(fs, files.table(file.number), file) {
+            Ok((table, _)) => table,
+            Err(error @ StoreError::Unsupported { .. }) => return Err(error),
+            // Opening the database reports missing and damaged tables.
+            Err(_) => return Ok(()),
+        };
+        let mut rows = TableRows::new(fs, &table, &[])?;
+        for _ in 0..ROWS_MAX {
+            let Some(found) = rows.next()? else { break };
+            let Found::Version(version) = found else { continue };
+            let StoredValue::InTable { buffer, range, .. } = version.stored else { continue };
+            if version.kind == Kind::Put {
+                let value = buffer.get(range).unwrap_or_default().to_vec();
+                self.rows.push((family.to_owned(), version.key, value));
+            }
+        }
+        Ok(())
+    }
 }
