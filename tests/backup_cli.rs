@@ -423,3 +423,40 @@ fn an_interrupted_backup_leaves_no_archive() {
         assert_eq!(names_in(dir.path()), ["node"], "{signal}");
     }
 }
+
+#[test]
+fn a_store_that_does_not_open_needs_no_descriptor_for_each_file() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = crate::rocksdb::unpack(("blobs", "blobs"), dir.path());
+    for number in 1_000..1_100 {
+        fs::write(store.join(format!("00{number}.sst")), b"").unwrap();
+    }
+    let script = r#"ulimit -n 64; exec "$0" backup blobs a.tgz"#;
+    let mut command = Command::new("sh");
+    command.args(["-c", script, RAFTLOG]).current_dir(dir.path());
+    let output = command.output().unwrap();
+    assert!(dir.path().join("a.tgz").exists(), "{output:?}");
+}
+
+#[test]
+fn each_store_in_a_directory_names_the_one_file_that_its_server_locks() {
+    use crate::support::{etcd, raft_engine, raft_wal};
+    use raftlog::store::{Detected, OpenOptions, detect::detect};
+
+    let dir = tempfile::tempdir().unwrap();
+    let segments = etcd::wal(etcd::PACKAGE);
+    let names = names_in(&segments);
+    let newest = names.iter().filter(|name| name.ends_with(".wal")).max().unwrap();
+    let fs: std::sync::Arc<dyn raftlog::vfs::Fs> = std::sync::Arc::new(raftlog::vfs::os::OsFs);
+    for (store, name) in [
+        (crate::rocksdb::unpack(crate::rocksdb::TIKV, dir.path()), "LOCK"),
+        (raft_engine::unpacked("replay-order", dir.path()), "LOCK"),
+        (raft_wal::unpacked(&raft_wal::TWO_SEGMENTS, dir.path()), "wal-meta.db"),
+        (segments, newest.as_str()),
+    ] {
+        let Ok(Detected::Store(found)) = detect(&fs, &store, &OpenOptions::default()) else {
+            panic!("{} is not recognised", store.display());
+        };
+        assert_eq!(found.lock_files(), [found.store.join(name)]);
+    }
+}

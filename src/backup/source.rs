@@ -125,8 +125,8 @@ pub(super) fn lock(
             Err(error) => {
                 stores.push(Err(verdict_without_opening(error)?));
                 let files = match store == path {
-                    true => description.files.iter().map(|file| file.path.clone()).collect(),
-                    false => files_of(fs, &store, options),
+                    true => description.lock_files(),
+                    false => lock_files_of(fs, &store, options),
                 };
                 for file in files {
                     let lock = lock_shared(fs.as_ref(), clock, &file, options.lock_timeout)?;
@@ -166,10 +166,10 @@ fn list_files(
     Ok(list)
 }
 
-/// The files of one of several stores, which does not open.
-fn files_of(fs: &Arc<dyn Fs>, store: &Path, options: &OpenOptions) -> Vec<PathBuf> {
+/// The files to lock for one of several stores, which does not open.
+fn lock_files_of(fs: &Arc<dyn Fs>, store: &Path, options: &OpenOptions) -> Vec<PathBuf> {
     match describe(fs, store, options) {
-        Ok(description) => description.files.into_iter().map(|file| file.path).collect(),
+        Ok(description) => description.lock_files(),
         // The verdict already says what is wrong with the store.
         Err(_) if is_directory(fs.as_ref(), store) => Vec::new(),
         Err(_) => vec![store.to_owned()],

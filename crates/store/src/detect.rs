@@ -169,6 +169,12 @@ impl Description {
         is_in_copied_folder(own, path).then_some("one directory has the name of a copy")
     }
 
+    /// The files of the store whose locks keep its server out.
+    pub fn lock_files(&self) -> Vec<PathBuf> {
+        let files = self.files.iter().map(|file| file.path.as_path()).collect();
+        self.format.driver().lock_files(files).into_iter().map(Path::to_owned).collect()
+    }
+
     /// A store of which only the path and the format are known.
     pub fn of(store: &Path, format: Format) -> Description {
         Description {

@@ -219,6 +219,12 @@ pub(crate) trait Driver: Sync {
         false
     }
 
+    /// See [`Description::lock_files`]. `files` are all files of the store.
+    fn lock_files<'f>(&self, mut files: Vec<&'f Path>) -> Vec<&'f Path> {
+        files.retain(|file| !self.is_directory() || file.ends_with("LOCK"));
+        files
+    }
+
     /// Recognises a file as a store or as part of one; `None` if it is neither.
     ///
     /// # Errors

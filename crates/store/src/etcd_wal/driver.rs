@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::detect::{Content, SEGMENTS_PROBED, content};
 use crate::driver::{Driver, FileStart, Opening};
+use crate::etcd_wal::format::SegmentName;
 use crate::etcd_wal::{EtcdWalSalvage, EtcdWalStore, PROFILE, is_segment, segment_paths};
 use crate::salvage::Salvage;
 use crate::{Format, Product, Profile, SinkOptions, Store, StoreError};
@@ -27,6 +28,13 @@ impl Driver for EtcdWalDriver {
 
     fn is_directory(&self) -> bool {
         true
+    }
+
+    /// The newest segment, which every running etcd has locked.
+    fn lock_files<'f>(&self, files: Vec<&'f Path>) -> Vec<&'f Path> {
+        let with_name =
+            |file: &'f Path| Some((SegmentName::read(file.file_name()?.to_str()?)?, file));
+        files.into_iter().filter_map(with_name).max().map(|(_, file)| file).into_iter().collect()
     }
 
     fn why_not_smaller(&self) -> Option<&'static str> {

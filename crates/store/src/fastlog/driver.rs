@@ -33,6 +33,11 @@ impl Driver for FastLogDriver {
         true
     }
 
+    fn lock_files<'f>(&self, mut files: Vec<&'f Path>) -> Vec<&'f Path> {
+        files.retain(|file| file.ends_with(ANCHOR_FILE));
+        files
+    }
+
     /// Programs that use FastLog persist their applied state themselves. A log that was converted
     /// to FastLog therefore needs no snapshot of its purged entries, even if the program that
     /// originally wrote it did.

@@ -32,6 +32,11 @@ impl Driver for RaftWalDriver {
         true
     }
 
+    fn lock_files<'f>(&self, mut files: Vec<&'f Path>) -> Vec<&'f Path> {
+        files.retain(|file| file.ends_with(META_FILE));
+        files
+    }
+
     fn is_gapless(&self) -> bool {
         true
     }
