@@ -122,26 +122,34 @@ fn a_saved_snapshot_without_its_checksums_is_not_sound() {
     assert_eq!(code, 0, "{out}{err}");
 }
 
-#[test]
-fn packed_files_with_too_deep_too_long_or_too_many_names_are_refused_with_the_limit() {
-    let dir = tempfile::tempdir().unwrap();
-    let many = (0..20_001).map(|number| number.to_string()).collect();
-    for (names, words) in [
-        (vec!["d/".repeat(32) + "f"], "33 levels, but raftlog looks into at most 32"),
-        (vec!["f".repeat(1_025)], "1025 bytes, but raftlog looks into at most 1024"),
-        (many, "more than 20000 files and directories"),
-    ] {
-        let mut archive = tar::Builder::new(Vec::new());
-        for name in names {
-            let mut header = tar::Header::new_gnu();
-            header.set_size(0);
-            archive.append_data(&mut header, name, &[][..]).unwrap();
-        }
-        fs::write(dir.path().join("a.tar"), archive.into_inner().unwrap()).unwrap();
-        let (code, _, err) = raftlog_in(dir.path(), &["verify", "a.tar"]);
-        assert!(code == 15 && err.contains(words), "{words}: {code} {err}");
-        assert!(err.contains("tar -xf a.tar -C unpacked"), "{err}");
+/// Packs the directory `node` and empty files with these names into `a.tar`.
+fn pack_node_with(dir: &Path, names: impl IntoIterator<Item = String>) {
+    let mut archive = tar::Builder::new(Vec::new());
+    for name in names {
+        let mut header = tar::Header::new_gnu();
+        header.set_size(0);
+        archive.append_data(&mut header, name, &[][..]).unwrap();
     }
+    archive.append_dir_all("node", dir.join("node")).unwrap();
+    fs::write(dir.join("a.tar"), archive.into_inner().unwrap()).unwrap();
+}
+
+#[test]
+fn packed_files_with_too_deep_or_too_long_names_are_skipped() {
+    let dir = temp_with_node();
+    let long = ("d".repeat(255) + "/").repeat(20) + "f";
+    pack_node_with(dir.path(), ["d/".repeat(30_000) + "f", "f".repeat(1_025), long]);
+    let (code, out, err) = raftlog_in(dir.path(), &["verify", "a.tar"]);
+    assert_eq!(code, 0, "{out}{err}");
+}
+
+#[test]
+fn too_many_packed_files_are_refused_with_the_limit() {
+    let dir = temp_with_node();
+    pack_node_with(dir.path(), (0..20_001).map(|number| number.to_string()));
+    let (code, _, err) = raftlog_in(dir.path(), &["verify", "a.tar"]);
+    assert!(code == 15 && err.contains("more than 20000 files and directories"), "{code} {err}");
+    assert!(err.contains("tar -xf a.tar -C unpacked"), "{err}");
 }
 
 #[test]
@@ -306,4 +314,36 @@ fn snapshots_saved_by_etcdctl_are_verified_by_their_hash() {
     let (code, out, err) = raftlog_in(dir.path(), &["restore", "good", "r"]);
     assert_eq!((code, out.as_str()), (15, ""), "{err}");
     assert!(err.contains("etcdutl snapshot restore good"), "{err}");
+}
+
+#[test]
+fn the_state_of_a_snapshot_is_compared_even_if_it_has_a_hole() {
+    let dir = tempfile::tempdir().unwrap();
+    let state = fs::File::create(dir.path().join("state.bin")).unwrap();
+    state.write_all_at(b"a", 1 << 20).unwrap();
+    let mut crc = raftlog::model::bytes::Crc64::new();
+    crc.update(&fs::read(dir.path().join("state.bin")).unwrap());
+    let crc = data_encoding::BASE64.encode(&crc.value().to_be_bytes());
+    let meta = format!(r#"{{"Version":1,"ID":"2-4-1","Index":4,"Term":2,"Size":0,"CRC":"{crc}"}}"#);
+    fs::write(dir.path().join("meta.json"), meta).unwrap();
+    let verify = |expected: i32, words: &str| {
+        shell(dir.path(), "tar -Sczf b meta.json state.bin");
+        let (code, out, err) = raftlog_in(dir.path(), &["verify", "b"]);
+        assert!(code == expected && out.contains(words), "{code} {out}{err}");
+    };
+    verify(0, "sound");
+    state.write_all_at(b"b", 1 << 20).unwrap();
+    verify(1, "crc64");
+    state.set_len(17 << 30).unwrap();
+    verify(1, "cannot be verified");
+}
+
+#[test]
+fn a_snapshot_of_vault_without_its_checksums_gets_no_advice_about_consul() {
+    let dir = tempfile::tempdir().unwrap();
+    let meta = r#"{"Version":1,"ID":"2-40-1","Index":40,"Term":2,"Size":0}"#;
+    fs::write(dir.path().join("meta.json"), meta).unwrap();
+    shell(dir.path(), "touch state.bin SHA256SUMS.sealed; tar czf b *");
+    let (code, out, _) = raftlog_in(dir.path(), &["verify", "b"]);
+    assert!(code == 1 && out.contains("R109") && !out.contains("Consul"), "{out}");
 }

@@ -24,16 +24,19 @@ pub const UNPACKED_BYTES_MAX: u64 = 512 << 20;
 const NAMES_MAX: usize = 20_000;
 /// Maximum number of parts of a name. The time to look up a name grows with their number.
 const DEPTH_MAX: usize = 32;
-/// Maximum length of a name, with its directories.
-const NAME_BYTES_MAX: usize = 1_024;
+/// Maximum length of a part of a name in the file systems of Linux.
+const PART_BYTES_MAX: usize = 255;
+/// Maximum length of a name, with its directories. A longer one has more than eight parts, and the
+/// search for a log goes only five directories deep.
+const NAME_BYTES_MAX: usize = 8 * (PART_BYTES_MAX + 1);
 
 /// Returns a file system that shows the tar archive at `path` as a directory with the packed files.
-/// These files are kept in memory. Links in the archive are left out. All other paths are passed
-/// through to `fs`.
+/// These files are kept in memory. Links in the archive are left out, and so are names that are too
+/// deep or too long for the search for a log. All other paths are passed through to `fs`.
 ///
 /// # Errors
-/// [`Error::Foreign`] if the files exceed [`UNPACKED_BYTES_MAX`], [`Error::Store`] if their names
-/// are too many, too deep or too long, [`Error::Io`], [`Error::Damaged`].
+/// [`Error::Foreign`] if the files exceed [`UNPACKED_BYTES_MAX`], [`Error::Store`] if they are too
+/// many, [`Error::Io`], [`Error::Damaged`].
 pub fn unpacked(fs: &Arc<dyn Fs>, path: &Path) -> Result<Arc<dyn Fs>, Error> {
     unpacked_observed(fs, path, &mut Unobserved)
 }
@@ -94,11 +97,14 @@ impl Tree<'_, '_> {
             MemberKind::Directory => false,
             MemberKind::Other(_) => return Ok(()),
         };
-        self.check_size_of_name(&member.name)?;
+        if is_beyond_search(&member.name) {
+            return Ok(());
+        }
         let path = self.root.join(&member.name);
         let dir = if is_file { path.parent().unwrap_or(self.root) } else { &path };
         self.create_directories(dir).map_err(io_error("look into", self.root))?;
         self.files += usize::from(is_file);
+        // The remaining members cannot be skipped: any of them may belong to the log.
         if self.files + self.directories.len() > NAMES_MAX {
             let what = format!("it has more than {NAMES_MAX} files and directories");
             return Err(self.refusal(what).into());
@@ -137,19 +143,7 @@ impl Tree<'_, '_> {
         Ok(file.set_size(offset).map_err(io_error("look into", self.root))?)
     }
 
-    fn check_size_of_name(&self, name: &str) -> Result<(), Error> {
-        let (value, unit, limit) = match name.split('/').count() {
-            depth if depth > DEPTH_MAX => (depth, "levels", DEPTH_MAX),
-            _ if name.len() > NAME_BYTES_MAX => (name.len(), "bytes", NAME_BYTES_MAX),
-            _ => return Ok(()),
-        };
-        Err(self.refusal(format!(
-            "the path that begins with \"{name:.40}\" has {value} {unit}, but raftlog looks into \
-             at most {limit}"
-        )))
-    }
-
-    /// The error for an archive that exceeds a limit on its names.
+    /// The error for an archive that has too many names.
     fn refusal(&self, what: String) -> Error {
         let way_out = "unpack it before you verify it".to_owned();
         Error::Store(StoreError::Unsupported { path: self.root.to_owned(), what, way_out })
@@ -168,4 +162,11 @@ impl Tree<'_, '_> {
         }
         Ok(())
     }
+}
+
+/// Whether the search for a log would not reach this member in the unpacked archive either.
+fn is_beyond_search(name: &str) -> bool {
+    name.len() > NAME_BYTES_MAX
+        || name.split('/').count() > DEPTH_MAX
+        || name.split('/').any(|part| part.len() > PART_BYTES_MAX)
 }

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use crate::archive::{MemberKind, member_place};
 use crate::backup::manifest::{DATA_NAME, END_NAME};
-use crate::backup::read::MemberSummary;
+use crate::backup::read::{HOLES_DIGESTED_MAX, MemberSummary};
 use crate::model::{Code, Fault, FaultKind, Findings, LogIndex, Term};
 use crate::store::etcd_wal::Saved as EtcdDatabase;
 use crate::store::snapshots::read_meta;
@@ -184,6 +184,7 @@ impl<'s> Snapshot<'s> {
         };
         let text = |name| self.member(name).and_then(|member| member.text.as_deref());
         let sums = text(SUMS_NAME).unwrap_or_default();
+        let sealed = self.member(SEALED_NAME).is_some();
         let mut unlisted = vec![META_NAME, STATE_NAME];
         for line in String::from_utf8_lossy(sums).lines() {
             let Some((expected, name)) = line.split_once(char::is_whitespace) else { continue };
@@ -208,12 +209,21 @@ impl<'s> Snapshot<'s> {
         let is_directory = !has_sums && meta.as_ref().is_ok_and(|meta| meta.crc.is_some());
         if !is_directory && !unlisted.is_empty() {
             let expected = format!("the SHA-256 of {META_NAME} and {STATE_NAME} in {SUMS_NAME}");
+            let by_consul = if sealed { "" } else { ", and Consul does not restore it" };
             let found = format!(
-                "the archive has no checksum of {}, so it cannot be verified, and Consul does not \
-                 restore it",
+                "the archive has no checksum of {}, so it cannot be verified{by_consul}",
                 unlisted.join(" and ")
             );
             add_fault(SUMS_NAME, FaultKind::Rule { expected, found });
+        }
+        if self.member(STATE_NAME).is_some_and(|state| state.content_digest.is_none()) {
+            let expected =
+                format!("a regular file with at most {} GiB of holes", HOLES_DIGESTED_MAX >> 30);
+            let found = format!(
+                "{STATE_NAME} cannot be verified, because it is not a regular file or its holes \
+                 are too large: pack it again, with `tar --dereference` and without `--sparse`"
+            );
+            add_fault(STATE_NAME, FaultKind::Rule { expected, found });
         }
         let (mut index, mut term) = (LogIndex(0), Term(0));
         match meta {
@@ -241,7 +251,6 @@ impl<'s> Snapshot<'s> {
                 }
             }
         }
-        let sealed = self.member(SEALED_NAME).is_some();
         (Foreign::Snapshot { index, term, sealed }, findings)
     }
 }

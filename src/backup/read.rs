@@ -31,7 +31,7 @@ use crate::store::etcd_wal::Saved as EtcdDatabase;
 const INFLATION_MAX: u64 = 1032;
 
 /// Maximum number of zeros in holes that are digested. A tiny archive can claim holes of any size.
-const HOLES_DIGESTED_MAX: u64 = 16 << 30;
+pub(super) const HOLES_DIGESTED_MAX: u64 = 16 << 30;
 
 /// Maximum number of members that are tracked: twice as many as a manifest can list.
 const MEMBERS_MAX: usize = 2 * NAMES_MAX;
@@ -361,10 +361,14 @@ impl ArchiveReader<'_, '_> {
                     self.holes_bytes = self.holes_bytes.saturating_add(len_bytes);
                     if self.holes_bytes > HOLES_DIGESTED_MAX {
                         digests.drop_whole();
+                        crc64 = None;
                     }
                     digests.add_hole(len_bytes);
-                    // Discard the CRC-64 and the text, which would lack the zeros of the hole.
-                    (crc64, summary.text) = (None, None);
+                    if let Some(crc64) = &mut crc64 {
+                        add_zeros(crc64, len_bytes);
+                    }
+                    // Discard the text, which would lack the zeros of the hole.
+                    summary.text = None;
                     continue;
                 }
                 Piece::Bytes(count) => count,
@@ -533,6 +537,15 @@ impl MemberSummary {
             let found = found.filter(|found| *found != expected)?;
             Some(FaultKind::Checksum { what, expected, found })
         })
+    }
+}
+
+fn add_zeros(crc64: &mut Crc64, mut len_bytes: u64) {
+    const ZEROS: [u8; 4_096] = [0; 4_096];
+    while len_bytes > 0 {
+        let part = ZEROS.get(..usize::try_from(len_bytes).unwrap_or(usize::MAX)).unwrap_or(&ZEROS);
+        crc64.update(part);
+        len_bytes -= part.len() as u64;
     }
 }
 
