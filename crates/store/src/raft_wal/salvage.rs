@@ -14,7 +14,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::raft_wal::META_FILE;
-use crate::raft_wal::salvage::correct::{HEAD_SEARCHES_MAX, mend_list, mend_segment};
+use crate::raft_wal::salvage::correct::{Budget, SEARCH_BYTES_MAX, mend_list, mend_segment};
 use crate::raft_wal::source::RaftWalStore;
 use crate::salvage::{
     Mended, Salvage, Salvaged, StateTaken, add_run, indexes_not_kept, usable_run,
@@ -40,6 +40,8 @@ pub struct RaftWalSalvage {
     recovered: Option<IndexRange>,
     /// Places of wrong bytes that were corrected. The source itself does not change.
     mended: Vec<Place>,
+    /// The warning that the search for wrong bytes reached its limit.
+    unsearched: Option<Fault>,
     /// Keeps the server from writing while the log is read.
     _lock: Option<Box<dyn Held>>,
 }
@@ -82,25 +84,40 @@ impl RaftWalSalvage {
         lock: Option<Box<dyn Held>>,
         watch: &mut OpeningWatch<'_>,
     ) -> Result<RaftWalSalvage, StoreError> {
-        let mut mended = Mended::new(fs);
+        RaftWalSalvage::open_limited(fs, dir, snapshot, lock, SEARCH_BYTES_MAX, watch)
+    }
+
+    /// As [`RaftWalSalvage::open_watched`], with `search_bytes` instead of [`SEARCH_BYTES_MAX`].
+    pub(super) fn open_limited(
+        fs: &Arc<dyn Fs>,
+        dir: &Path,
+        snapshot: Option<LogIndex>,
+        lock: Option<Box<dyn Held>>,
+        search_bytes: u64,
+        watch: &mut OpeningWatch<'_>,
+    ) -> Result<RaftWalSalvage, StoreError> {
+        let (mut mended, mut budget) = (Mended::new(fs), Budget::new(search_bytes));
         mend_list(&mut mended, &dir.join(META_FILE))?;
         let mut salvage = RaftWalSalvage::read(mended.fs(), dir, snapshot)?;
         if salvage.salvaged.dropped_total > 0 {
             let files = salvage.store.segments.iter().filter_map(|segment| segment.file.as_ref());
             let total_bytes =
                 files.clone().map(|file| file.size_bytes).fold(0, u64::saturating_add);
-            let (mut before_bytes, mut searches_left) = (0u64, HEAD_SEARCHES_MAX);
-            for file in files {
+            let mut before_bytes = 0u64;
+            // The newest segment gets the budget first, because a snapshot may cover older ones.
+            for file in files.rev() {
                 let progress = &mut |offset| {
                     let done_bytes = before_bytes.saturating_add(offset);
                     watch(OpeningStep { done_bytes, total_bytes })
                 };
-                mend_segment(&mut mended, &file.path, &mut searches_left, progress)?;
+                mend_segment(&mut mended, &file.path, &mut budget, progress)?;
                 before_bytes = before_bytes.saturating_add(file.size_bytes);
             }
             salvage = RaftWalSalvage::read(mended.fs(), dir, snapshot)?;
         }
-        Ok(RaftWalSalvage { mended: mended.places().to_vec(), _lock: lock, ..salvage })
+        let (mut mended, unsearched) = (mended.places().to_vec(), budget.into_warning());
+        mended.sort();
+        Ok(RaftWalSalvage { mended, unsearched, _lock: lock, ..salvage })
     }
 
     /// Reads the directory without correcting anything.
@@ -139,8 +156,8 @@ impl RaftWalSalvage {
         if may_have_more {
             salvaged.open_end = Some(recovered.map(IndexRange::last));
         }
-        let mended = Vec::new();
-        Ok(RaftWalSalvage { store, state, salvaged, recovered, mended, _lock: None })
+        let (mended, unsearched) = (Vec::new(), None);
+        Ok(RaftWalSalvage { store, state, salvaged, recovered, mended, unsearched, _lock: None })
     }
 }
 
@@ -200,6 +217,10 @@ impl Salvage for RaftWalSalvage {
 
     fn renewed(&self) -> &[Fault] {
         &self.store.meta.list_corrections
+    }
+
+    fn left_out(&self) -> &[Fault] {
+        self.unsearched.as_slice()
     }
 
     fn groups(&self) -> Vec<GroupId> {

@@ -13,8 +13,9 @@ use crate::raft_wal::frames::{Batch, Frames, Position};
 use crate::raft_wal::meta::{State, read_meta};
 use crate::salvage::Mended;
 use crate::window::Source;
-use crate::{StoreError, io_error};
+use crate::{StoreError, io_error, note};
 use raftlog_model::bytes::{crc32c_resumed, crc32c_wrong_byte};
+use raftlog_model::{Code, Fault, Place, Severity};
 use raftlog_vfs::OpenMode;
 
 /// Length of a frame header. A commit consists only of a header.
@@ -25,13 +26,40 @@ const CHECKSUM_AT: u64 = 4;
 const BATCH_BYTES_MAX: usize = 64 << 10;
 /// How many frame headers of a batch are searched for a wrong byte.
 const HEADS_MAX: usize = 64;
-/// How many batches with a wrong checksum are searched for a wrong frame header, in a whole log.
-/// One search computes the checksum of the batch up to 50,000 times.
-pub const HEAD_SEARCHES_MAX: usize = 16;
+/// How many bytes the failed searches for a wrong frame header may check, in a whole log. One
+/// search computes the checksum of its batch up to 50,000 times.
+pub const SEARCH_BYTES_MAX: u64 = 16 << 30;
+/// Every try of a search counts as at least this many bytes.
+const TRY_BYTES_MIN: usize = 256;
 /// Longest list of segments that is corrected.
 const LIST_BYTES_MAX: usize = 64 << 10;
 /// How many characters before the position of the parser's error are searched for the wrong one.
 const CHARACTERS_BEFORE: usize = 400;
+
+/// Limits the searches for a wrong frame header, so that a badly damaged log does not take hours.
+pub struct Budget {
+    /// How many more bytes failed searches may check.
+    bytes_left: u64,
+    /// The first batch that was not searched, and the number of all such batches.
+    skipped: Option<(Place, u64)>,
+}
+
+impl Budget {
+    pub fn new(bytes_left: u64) -> Budget {
+        Budget { bytes_left, skipped: None }
+    }
+
+    /// The warning about batches that were not searched; `None` if the budget sufficed.
+    pub fn into_warning(self) -> Option<Fault> {
+        let (place, count) = self.skipped?;
+        let found = format!(
+            "so many batches are damaged that the search for wrong frame headers reached its \
+             limit. Batches that were not searched, and may have only one wrong byte: {count}. \
+             Keep the source"
+        );
+        Some(note(Code::R115, found).at(place).as_severity(Severity::Warning))
+    }
+}
 
 /// Corrects the meta pages of the `wal-meta.db` at `path`, and the list of segments in it.
 pub fn mend_list(mended: &mut Mended, path: &Path) -> Result<(), StoreError> {
@@ -83,12 +111,12 @@ fn wrong_character(list: &mut [u8]) -> Option<(usize, u8)> {
     None
 }
 
-/// Corrects the batches with a single wrong byte in the segment at `path`. `searches_left` is
-/// the rest of [`HEAD_SEARCHES_MAX`]. `progress` gets the offset of each batch.
+/// Corrects the batches with a single wrong byte in the segment at `path`. `progress` gets the
+/// offset of each batch.
 pub fn mend_segment(
     mended: &mut Mended,
     path: &Path,
-    searches_left: &mut usize,
+    budget: &mut Budget,
     progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
 ) -> Result<(), StoreError> {
     let file = Source::open(mended.view().as_ref(), path)?;
@@ -104,15 +132,17 @@ pub fn mend_segment(
         let wrong = match &batch {
             Ok(batch) if batch.is_sound() => None,
             Ok(batch) => match wrong_byte(batch) {
-                None if *searches_left > 0 => {
-                    *searches_left -= 1;
-                    wrong_head(&mut frames, position.offset)?
+                None if budget.bytes_left == 0 => {
+                    let place = file.place(batch.start, batch.end().saturating_sub(batch.start));
+                    budget.skipped.get_or_insert((place, 0)).1 += 1;
+                    None
                 }
+                None => wrong_head(&mut frames, position.offset, &mut budget.bytes_left)?,
                 wrong => wrong,
             },
             // This search is not counted. Few of its tries reach a commit and need a checksum, and
             // if it fails, the segment ends here.
-            Err(_) => wrong_head(&mut frames, position.offset)?,
+            Err(_) => wrong_head(&mut frames, position.offset, &mut 0)?,
         };
         // If this byte was corrected before, the batch has more than one wrong byte.
         match (wrong.filter(|(offset, _)| corrected.insert(*offset)), batch) {
@@ -144,26 +174,35 @@ fn wrong_byte(batch: &Batch) -> Option<(u64, u8)> {
 /// Finds a single wrong byte in the header of a frame, in the batch at `start`. Returns its offset
 /// and the bits to flip. Such a byte hides where the next frame and the commit begin. So this tries
 /// each value of each byte, until the batch ends with a commit that has the right checksum.
-fn wrong_head(frames: &mut Frames<'_>, start: u64) -> Result<Option<(u64, u8)>, StoreError> {
+/// A search that fails subtracts the bytes that it checked from `bytes_left`.
+fn wrong_head(
+    frames: &mut Frames<'_>,
+    start: u64,
+    bytes_left: &mut u64,
+) -> Result<Option<(u64, u8)>, StoreError> {
     let bytes = frames.window.at(start, BATCH_BYTES_MAX)?;
     let mut bytes = bytes.get(..BATCH_BYTES_MAX).unwrap_or(bytes).to_vec();
     let first = usize::try_from(HEADER_BYTES.saturating_sub(start)).unwrap_or_default();
     if bytes.iter().skip(first).take(HEAD_BYTES).all(|byte| *byte == 0) {
         return Ok(None);
     }
-    let heads: Vec<usize> = heads(&bytes, first).take(HEADS_MAX).collect();
-    for at in heads.into_iter().flat_map(|head| head..head + HEAD_BYTES) {
+    let searched: Vec<usize> = heads(&bytes, first).take(HEADS_MAX).collect();
+    let mut checked_bytes = 0;
+    for at in searched.into_iter().flat_map(|head| head..head + HEAD_BYTES) {
         let Some(own) = bytes.get(at).copied() else {
             break;
         };
         for bits in 1..=u8::MAX {
             bytes.get_mut(at).into_iter().for_each(|byte| *byte = own ^ bits);
-            if is_sound(&bytes, first) {
+            let end = heads(&bytes, first).last().unwrap_or_default();
+            checked_bytes += end.max(TRY_BYTES_MIN) as u64;
+            if end > first && is_sound(&bytes, end) {
                 return Ok(Some((start.saturating_add(at as u64), bits)));
             }
         }
         bytes.get_mut(at).into_iter().for_each(|byte| *byte = own);
     }
+    *bytes_left = bytes_left.saturating_sub(checked_bytes);
     Ok(None)
 }
 
@@ -178,11 +217,9 @@ fn heads(bytes: &[u8], first: usize) -> impl Iterator<Item = usize> {
     })
 }
 
-/// Whether a batch ends with a commit that has the right checksum.
-fn is_sound(bytes: &[u8], first: usize) -> bool {
-    let commit_at = heads(bytes, first).last().unwrap_or_default();
+/// Whether a batch has a commit with the right checksum at `commit_at`.
+fn is_sound(bytes: &[u8], commit_at: usize) -> bool {
     let head = bytes.get(commit_at..).and_then(|bytes| bytes.first_chunk()).map(FrameHeader::read);
     let covered = bytes.get(..commit_at).unwrap_or_default();
-    commit_at > first
-        && matches!(head, Some(FrameHeader::Commit(stored)) if stored == crc32c_resumed(0, covered))
+    matches!(head, Some(FrameHeader::Commit(stored)) if stored == crc32c_resumed(0, covered))
 }

@@ -77,12 +77,10 @@ fn with_hopeless_batches(hopeless: usize) -> Arc<dyn Fs> {
 }
 
 #[test]
-fn only_so_many_batches_are_searched_for_a_wrong_frame_header() {
-    for (hopeless, corrected) in [(15, 1), (16, 0)] {
-        let fs = with_hopeless_batches(hopeless);
-        let salvage = RaftWalSalvage::open(&fs, Path::new(DIR), None).expect("opened");
-        assert_eq!(salvage.mended().len(), corrected, "{hopeless}");
-    }
+fn small_batches_that_cannot_be_corrected_do_not_end_the_search() {
+    let fs = with_hopeless_batches(16);
+    let salvage = RaftWalSalvage::open(&fs, Path::new(DIR), None).expect("opened");
+    assert_eq!((salvage.mended().len(), salvage.left_out().len()), (1, 0));
 }
 
 #[test]
@@ -91,4 +89,22 @@ fn the_search_for_wrong_bytes_can_be_stopped() {
     let (options, stop) = (crate::OpenOptions::default(), &mut |_| ControlFlow::Break(()));
     let opened = crate::open::open_damaged(&fs, &clock, Path::new(DIR), &options, stop);
     assert!(matches!(opened, Err(StoreError::Stopped)));
+}
+
+#[test]
+fn only_failed_searches_use_up_the_limit_and_the_newest_segment_comes_first() {
+    let mut sealed = RawSegment::sealed(1, 0, &[20; 4]);
+    let mut tail = RawSegment::unsealed(81, 1, &[20; 4]);
+    sealed.bytes[sealed.starts[1] + 20] ^= 1;
+    sealed.bytes[sealed.starts[1] + 22] ^= 1;
+    sealed.bytes[sealed.starts[2] + 1] ^= 0x33;
+    for start in &tail.starts[1..=2] {
+        tail.bytes[start + 1] ^= 0x33;
+    }
+    let fs = directory(&with_items(&sealed, &tail));
+    let (dir, watch) = (Path::new(DIR), &mut crate::unwatched);
+    let salvage = RaftWalSalvage::open_limited(&fs, dir, None, None, 1, watch).expect("opened");
+    assert_eq!(salvage.mended().len(), 2);
+    let [warning] = salvage.left_out() else { panic!("{:?}", salvage.left_out()) };
+    assert!(warning.to_string().contains("only one wrong byte: 1."), "{warning}");
 }
