@@ -94,10 +94,9 @@ impl Log {
             }
             None if !is_incomplete_write(window, end)? => {
                 let message = format!(
-                    "the last {} bytes are neither an entry nor an incomplete write, so \
-                     acknowledged entries may be damaged. Do not start the node on this log, and \
-                     save it with `raftlog backup`",
-                    size - end
+                    "from byte {end} on, the file has neither an entry nor an incomplete write, so \
+                     acknowledged entries may be damaged. Save the log with `raftlog backup`. Do \
+                     not start the node on it"
                 );
                 broken(Code::R115, message, "an entry, or the end of the file", None)
             }
@@ -184,7 +183,12 @@ fn is_incomplete_write(window: &mut Window<'_>, at: u64) -> Result<bool, StoreEr
         start.truncate(start.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1));
         written_bytes = start.len() as u64;
     }
-    let Some((len, head)) = start.split_first_chunk::<8>() else { return Ok(true) };
+    let Some((len, head)) = start.split_first_chunk::<8>() else {
+        // The length is big-endian, so its missing bytes can only make it larger.
+        start.resize(8, 0);
+        let len_min = start.first_chunk().copied().map_or(0, u64::from_be_bytes);
+        return Ok(Head::may_begin_with(&[], len_min));
+    };
     let len = u64::from_be_bytes(*len);
     Ok(written_bytes.saturating_sub(LENGTH_BYTES) < len && Head::may_begin_with(head, len))
 }

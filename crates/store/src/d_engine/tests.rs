@@ -163,5 +163,9 @@ fn only_the_beginning_of_an_entry_and_zeros_are_an_incomplete_write() {
         flipped[at] ^= 1;
         assert_eq!(codes(&flipped), [Code::R115], "flipped at {at}");
     }
+    // No length begins with these bytes.
+    for tail in [&[0xaa][..], &[0xaa; 7], &[0, 0, 0, 1], &[0xaa, 0, 0, 0, 0, 0, 0, 0, 0]] {
+        assert_eq!(codes(tail), [Code::R115], "{tail:?}");
+    }
     assert_eq!(codes(&[&[0; 100_000][..], &[1]].concat()), [Code::R115]);
 }
