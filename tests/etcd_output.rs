@@ -275,8 +275,9 @@ fn more_than_a_thousand_renamed_segments_are_all_counted() {
         support::expect_exit(10, &["inspect", text(temp.path())]).1
     };
     let err = error_for(|number| format!("{number:016x}-{number:016x}.WAL"));
-    assert!(err.contains("and 981 more"), "{err}");
+    assert_eq!(err.matches(" -> ").count(), 1_001, "{err}");
     // Names that are worked out from a part of the segments would be wrong.
     let err = error_for(|number| format!("part{number}"));
     assert!(err.contains("1001 segments") && !err.contains(" -> "), "{err}");
+    assert!(!["oldest", "arrow", "with mv"].iter().any(|words| err.contains(words)), "{err}");
 }

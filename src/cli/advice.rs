@@ -17,7 +17,7 @@ use crate::cli::session::Session;
 use crate::migrate::ACCEPTABLE;
 use crate::model::{Code, Fault, Findings, GroupId, IoError, Severity, Suffrage};
 use crate::report::{explain, words};
-use crate::store::detect::{NO_SUCH_PATH, RENAMED, detect};
+use crate::store::detect::{NAMES_LOST, NO_SUCH_PATH, RENAMED, detect};
 use crate::store::etcd_wal::store_without_log;
 use crate::store::open::salvages;
 use crate::store::salvage::Outrun;
@@ -241,7 +241,8 @@ pub fn for_store(error: StoreError, context: &Context) -> Box<Failure> {
             .hints(hints_while_in_use(&context.path, holder)),
         StoreError::NotFound { path, reason, seen } => {
             let mut failure = Failure::new(Kind::NotFound, message(&path, &reason));
-            failure.seen = at_most_twenty(seen);
+            // etcd needs every segment under its name.
+            failure.seen = if reason == RENAMED { seen } else { at_most_twenty(seen) };
             let without_log = hints_for_etcd_without_log(&context.path);
             if !without_log.is_empty() {
                 failure.seen.push(
@@ -272,6 +273,10 @@ pub fn for_store(error: StoreError, context: &Context) -> Box<Failure> {
             failure.hint(match reason.as_str() {
                 NO_SUCH_PATH => format!("ls -la {}", quoted_path(parent_of(&path))),
                 RENAMED => "rename the files with mv, then try again".to_owned(),
+                NAMES_LOST => format!(
+                    "keep all files, and take their names from a backup or an old listing of the \
+                     directory. Without one, {NO_LOG_LEFT}"
+                ),
                 // The command had `--from`, which may name the wrong format.
                 _ if without_from != context.command_line() => match recognise(&context.path) {
                     Ok(_) => without_from,

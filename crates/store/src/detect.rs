@@ -44,6 +44,8 @@ pub const NO_SUCH_PATH: &str = "no such file or directory";
 /// The message for renamed segments of etcd.
 pub const RENAMED: &str = "these are segments of etcd's WAL under other names; rename each to the \
                            name after its arrow";
+/// The message for renamed segments of etcd whose names raftlog does not work out.
+pub const NAMES_LOST: &str = "these are segments of etcd's WAL, and their names are lost";
 
 /// The program that owns the data directory of a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

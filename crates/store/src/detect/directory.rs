@@ -18,8 +18,8 @@ use crate::detect::redb_files::{
 };
 use crate::detect::walk::{Candidate, DirectoryContents, OtherFile, directory_store};
 use crate::detect::{
-    Description, Product, RENAMED, another_format, describe, is_named_like_log, not_found,
-    usual_data_dir,
+    Description, NAMES_LOST, Product, RENAMED, another_format, describe, is_named_like_log,
+    not_found, usual_data_dir,
 };
 use crate::etcd_wal::{NAMELESS_MAX, needed_names};
 use crate::open::reads;
@@ -254,11 +254,10 @@ fn renamed_segments_error(fs: &dyn Fs, path: &Path, segments: &[PathBuf]) -> Sto
         Ok(Some(names)) => names,
         Ok(None) => {
             let line = format!(
-                "{} segments, but raftlog works out lost names for at most {NAMELESS_MAX}: move \
-                 the oldest files to another directory, and try again",
+                "{} segments, but raftlog works out lost names for at most {NAMELESS_MAX}",
                 segments.len()
             );
-            return not_found(path, RENAMED, vec![line]);
+            return not_found(path, NAMES_LOST, vec![line]);
         }
         Err(error) => return error,
     };
