@@ -132,6 +132,7 @@ fn select_entries(region: &Region, losses: u32) -> (Option<IndexRange>, Salvaged
         let lost = bounds.last().next().and_then(|first| IndexRange::new(first, recorded));
         salvaged.missing.extend(lost);
     }
+    salvaged.missing = joined(salvaged.missing);
     // A batch that was lost after the last write to the region may have held newer entries and
     // votes.
     if losses_before_last_write < losses {
@@ -139,6 +140,19 @@ fn select_entries(region: &Region, losses: u32) -> (Option<IndexRange>, Salvaged
         salvaged.state = StateTaken::CommitBefore;
     }
     (kept, salvaged)
+}
+
+/// Sorts `ranges`, and joins those that overlap.
+fn joined(mut ranges: Vec<IndexRange>) -> Vec<IndexRange> {
+    ranges.sort_by_key(|range| range.first());
+    ranges.dedup_by(|next, kept| {
+        let overlaps = next.first() <= kept.last();
+        if overlaps {
+            *kept = IndexRange::new(kept.first(), kept.last().max(next.last())).unwrap_or(*kept);
+        }
+        overlaps
+    });
+    ranges
 }
 
 /// The readable entries of a region, as ranges of consecutive indexes.
