@@ -573,3 +573,21 @@ fn every_record_is_listed_in_file_order() {
         assert_eq!(ghosts, bundled.ghosts.len(), "{}", bundled.file);
     }
 }
+
+#[test]
+fn repair_leaves_out_an_entry_whose_index_became_0() {
+    let dir = tempfile::tempdir().expect("directory");
+    let path = unpacked(named("b.db"), dir.path());
+    let whole = std::fs::read(&path).expect("read");
+    // The offsets of the first and of the last entry.
+    for (at, first, last, open) in [(9, 2, 7, "open_begin"), (356, 1, 6, "open_end")] {
+        let mut bytes = whole.clone();
+        bytes[at] = 0;
+        std::fs::write(&path, bytes).expect("written");
+        let out = dir.path().join(open);
+        let said = json(4, &["repair", "--json", text(&path), "--out", text(&out)]);
+        let result = &said["result"];
+        assert!(result["first_index"] == first && result["last_index"] == last, "{said:#}");
+        assert!(result[open] == true && out.exists(), "{said:#}");
+    }
+}

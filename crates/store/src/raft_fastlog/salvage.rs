@@ -58,7 +58,9 @@ impl RaftFastlogSalvage {
         let reading = Reading::Meant;
         let mut store = RaftFastlogStore::open_watched(fs.as_ref(), path, reading, writers, watch)?;
         let is_damaged = store.opening_faults().iter().any(|fault| fault.code == Code::R115);
-        if is_damaged {
+        // No server writes index 0, and the result could not hold it.
+        let has_index_0 = store.entries.bounds().is_some_and(|all| all.first() == LogIndex(0));
+        if is_damaged || has_index_0 {
             let source = Source::open(fs.as_ref(), path)?;
             let total_bytes = source.size_bytes;
             let progress = &mut |done_bytes| watch(OpeningStep { done_bytes, total_bytes });
