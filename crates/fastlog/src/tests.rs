@@ -4,6 +4,7 @@
 mod anchors;
 mod batches;
 mod bulk;
+mod creation;
 mod cut_off_data;
 mod memory;
 mod modes;

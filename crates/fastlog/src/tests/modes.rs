@@ -111,6 +111,20 @@ fn a_segment_that_is_full_at_level_minus_1_is_synced_by_the_next_sync() {
 }
 
 #[test]
+fn a_full_segment_that_became_durable_during_a_rotation_is_closed_later() {
+    let (fs, log, group) = fresh(&mode(Durability::Low, Strategy::DiskFirst, Flush::Immediate));
+    spares::fill_to(&fs, &log, group, 1, 2);
+    let state = log.core.state();
+    let writer = state.writer.as_ref().expect("idle");
+    let (syncs, file) = (&writer.syncs, &writer.active.as_ref().expect("a segment").file);
+    // Like a sync that overlaps the rotation, this makes all frames durable and closes no segment.
+    syncs.write_past_cache(Duration::ZERO, 0, file, &[], syncs.written()).expect("synced");
+    assert_eq!(syncs.unsynced_segments(), 2);
+    syncs.sync_oldest(Duration::ZERO, 1).expect("synced");
+    assert_eq!(syncs.unsynced_segments(), 1);
+}
+
+#[test]
 fn level_0_syncs_once_a_second_and_at_once_for_a_vote() {
     let (fs, clock, log, group) =
         log_with_clock(&mode(Durability::Mid, Strategy::DiskFirst, Flush::Immediate));

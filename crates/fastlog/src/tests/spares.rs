@@ -321,3 +321,16 @@ fn a_reader_gets_an_error_when_its_segment_was_purged_and_used_again() {
     }
     assert!(gone > 0);
 }
+
+#[test]
+fn with_large_flushes_a_purged_segment_is_used_before_a_new_file() {
+    let (fs, log, group) = fresh(&Options { segment_bytes: Some(4 << 20), ..options() });
+    let write = |index| log.write(appended(group, &[entry(index, 1, 500_000)])).expect("written");
+    // Eight entries fill the first segment, and four more half of the second.
+    (1..=12).for_each(write);
+    log.write(compacted(group, 12, 1)).expect("written");
+    finish_due_work(&log);
+    assert_eq!(log.purge().expect("purged").segments, 1);
+    (13..=17).for_each(write);
+    assert!(is_recycled(&fs, 3));
+}
