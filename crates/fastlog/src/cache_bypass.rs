@@ -17,15 +17,13 @@ const FLUSHES_MEASURED: usize = 16;
 const FLUSHES_MEASURED_MIN: usize = 3;
 /// Number of flushes after which both ways are measured again.
 const MEASURE_AGAIN_AFTER: u32 = 4096;
-/// Both ways are also measured again if the usual size of flushes has doubled or halved more often
-/// than this.
-const DOUBLINGS_MAX: f32 = 1.5;
+/// Both ways are also measured again if this many flushes in a row are more than [`SIZE_FACTOR`]
+/// times as large or as small as the flush with which the last measurement began.
+const OTHER_SIZES_MAX: u32 = 8;
+const SIZE_FACTOR: u64 = 3;
 
 pub(super) struct CacheBypass {
     option: PastCache,
-    /// The usual size of recent flushes: a moving average of the binary logarithm of their pages.
-    /// With the logarithm, a single large flush has little weight.
-    size: f32,
     trial: Trial,
     /// Whether the current flush bypasses the cache, if it had the choice.
     current: Option<bool>,
@@ -34,8 +32,10 @@ pub(super) struct CacheBypass {
 /// One measurement of both ways.
 #[derive(Default)]
 struct Trial {
-    /// [`CacheBypass::size`] when the measurement began.
-    size: f32,
+    /// Size of the flush with which the measurement began, in pages.
+    pages: u64,
+    /// Number of the latest flushes that all had a very different size.
+    other_sizes: u32,
     /// Times of flushes through the cache.
     cached: Vec<Duration>,
     /// Times of flushes that bypassed the cache.
@@ -75,7 +75,7 @@ fn median(times: &mut [Duration]) -> Duration {
 
 impl CacheBypass {
     pub(super) fn new(option: PastCache) -> CacheBypass {
-        CacheBypass { option, size: 0.0, trial: Trial::default(), current: None }
+        CacheBypass { option, trial: Trial::default(), current: None }
     }
 
     pub(super) fn is_allowed(&self) -> bool {
@@ -88,11 +88,13 @@ impl CacheBypass {
             PastCache::Never => false,
             PastCache::Always => true,
             PastCache::Measured => {
-                let pages = u16::try_from(bytes.div_ceil(PAGE_BYTES).max(1)).unwrap_or(u16::MAX);
-                self.size += (f32::from(pages).log2() - self.size) / 8.0;
-                let has_changed = (self.size - self.trial.size).abs() > DOUBLINGS_MAX;
-                if has_changed || self.trial.flushes_since >= MEASURE_AGAIN_AFTER {
-                    self.trial = Trial { size: self.size, ..Trial::default() };
+                let (trial, pages) = (&mut self.trial, bytes.div_ceil(PAGE_BYTES));
+                let differs = pages.max(trial.pages) > SIZE_FACTOR * pages.min(trial.pages).max(1);
+                trial.other_sizes = if differs { trial.other_sizes + 1 } else { 0 };
+                if trial.other_sizes >= OTHER_SIZES_MAX
+                    || trial.flushes_since >= MEASURE_AGAIN_AFTER
+                {
+                    *trial = Trial { pages, ..Trial::default() };
                 }
                 let Trial { choice, cached, .. } = &self.trial;
                 *self.current.insert(choice.unwrap_or(cached.len() >= FLUSHES_MEASURED))
@@ -159,11 +161,11 @@ mod tests {
     }
 
     #[test]
-    fn a_single_flush_of_another_size_goes_the_same_way() {
+    fn a_few_flushes_of_another_size_go_the_same_way() {
         for (usual, other) in [(100, 1 << 20), (1 << 20, 100)] {
             let mut bypass = CacheBypass::new(PastCache::Measured);
             flush(&mut bypass, usual, 100, [200, 100]);
-            assert_eq!(flush(&mut bypass, other, 1, [200, 100]), 1);
+            assert_eq!(flush(&mut bypass, other, 4, [200, 100]), 4);
             assert_eq!(flush(&mut bypass, usual, 100, [200, 100]), 100);
         }
     }

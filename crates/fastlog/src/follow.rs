@@ -10,6 +10,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use crate::Error;
+use crate::fault::refuse_newer;
 use crate::format::{FRAME_HEADER_BYTES, FRAMES_OFFSET, GroupNo, LogUid, Op, Records, SegmentNo};
 use crate::index::{Chunk, EntryIndex};
 use crate::read::{Lookup, PlacedEntry, RangeReader, Source};
@@ -94,7 +95,10 @@ impl Follower {
             let number = self.next.place.segment.next();
             // As long as the writer creates the next segment, its header is invalid.
             let header = match self.open_segment(number)? {
-                Some(file) => file.header()?.ok(),
+                Some(file) => match file.header()? {
+                    Ok(header) => Some(header),
+                    Err(error) => refuse_newer(&file.path, &error).map(|()| None)?,
+                },
                 None => None,
             };
             let header = header.filter(|known| (known.uid, known.number) == (self.uid, number));

@@ -164,7 +164,7 @@ impl FastLog {
     /// The number of a group. Creates the group if it does not exist.
     ///
     /// # Errors
-    /// As [`FastLog::create_group`].
+    /// `Refused` when the name is too large; else as [`FastLog::write`].
     pub fn group_or_create(&self, id: &GroupId) -> Result<GroupNo, Error> {
         let find_or_create = || self.group(id).map_or_else(|| self.create_group(id), Ok);
         match find_or_create() {

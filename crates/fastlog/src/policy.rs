@@ -116,8 +116,8 @@ pub enum Loss {
 
 /// What one combination of level, strategy and flush policy promises. In every combination, each
 /// operation up to [`Watermarks::durable`](crate::Watermarks::durable) is durable unless it has
-/// failed. After a successful `sync` or `close`, each operation accepted before the call is durable,
-/// unless its [`Ticket`](crate::Ticket) or its call of `write` reports an error.
+/// failed. A successful `sync` or `close` makes all operations durable that were accepted before
+/// the call and have not failed. [`Ticket`](crate::Ticket) says how a failure is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Promise {
     /// What an acknowledgement waits for.

@@ -171,7 +171,6 @@ pub(super) struct State {
     in_flight: Amount,
     /// When the oldest waiting batch was accepted. Only set if flushes are delayed.
     waiting_since: Duration,
-    /// Whether a waiting batch needs a sync although flushes do not sync at this level. Then the
     /// Whether a caller waits longer than the mode usually requires, as for a vote. Its batch is
     /// flushed without delay.
     urgent: bool,
@@ -317,11 +316,8 @@ impl State {
         let amount = Amount::of(batch);
         let watermarks = [self.marks.durable, self.syncing, self.marks.written, self.flushing];
         for Effect { group, change } in batch.effects.as_slice() {
-            if let Some((pending, ops)) = self.groups.get_mut(group) {
+            if let Some((_, ops)) = self.groups.get_mut(group) {
                 ops.push(op, &watermarks);
-                if is_vote {
-                    pending.vote_op = op;
-                }
             }
             match change {
                 Change::Name(id) => {
@@ -391,6 +387,7 @@ impl State {
         let slot = groups.get_mut(&group).map(|(pending, _)| pending);
         let known = slot.as_deref();
         let ends = known.and_then(|known| known.ends).unwrap_or_else(|| tables.ends(group));
+        let mut changes_vote = false;
         match change {
             Change::Name(id) => {
                 // Earlier effects of the same batch may have given the name to a group, or freed
@@ -409,14 +406,15 @@ impl State {
                 checked.owners.get_or_insert_default().extend(removed);
                 checked.removed += 1;
             }
-            Change::Stable => checked.is_vote = true,
+            Change::Stable => changes_vote = true,
             Change::Hard(hard) => {
                 let in_tables = || tables.group(group).map(|group| &group.hard);
                 let old = known.and_then(|known| known.hard.as_deref()).or_else(in_tables);
                 // If the batch repeats a term or a vote that is not durable yet, it must be synced,
                 // too.
-                checked.is_vote |= known.is_some_and(|known| known.vote_op > marks.durable)
-                    || old.is_none_or(|old| (old.term, &old.vote) != (hard.term, &hard.vote));
+                checked.is_vote |= known.is_some_and(|known| known.vote_op > marks.durable);
+                changes_vote =
+                    old.is_none_or(|old| (old.term, &old.vote) != (hard.term, &hard.vote));
             }
             _ => {}
         }
@@ -434,6 +432,9 @@ impl State {
         };
         undo.push((group, pending.clone()));
         pending.ends = Some(ends);
+        if changes_vote {
+            (checked.is_vote, pending.vote_op) = (true, op);
+        }
         match change {
             Change::Hard(hard) => pending.hard = Some(Arc::clone(hard)),
             Change::Stable | Change::Note | Change::Name(_) => {}

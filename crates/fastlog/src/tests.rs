@@ -300,6 +300,16 @@ fn the_error_of_a_ticket_that_was_dropped_unread_goes_to_the_next_sync_or_close(
     assert!(matches!(log.sync(), Err(Error::Io(_))));
     log.sync().expect("the error is reported once");
 
+    let mut context = std::task::Context::from_waker(std::task::Waker::noop());
+    let mut awaited = submit().reaching(Ack::Durable);
+    finish_due_work(&log);
+    assert!(std::pin::Pin::new(&mut awaited).poll(&mut context).is_ready());
+    drop(awaited);
+    log.sync().expect("the caller already has the error");
+    drop(submit().reaching(Ack::Durable));
+    finish_due_work(&log);
+    assert!(matches!(log.sync(), Err(Error::Io(_))), "the future was cancelled");
+
     let unread = submit();
     finish_due_work(&log);
     drop(unread);
@@ -316,6 +326,34 @@ fn group_or_create_returns_a_group_that_another_caller_is_creating() {
     assert_eq!(log.group_or_create(&id).expect("found"), GroupNo(7));
 }
 
+/// Sets an undefined bit in the byte `field` of a sector, and corrects the checksum.
+fn make_newer(fs: &SimFs, path: &str, offset: u64, field: usize) {
+    let file = fs.open(Path::new(path), OpenMode::ReadWrite).expect("opens");
+    let mut sector = [0; 512];
+    read_exact_at(file.as_ref(), offset, &mut sector).expect("reads");
+    sector[field] = 0x40;
+    let number = SegmentNo::from_file_name(path.trim_start_matches("/log/")).unwrap_or_default();
+    let checksum = Salt::new(options().uid.expect("set"), number).checksum(&sector[..508]);
+    sector[508..].copy_from_slice(&checksum.0.to_le_bytes());
+    file.write_at(offset, &sector).expect("written");
+}
+
+#[test]
+fn a_follower_and_a_view_without_the_anchor_notice_a_newer_version() {
+    let (fs, log, group) = fresh(&options());
+    log.close().expect("closed");
+    let view = || LogView::open(Arc::new(fs.clone()), Path::new("/log"));
+    let mut follower = view().expect("opens").follower().expect("a segment");
+    spares::fill_to(&fs, &sim_log(&fs, &options()).expect("opens"), group, 1, 2);
+    make_newer(&fs, "/log/00000002.seg", 0, 12);
+    let looked = follower.look(&mut |_, _| std::ops::ControlFlow::Continue(()));
+    assert!(matches!(looked, Err(Error::Unsupported { .. })), "{looked:?}");
+
+    make_newer(&fs, "/log/00000001.seg", 0, 12);
+    fs.remove(Path::new("/log/anchor.fastlog")).expect("removed");
+    assert!(matches!(view(), Err(Error::Unsupported { .. })));
+}
+
 #[test]
 fn an_unknown_flag_or_setting_with_a_valid_checksum_is_a_newer_version() {
     let (anchor, segment) = ("/log/anchor.fastlog", "/log/00000001.seg");
@@ -324,14 +362,7 @@ fn an_unknown_flag_or_setting_with_a_valid_checksum_is_a_newer_version() {
     for (path, offset, field) in fields.into_iter().chain([(segment, 0, 12), (segment, 4608, 12)]) {
         let (fs, log, _) = fresh(&options());
         log.close().expect("closed");
-        let file = fs.open(Path::new(path), OpenMode::ReadWrite).expect("opens");
-        let mut sector = [0; 512];
-        read_exact_at(file.as_ref(), offset, &mut sector).expect("reads");
-        sector[field] = 0x40;
-        let salt = Salt::new(options().uid.expect("set"), SegmentNo(u64::from(path == segment)));
-        let checksum = salt.checksum(&sector[..508]);
-        sector[508..].copy_from_slice(&checksum.0.to_le_bytes());
-        file.write_at(offset, &sector).expect("written");
+        make_newer(&fs, path, offset, field);
         let opened = sim_log(&fs, &options()).map(drop);
         assert!(matches!(opened, Err(Error::Unsupported { .. })), "{path} {field}: {opened:?}");
     }

@@ -15,7 +15,8 @@ use crate::watermarks::OpNo;
 
 /// A batch that was accepted, as one operation of the log. Dropping the ticket does not cancel the
 /// batch. If the batch fails and the ticket is dropped without having reported that, the next
-/// [`FastLog::sync`](crate::FastLog::sync) or `close` returns the error.
+/// [`FastLog::sync`](crate::FastLog::sync) or `close` returns the error, whichever thread
+/// calls it.
 ///
 /// [`Ticket::wait`] waits for the acknowledgement. The other functions wait until the batch is
 /// accepted, written or durable, as their argument `mark` says: [`Ticket::wait_for`] blocks,
@@ -97,7 +98,10 @@ impl Ticket {
 
     /// [`Ticket::when`] as a future.
     pub fn reaching(&self, mark: Ack) -> Reaching {
-        let future = Reaching { shared: Arc::default() };
+        let (core, failure) = (Arc::clone(&self.core), Arc::clone(&self.failure));
+        let reports_error = AtomicBool::new(mark == Ack::Accepted);
+        let ticket = Ticket { core, op: self.op, ack: self.ack, failure, reports_error };
+        let future = Reaching { shared: Arc::default(), ticket };
         let shared = Arc::clone(&future.shared);
         self.when(mark, move |result| {
             let waker = {
@@ -133,6 +137,8 @@ struct Reached {
 /// executor can poll it.
 pub struct Reaching {
     shared: Arc<Mutex<Reached>>,
+    /// Passes the error on to the log if the future is dropped before it has returned it.
+    ticket: Ticket,
 }
 
 impl Future for Reaching {
@@ -140,8 +146,8 @@ impl Future for Reaching {
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         let mut reached = self.shared.lock().unwrap_or_else(PoisonError::into_inner);
-        match &reached.result {
-            Some(result) => Poll::Ready(result.clone()),
+        match self.ticket.report(reached.result.clone()) {
+            Some(result) => Poll::Ready(result),
             None => {
                 reached.waker = Some(context.waker().clone());
                 Poll::Pending

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use crate::Error;
 use crate::anchor::{AnchorSlots, missing_anchor_fault};
 use crate::archive;
+use crate::fault::refuse_newer;
 use crate::format::{Anchor, GroupNo, LogUid, SegmentNo, Sequence};
 use crate::index::Chunk;
 use crate::read::{Lookup, PlacedEntry, RangeReader, Source};
@@ -371,9 +372,13 @@ fn identify_log(
     }
     let mut uid = None;
     for number in segments {
-        if let Ok(header) = files.segment(*number)?.header()? {
-            uid = Some(header.uid);
-            break;
+        let file = files.segment(*number)?;
+        match file.header()? {
+            Ok(header) => {
+                uid = Some(header.uid);
+                break;
+            }
+            Err(error) => refuse_newer(&file.path, &error)?,
         }
     }
     let (Some(uid), Some(first), Some(last)) = (uid, segments.first(), segments.last()) else {

@@ -151,8 +151,6 @@ fn level_0_syncs_once_a_second_and_at_once_for_a_vote() {
     assert_eq!(log.submit(batch).expect("accepted").ack(), Ack::Durable);
 }
 
-/// If a caller repeats a vote because the first call has not returned, the second one must not be
-/// acknowledged before the vote is durable.
 #[test]
 fn with_mem_first_a_vote_does_not_wait_for_the_batch_interval() {
     let flush = Flush::Batch { threshold_entries: 100, interval: Duration::from_secs(10) };
@@ -164,6 +162,19 @@ fn with_mem_first_a_vote_does_not_wait_for_the_batch_interval() {
     }
 }
 
+#[test]
+fn once_a_vote_is_durable_new_commit_indexes_need_no_sync() {
+    let (_fs, log, group) = fresh(&mode(Durability::Mid, Strategy::DiskFirst, Flush::Immediate));
+    let vote = log.submit(vote_batch(group, 5, 0)).expect("accepted");
+    let repeated = log.submit(vote_batch(group, 5, 1)).expect("accepted");
+    assert_eq!(repeated.ack(), Ack::Durable);
+    // As if the sync of the vote had been running when the second batch was submitted.
+    log.core.state().record_sync(vote.op());
+    assert_eq!(log.submit(vote_batch(group, 5, 2)).expect("accepted").ack(), Ack::Written);
+}
+
+/// If a caller repeats a vote because the first call has not returned, the second one must not be
+/// acknowledged before the vote is durable.
 #[test]
 fn a_repeated_vote_waits_for_the_sync_of_the_first_one() {
     use Durability::{High, Mid};
