@@ -98,26 +98,16 @@ impl Members {
         Members { servers, outgoing }
     }
 
-    /// The members that a database beside the log names. For a region of TiKV in joint consensus,
-    /// the address of a voter that is in only one set ends with its role.
-    fn of_database(listed: &[Server]) -> Members {
-        let mut members = Members::default();
-        let mut is_joint = false;
-        for server in listed {
-            let with_role = server.address.split_once(" (").filter(|_| is_tikv_peer(server));
-            let (address, role) = with_role.unwrap_or((&server.address, ""));
-            let mut server = Server { address: address.to_owned(), ..server.clone() };
-            is_joint |= with_role.is_some();
-            if server.suffrage == Suffrage::Voter && role != "incoming voter)" {
-                members.outgoing.push(server.clone());
-            }
-            if role == "demoting voter)" {
+    /// The members that a database beside the log names.
+    fn of_database(store: &dyn Store, group: &GroupId) -> Members {
+        let mut members = Members { servers: store.members_in(group), outgoing: Vec::new() };
+        let Some(joint) = store.joint_voters_in(group) else { return members };
+        let [old, new] = joint.map(BTreeSet::from_iter);
+        for server in &mut members.servers {
+            members.outgoing.extend(old.contains(&server.id).then(|| server.clone()));
+            if !new.contains(&server.id) {
                 server.suffrage = Suffrage::Nonvoter;
             }
-            members.servers.push(server);
-        }
-        if !is_joint {
-            members.outgoing.clear();
         }
         members
     }
@@ -214,7 +204,7 @@ impl MembershipEntries {
                 let head = heads.find_map(Result::ok).map(|located| located.head);
                 since = head.map(|head| LogId { index: head.index, term: head.term });
                 since = since.or(state.snapshot_id().filter(|id| id.index == applied));
-                (Members::of_database(&listed), applied)
+                (Members::of_database(store, group), applied)
             }
             (None, None) => return Ok(memberships),
         };
@@ -247,7 +237,7 @@ impl MembershipEntries {
                     return Ok(memberships);
                 }
                 if applied.is_some_and(|applied| entry.index <= applied) {
-                    members = Members::of_database(&listed);
+                    members = Members::of_database(store, group);
                     // If the database lacks a server that the entry adds, the change was refused.
                     let mut added = Vec::new();
                     apply(&mut added);

@@ -517,6 +517,11 @@ pub trait Store: LogSource + RecordScan {
     fn members_in(&self, group: &GroupId) -> Vec<Server> {
         if *group == GroupId::Unnamed { self.applied_members() } else { Vec::new() }
     }
+    /// If the members of [`Store::members_in`] are in joint consensus, the ids of the old and of the
+    /// new voters.
+    fn joint_voters_in(&self, _group: &GroupId) -> Option<[Vec<String>; 2]> {
+        None
+    }
     /// A cursor for the entries that a running server appends after the end of this store; `None`
     /// if the format does not allow it.
     fn follow(&self) -> Option<Box<dyn follow::Follow>> {

@@ -522,6 +522,10 @@ impl Store for RaftEngineStore {
         applied.map_or(Vec::new(), |applied| applied.region.members.clone())
     }
 
+    fn joint_voters_in(&self, group: &GroupId) -> Option<[Vec<String>; 2]> {
+        self.applied_of(group)?.region.joint.clone()
+    }
+
     fn opening_faults(&self) -> &[Fault] {
         &self.faults
     }

@@ -174,7 +174,7 @@ pub fn refusal(
     applied: &Applied,
     look_up: &Lookup<'_>,
 ) -> Result<Option<Fault>, StoreError> {
-    let RegionState { is_removed, is_installing, members } = &applied.region;
+    let RegionState { is_removed, is_installing, members, .. } = &applied.region;
     let begin = LogId { index: LogIndex(INITIAL), term: Term(INITIAL) };
     let none = LogId { index: LogIndex(0), term: Term(0) };
     let apply = match applied.apply {

@@ -155,9 +155,10 @@ pub struct RegionState {
     pub is_removed: bool,
     /// Whether TiKV was installing a snapshot of the region.
     pub is_installing: bool,
-    /// The address of a member names its store, as in `store 4`. During joint consensus, the role
-    /// of a voter that is in only one set follows: ` (incoming voter)` or ` (demoting voter)`.
+    /// The address of a member names its store, as in `store 4`.
     pub members: Vec<Server>,
+    /// During joint consensus, the ids of the old and of the new voters.
+    pub joint: Option<[Vec<String>; 2]>,
 }
 
 impl RegionState {
@@ -171,23 +172,21 @@ impl RegionState {
         const INCOMING_VOTER: u64 = 2;
         const DEMOTING_VOTER: u64 = 3;
         let [state] = numbers(message)?;
-        let mut members = Vec::new();
+        let (mut members, mut old, mut new) = (Vec::new(), Vec::new(), Vec::new());
         for field in fields(inner_message(message, 2).unwrap_or_default()) {
             let (5, Field::Bytes(peer)) = field.ok()? else { continue };
             let [id, store, role] = numbers(peer)?.map(Option::unwrap_or_default);
-            let joint_role = match role {
-                INCOMING_VOTER => " (incoming voter)",
-                DEMOTING_VOTER => " (demoting voter)",
-                _ => "",
-            };
+            old.extend((role != LEARNER && role != INCOMING_VOTER).then(|| id.to_string()));
+            new.extend((role != LEARNER && role != DEMOTING_VOTER).then(|| id.to_string()));
             members.push(Server {
                 id: id.to_string(),
-                address: format!("store {store}{joint_role}"),
+                address: format!("store {store}"),
                 suffrage: if role == LEARNER { Suffrage::Nonvoter } else { Suffrage::Voter },
             });
         }
+        let joint = (old != new).then_some([old, new]);
         let (is_removed, is_installing) = (state == Some(TOMBSTONE), state == Some(APPLYING));
-        Some(RegionState { is_removed, is_installing, members })
+        Some(RegionState { is_removed, is_installing, members, joint })
     }
 
     /// Reads the newest RegionLocalState among the keys of a group.

@@ -568,6 +568,10 @@ impl Store for RocksDbStore {
         group.map_or(Vec::new(), |group| group.applied.region.members.clone())
     }
 
+    fn joint_voters_in(&self, group: &GroupId) -> Option<[Vec<String>; 2]> {
+        self.groups.get(group)?.applied.region.joint.clone()
+    }
+
     /// Opening the store has already checked the write-ahead logs, the MANIFEST and the footers of
     /// the tables.
     fn check(
