@@ -1,5 +1,6 @@
-//! Checks the README and the pages in `docs/`: their examples and scripts run as they are printed,
-//! their tables are correct, and their links are not broken.
+//! Checks the README and the pages in `docs/`: their commands parse, their tables are correct, and
+//! their links are not broken. Runs the examples of the README and the scripts of `docs/migrate.md`
+//! as they are printed. `doc_examples.rs` runs examples of the pages.
 
 use std::fs;
 use std::path::{Path, PathBuf};

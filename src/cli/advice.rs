@@ -275,7 +275,7 @@ pub fn for_store(error: StoreError, context: &Context) -> Box<Failure> {
                 RENAMED => "rename the files with mv, then try again".to_owned(),
                 NAMES_LOST => format!(
                     "keep all files, and take their names from a backup or an old listing of the \
-                     directory. Without one, {NO_LOG_LEFT}"
+                     directory. If you cannot find all names, {NO_LOG_LEFT}"
                 ),
                 // The command had `--from`, which may name the wrong format.
                 _ if without_from != context.command_line() => match recognise(&context.path) {

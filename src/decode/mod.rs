@@ -132,7 +132,7 @@ pub fn readable(
     decoded.or_else(|| readable::self_describing(payload).filter(|_| !may_hold_secrets(program)))
 }
 
-/// The fallback for a payload that [`readable`] does not decode: its text, or only its size if it
+/// The fallback for a payload that [`readable()`] does not decode: its text, or only its size if it
 /// may hold a secret.
 pub fn readable_text(program: Option<Program>, payload: &[u8]) -> String {
     if may_hold_secrets(program) { readable::size_text(payload) } else { readable::text(payload) }
@@ -145,8 +145,8 @@ fn may_hold_secrets(program: Option<Program>) -> bool {
     matches!(program, Some(Consul | DgraphAlpha | Etcd | Nomad))
 }
 
-/// Whether a command, as [`readable`] returns it, writes or deletes the job, key or variable `key`.
-/// `None` if this cannot be known.
+/// Whether a command, as [`readable()`] returns it, writes or deletes the job, key or variable
+/// `key`. `None` if this cannot be known.
 pub fn writes(program: Option<Program>, command: &Value, key: &str) -> Option<bool> {
     match program {
         Some(program) => program::writes(program, command, key),

@@ -96,7 +96,7 @@ fn program_of(product: Product) -> Option<Program> {
     }
 }
 
-/// The result of [`overview`], [`stats`] and [`look`].
+/// The result of [`overview()`], [`stats`] and [`look`].
 #[derive(Clone, Debug)]
 pub struct Outcome {
     /// What `inspect` prints in JSON as `result`.

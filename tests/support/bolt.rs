@@ -13,7 +13,7 @@ pub struct Bundled {
     pub fixture: &'static str,
     /// The path of the file in the fixture.
     pub file: &'static str,
-    /// The name of the file in the dump of the fixture; `None` if the dump lists only one file.
+    /// The name of the file in the dump of the fixture; `None` if the dump has no `file` lines.
     pub dumped_as: Option<&'static str>,
 }
 

@@ -214,8 +214,8 @@ impl FrameCache {
         !self.misses.is_empty()
     }
 
-    /// The next frame to load, and how many bytes to read from its beginning. They end where the
-    /// next frame in memory begins.
+    /// The next frame to load, and how many bytes to read from its beginning: at most
+    /// `prefetch_bytes`, and not beyond the start of the next frame that is already in memory.
     pub(super) fn next_miss(&mut self) -> Option<(FramePlace, u64)> {
         let Memory::Lazy { prefetch_bytes, .. } = self.memory else { return None };
         loop {

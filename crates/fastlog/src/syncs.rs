@@ -4,8 +4,8 @@
 //! active segment, to which frames are appended, and in the anchor file, which also lists the
 //! segments in use.
 //!
-//! Only one sync runs at a time. After a failed sync every call returns `Poisoned`, because a second
-//! sync may report success for pages that the first one lost.
+//! Only one sync runs at a time. After a failed sync every call returns `Poisoned`, because a
+//! second sync may report success for pages that the first one lost.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};

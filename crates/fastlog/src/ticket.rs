@@ -96,7 +96,8 @@ impl Ticket {
         self.core.watch(Watcher { op, mark, failure, callback: Box::new(callback) });
     }
 
-    /// [`Ticket::when`] as a future.
+    /// [`Ticket::when`] as a future. It counts as another ticket: if it is dropped without having
+    /// reported the batch's error, the next `sync` or `close` returns that error.
     pub fn reaching(&self, mark: Ack) -> Reaching {
         let (core, failure) = (Arc::clone(&self.core), Arc::clone(&self.failure));
         let reports_error = AtomicBool::new(mark == Ack::Accepted);

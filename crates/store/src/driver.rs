@@ -1,8 +1,8 @@
 //! The trait [`Driver`], through which raftlog recognises, opens, repairs and writes a format, and
 //! the list of all drivers.
 //!
-//! All other code uses a format only through its driver, so a new format needs only a module and a
-//! line in this list; `docs/adding-a-format.md` shows the steps.
+//! Code that applies to all formats uses them through their drivers, so a new format needs only a
+//! module and a line in this list; `docs/adding-a-format.md` shows the steps.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -198,8 +198,9 @@ pub(crate) trait Driver: Sync {
         None
     }
 
-    /// The [`PurgeMark`] that applies to a store of this format. `for_program` is that of the
-    /// program that wrote the log.
+    /// Whether a program can start from a purged log of this format without a snapshot.
+    /// `for_program` is the answer in the [`LogRules`] of the program that wrote the log; a format
+    /// may override it.
     fn purge_mark(&self, for_program: PurgeMark, _state: &LogState) -> PurgeMark {
         for_program
     }
@@ -340,8 +341,8 @@ pub(crate) trait Driver: Sync {
         Vec::new()
     }
 
-    /// The note that a target stores about the redb file from which the log comes. `state` is the
-    /// state of the log.
+    /// What a target of this format stores as the [`LogState::note`] of a log with this `state`.
+    /// If the log comes from a redb file, the note describes that file.
     fn note_in_target(&self, _options: &SinkOptions, state: &LogState) -> SharedBytes {
         crate::redb::note_elsewhere(state)
     }

@@ -108,7 +108,8 @@ impl GrowingLeaf {
         self.data.get(..len).unwrap_or_default().to_vec()
     }
 
-    /// Appends everything after the header of the page: first the elements, then keys and values.
+    /// Appends everything after the header of the page: first a fixed-size header for each element,
+    /// then the keys and values.
     fn write(sizes: &[(u32, u32)], data: &[u8], flags: u32, out: &mut Vec<u8>) {
         let (mut elements_bytes, mut data_bytes) = (ELEMENT_BYTES * sizes.len(), 0u32);
         for (key, value) in sizes {

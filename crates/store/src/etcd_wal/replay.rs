@@ -4,9 +4,9 @@
 //! etcd may write an index again. The new entry replaces the old one and all entries with a higher
 //! index. A marker is the record that etcd writes when it makes a snapshot.
 //!
-//! Entries with consecutive indexes are indexed together as a piece (`crate::sparse_index`). If very many
-//! entries were replaced, pieces are joined to save memory. A joined piece contains the replaced
-//! entries too, and a reader has to skip them.
+//! Entries with consecutive indexes are indexed together as a piece (`crate::sparse_index`). If
+//! very many entries were replaced, pieces are joined to save memory. A joined piece contains the
+//! replaced entries too, and a reader has to skip them.
 
 mod mistyped;
 #[cfg(test)]
@@ -107,7 +107,7 @@ pub struct Reached {
 }
 
 impl Reached {
-    /// The result after this part of the log and then the part that reached `next`.
+    /// Combines two consecutive parts of the log: `self` is for the first, `next` for the second.
     pub fn followed_by(self, next: Reached) -> Reached {
         match next.entry {
             Some(_) => next,
@@ -417,8 +417,8 @@ impl Replayer {
         self.replay.counts.padding_bytes += frame.length.padding_bytes;
     }
 
-    /// A checksum record repeats the checksum so far. If the value differs, the segment belongs to
-    /// another log.
+    /// A checksum record repeats the checksum so far. If the value differs, this segment or the
+    /// previous one belongs to another log, or a segment between them is missing.
     fn process_checksum(&mut self, frame: &Frame, place: impl Fn() -> raftlog_model::Place) {
         // Like etcd, accept any value while the checksum is still 0.
         if let Some(found) = self.checksum.filter(|found| *found != 0 && *found != frame.crc) {

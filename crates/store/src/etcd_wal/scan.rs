@@ -1,8 +1,8 @@
 //! Lists every record of an etcd log in file order, and what follows the records of each segment.
 //!
 //! An entry is only live if no later record replaced it. The index of live entries stores runs of
-//! consecutive entries, called pieces (`crate::sparse_index`). An entry is live if the piece in which it
-//! was written is the one that a lookup of its index returns.
+//! consecutive entries, called pieces (`crate::sparse_index`). An entry is live if the piece in
+//! which it was written is the one that a lookup of its index returns.
 
 use std::ops::ControlFlow;
 

@@ -68,7 +68,7 @@ pub struct Beside {
 }
 
 impl Beside {
-    /// Reads the tables of the files that the findings `faults` name.
+    /// Reads the tables of the files beside a log. `faults` has a finding for each of these files.
     pub fn new(fs: &dyn Fs, faults: Vec<Fault>, given: &RedbSchema) -> Result<Beside, StoreError> {
         let mut tables = Vec::new();
         for path in faults.iter().filter_map(|fault| Some(&*fault.place.as_ref()?.file)) {

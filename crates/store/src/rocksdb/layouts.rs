@@ -216,8 +216,9 @@ pub fn of(sample: &Sample) -> Option<(&'static Layout, ValueCodec)> {
     found_by_row
 }
 
-/// Whether rows that raftlog cannot read are probably a Raft log. Many other databases also have
-/// only the column family `default`, so TiKV's is recognised by its keys or by `has_name_of_tikv`.
+/// Whether a database whose rows raftlog cannot read is probably a Raft log, judged by its column
+/// families. TiKV's log has only `default`, like many other databases, so it must also have region
+/// keys or lie in a data directory of TiKV (`has_name_of_tikv`).
 pub fn is_unsupported_log(sample: &Sample, has_name_of_tikv: bool) -> bool {
     let is_of_tikv =
         has_name_of_tikv || sample.table_bounds.iter().any(|key| region_key(key).is_some());
@@ -277,8 +278,8 @@ impl Layout {
 }
 
 /// The encoding of logs with this schema, even if they have been converted to another format.
-/// `None` for openraft, which has several encodings: its logs have the name of their encoding as
-/// schema.
+/// `None` for openraft, which has several encodings: the schema of an openraft log is the name of
+/// its encoding, not the name of the layout.
 pub fn codec_of(schema: &str) -> Option<ValueCodec> {
     let layout = ALL.iter().find(|layout| layout.profile.schema == schema)?;
     layout.codecs.first().copied().filter(|_| layout.codecs.len() == 1)

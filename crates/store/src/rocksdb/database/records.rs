@@ -25,8 +25,8 @@ const LAST: u8 = 4;
 const RECYCLED: u8 = 4;
 /// After a record of this type, all records are compressed.
 const COMPRESSION: u8 = 9;
-/// Types of records about the log itself: 10 and 11 have the size of timestamps, 130 and 131
-/// describe the previous log (`db/log_format.h` of RocksDB).
+/// Types of records about the log itself: 10 and 11 say how long user-defined timestamps are, 130
+/// and 131 describe the previous log (`db/log_format.h` of RocksDB).
 const ABOUT_THE_LOG: [u8; 4] = [10, 11, 130, 131];
 /// The types in [`ABOUT_THE_LOG`] that have the longer header of a recycled log.
 const ABOUT_A_RECYCLED_LOG: [u8; 2] = [11, 131];
@@ -278,7 +278,8 @@ impl<'s> Records<'s> {
         let code = if has_number && code <= RECYCLED + LAST { code - RECYCLED } else { code };
         if !(WHOLE..=LAST).contains(&code) && code != COMPRESSION && !ABOUT_THE_LOG.contains(&code)
         {
-            let (what, expected) = ("type of a record", "1 to 11".to_owned());
+            let what = "type of a record";
+            let expected = "1 to 11, 130 or 131 (5 to 8 only in a recycled log)".to_owned();
             return Ok(Piece::Broken(FaultKind::Field { what, expected, found: code.to_string() }));
         }
         let piece =
