@@ -455,14 +455,17 @@ fn changes_that_tikv_has_not_applied_name_peers_in_decimal() {
 
 #[test]
 fn repair_lists_rewritten_entries_that_it_drops_before_a_hole() {
-    let dir = tempfile::tempdir().expect("directory");
-    let path = unpacked("replay-order", dir.path());
-    let file = path.join("0000000000000011.raftlog");
-    let mut bytes = fs::read(&file).expect("read");
-    // The length of the batch with entries 48 to 52 of region 1, whose entries 31 to 36 are in the
-    // rewrite queue.
-    bytes[0xf1e] = 0xf1;
-    fs::write(&file, bytes).expect("written");
-    let said = expect_exit(4, &["repair", text(&path), "--out", text(&dir.path().join("new"))]);
-    assert!(said.contains("group 1: 31 … 52"), "{said}");
+    // Entries 31 to 36 of region 1 are in the rewrite queue. These are the lengths of the batch
+    // with its entries 48 to 52, and of its first batch in the append queue.
+    for (file, at, missing) in [(11, 0xf1e, "group 1: 31 … 52"), (10, 0x467, "group 1: 31 … 37")]
+    {
+        let dir = tempfile::tempdir().expect("directory");
+        let path = unpacked("replay-order", dir.path());
+        let file = path.join(format!("{file:016}.raftlog"));
+        let mut bytes = fs::read(&file).expect("read");
+        bytes[at] = 0xf1;
+        fs::write(&file, bytes).expect("written");
+        let said = expect_exit(4, &["repair", text(&path), "--out", text(&dir.path().join("new"))]);
+        assert!(said.contains(missing), "{said}");
+    }
 }

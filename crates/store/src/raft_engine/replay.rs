@@ -104,7 +104,7 @@ impl Region {
     /// Replaces entries and keys by those of `newer`, the same region in the append queue.
     fn merge_newer(&mut self, mut newer: Region) {
         // A hole in the append queue also cuts off the entries of the rewrite queue.
-        if !newer.doubts.missing.is_empty()
+        if (!newer.doubts.missing.is_empty() || newer.doubts.is_begin_open)
             && let Some((own, later)) = self.slots.bounds().zip(newer.slots.bounds())
             && let Some(before) = later.first().previous().filter(|before| own.last() < *before)
         {
