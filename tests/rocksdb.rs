@@ -608,6 +608,16 @@ fn an_unknown_operation_with_a_valid_checksum_is_unsupported_and_not_damage() {
     }
 }
 
+#[test]
+fn an_entry_whose_value_is_in_a_blob_file_is_unsupported_and_not_damage() {
+    let dir = tempfile::tempdir().expect("directory");
+    let log = unpack(JRAFT, dir.path());
+    // Operation 17 is a reference to a blob file. Its key is the index of an entry.
+    append_batch(&log, &[&[17, 8][..], &1000u64.to_be_bytes(), &[1, b'v']].concat());
+    let said = verified(&log, 15);
+    assert!(said.contains("a value in a blob file"), "{said}");
+}
+
 /// Size of the footer of a table.
 const FOOTER_BYTES: usize = 53;
 

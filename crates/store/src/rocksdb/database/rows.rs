@@ -9,8 +9,7 @@ use crate::rocksdb::database::batch::Kind;
 use crate::rocksdb::database::logs::LoggedRange;
 use crate::rocksdb::database::row::{Found, LostRange, Row, StoredValue, Version};
 use crate::rocksdb::database::table::{Table, TableRows};
-use crate::rocksdb::database::{Database, OpenFamily};
-use raftlog_model::{Code, Fault, FaultKind};
+use crate::rocksdb::database::{Database, OpenFamily, unsupported};
 
 /// Iterates over the live rows of a column family.
 ///
@@ -201,9 +200,7 @@ impl<'d> Rows<'d> {
             Kind::Other(17) => "a value in a blob file".to_owned(),
             Kind::Other(code) => format!("type {code}"),
         };
-        let (what, expected) = ("type of a row", "a value or a deletion".to_owned());
-        let kind = FaultKind::Field { what, expected, found };
-        Some(Err(Fault::new(Code::R121, kind).at(place).into()))
+        Some(Err(unsupported(&place, "type of a row", "a value or a deletion", &found)))
     }
 }
 
