@@ -15,8 +15,8 @@ fn options_with_threads(level: Durability) -> Options {
     Options { level: Some(level), strategy, stepping: Stepping::Thread, ..options() }
 }
 
-/// An entry may stay only in memory for at most two flushes. At level 0 ([`Durability::Mid`]) a
-/// flush does not include a sync, so it must not wait for one.
+/// An entry must reach the file within two flushes: one that may be running, and its own. At level
+/// 0 ([`Durability::Mid`]) a flush does not include a sync, so a flush must not wait for one.
 #[test]
 fn a_slow_sync_does_not_delay_writes() {
     let gated = GatedFs::new(SimFs::new(Profile::StrictPosix));

@@ -12,8 +12,8 @@ use crate::options::PastCache;
 
 /// Number of flushes that are measured each way before one way is chosen.
 const FLUSHES_MEASURED: usize = 16;
-/// If all of the first flushes that bypass the cache are clearly slower than the median cached
-/// flush, the measurement already ends after this number of them.
+/// The measurement ends early if this many flushes have bypassed the cache, and each was clearly
+/// slower than the median cached flush.
 const FLUSHES_MEASURED_MIN: usize = 3;
 /// Number of flushes after which both ways are measured again.
 const MEASURE_AGAIN_AFTER: u32 = 4096;
@@ -32,7 +32,7 @@ pub(super) struct CacheBypass {
 /// One measurement of both ways.
 #[derive(Default)]
 struct Trial {
-    /// Size of the flush with which the measurement began, in pages.
+    /// Size of the flush with which the measurement began, in pages; 0 in the first measurement.
     pages: u64,
     /// Number of the latest flushes that all had a very different size.
     other_sizes: u32,

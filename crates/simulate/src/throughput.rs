@@ -19,7 +19,7 @@ pub const CALLERS: u64 = 8;
 const ROUNDS: u64 = 200;
 /// Time that an operation takes without the disk.
 const OPERATION: Duration = Duration::from_micros(1);
-/// More than all callers write, so that no segment is filled.
+/// Segment size. It exceeds what all callers write together, so the segment never fills up.
 const SEGMENT_BYTES: u64 = 1 << 20;
 
 /// Throughput and latency of the appends.

@@ -28,8 +28,9 @@ fn pack(bytes: &[u8]) -> Vec<u8> {
     [&len.to_le_bytes(), content].concat()
 }
 
-/// Reads a compressed file as if it were not compressed. A damaged block reads as zeros, and a
-/// damaged length ends the file. The checksums inside the segment reveal both.
+/// Reads a compressed file as if it were not compressed. A block that cannot be decompressed reads
+/// as zeros, and an impossible length ends the file. Other damage yields wrong bytes. The checksums
+/// inside the segment reveal all three.
 pub(super) struct Unpacked {
     file: Box<dyn VfsFile>,
     /// Offset of each block in the file, and its length with the [`UNCOMPRESSED`] bit.

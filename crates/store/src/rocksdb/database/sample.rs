@@ -13,7 +13,8 @@ use crate::rocksdb::database::table::{Table, TableRows};
 use crate::window::Source;
 use raftlog_vfs::Fs;
 
-/// Maximum number of rows that are read from each log and table.
+/// Maximum number of rows that are taken from each table and from each record of a log. No further
+/// record is read from a log once it has given this many rows.
 const ROWS_MAX: usize = 64;
 
 #[derive(Debug, Default)]
