@@ -59,8 +59,8 @@ fn large_size() -> u64 {
 }
 
 /// Runs commands that read all of a store. Each must end with one of `exit_codes`, and within the
-/// memory limit. At the level `deep`, all commands run. At other levels, only one runs, chosen by
-/// the length of `case` so that it varies between cases.
+/// memory limit. At the level `deep`, all commands run. At other levels, only one runs. The length
+/// of `case` selects it, so that different cases run different commands.
 fn assert_small_memory(store: &Path, case: &str, exit_codes: &[i32]) {
     let dir = tempfile::tempdir().expect("directory");
     let [target, repaired] = ["target", "repaired"].map(|name| dir.path().join(name));

@@ -621,7 +621,8 @@ fn an_entry_whose_value_is_in_a_blob_file_is_unsupported_and_not_damage() {
 /// Size of the footer of a table.
 const FOOTER_BYTES: usize = 53;
 
-/// Replaces the footer of a table with CRC-32C checksums. `start` follows the type of checksum.
+/// Rewrites the footer of a table, and returns its offset. Its first byte (the checksum type)
+/// stays. `start` is written after it, then zeros and the format `version`.
 fn replace_footer(table: &mut [u8], start: &[u8], version: u8) -> usize {
     let at = table.len() - FOOTER_BYTES;
     table[at + 1..at + 41].fill(0);

@@ -217,8 +217,8 @@ fn next_step(repair: &Repair) -> String {
     advice.to_owned()
 }
 
-/// The `lines` of the first [`GROUPS_SHOWN`] groups, and a line that counts the rest. If the
-/// store has several groups, each line begins with the name of its group.
+/// Calls `lines` for the first [`GROUPS_SHOWN`] groups, and adds a line that counts the others.
+/// If the store has several groups, each line begins with the name of its group.
 fn lines_of_groups<'r>(
     repair: &Repair,
     mut groups: impl Iterator<Item = &'r GroupRepair>,

@@ -258,8 +258,8 @@ fn fields_in_order(message: &[u8]) -> impl Iterator<Item = Result<(u64, Field<'_
     })
 }
 
-/// `bytes` as text. Fails if they may contain the tag of another field. Read as text, the tag of a
-/// length-delimited field is a control character for fields 1 to 3, and a quote for field 4.
+/// Returns `bytes` as text, unless they contain a control character or a quote. Such bytes may be a
+/// nested message instead: the protobuf tags of its fields 1 to 4 look like these characters.
 fn text_without_tag(bytes: &[u8]) -> Result<&str, NoMessage> {
     let text = std::str::from_utf8(bytes).map_err(|_| NoMessage)?;
     let is_plain = !text.chars().any(|one| one.is_control() || one == '"');

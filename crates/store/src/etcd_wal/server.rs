@@ -100,8 +100,8 @@ pub fn reads_snap_files(fs: &dyn Fs, snap: &Path) -> Result<bool, StoreError> {
     Ok(database.is_none_or(|database| refuses(database.release, Trouble::NoSnapFile)))
 }
 
-/// Whether a release through 3.6 wrote a segment. Only these releases encode the type of an entry
-/// even when it is zero.
+/// Whether etcd 3.6 or older wrote a segment. These releases always store the type of an entry;
+/// later ones omit it if it is zero.
 fn is_from_before_3_7(segment: &Segment) -> Result<bool, StoreError> {
     let mut frames = Frames::new(&segment.source, 0);
     while let Ok(frame) = frames.step()? {

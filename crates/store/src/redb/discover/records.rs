@@ -14,8 +14,8 @@ use crate::redb::tables::Table;
 use crate::{Choice, StoreError};
 use raftlog_model::{Code, GroupId, StableMap};
 
-/// Maximum number of record tables without a common name pattern. No program has this many. The
-/// limit bounds the search, which compares every further table with each of them.
+/// Maximum number of record tables without a common name pattern. No program has this many. Each
+/// new table is compared with all earlier ones, so without a limit the time would be quadratic.
 const RECORDS_MAX: usize = 100;
 
 /// Whether one of the stable keys is a record that every node has, such as a vote or a hard state.
