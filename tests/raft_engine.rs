@@ -141,14 +141,18 @@ fn a_data_directory_of_tikv_is_recognised() {
     assert!(expect_exit(15, &["verify", text(&path)]).contains("encrypted"));
 }
 
+/// Begins a raft-engine store at `path`.
+fn new_store(path: &Path) -> Box<dyn raftlog::store::LogSink> {
+    let replace_partial = false;
+    let target = Target::check(Arc::new(OsFs), path, replace_partial).expect("a target");
+    create_sink(Format::RaftEngine, target, &SinkOptions::default()).expect("created")
+}
+
 #[test]
 fn a_store_of_many_regions_is_read_with_little_memory() {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("raft-engine");
-    let replace_partial = false;
-    let target = Target::check(Arc::new(OsFs), &path, replace_partial).expect("a target");
-    let options = SinkOptions::default();
-    let mut sink = create_sink(Format::RaftEngine, target, &options).expect("created");
+    let mut sink = new_store(&path);
     let regions: u64 = ci_or_deep(1_000, 10_000);
     let mut groups: Vec<GroupId> =
         (1..=regions).map(|number| GroupId::named(&number.to_string())).collect();
@@ -411,10 +415,7 @@ fn inspect_region(peers: &[(u64, u64)], vote: u64, changes: &[&[(u64, u64)]]) ->
 
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("raft-engine");
-    let replace_partial = false;
-    let target = Target::check(Arc::new(OsFs), &path, replace_partial).expect("a target");
-    let options = SinkOptions::default();
-    let mut sink = create_sink(Format::RaftEngine, target, &options).expect("created");
+    let mut sink = new_store(&path);
     sink.begin_group(&GroupId::named("2"), &state).expect("begun");
     sink.append(&entries).expect("written");
     sink.seal().expect("sealed").publish().expect("published");
