@@ -28,6 +28,21 @@ impl FaultsOfCode {
     fn errors(&self) -> u64 {
         self.counts[Severity::Error as usize]
     }
+
+    /// Keeps `fault` if there is room. Otherwise it replaces the newest fault of a lower severity,
+    /// so that harmless faults cannot hide an error.
+    fn keep(&mut self, fault: Fault) {
+        if self.kept.len() == Findings::KEPT_PER_CODE {
+            // Usually all faults of a code have the same severity, and no search is needed.
+            if self.counts.iter().take(fault.severity as usize).all(|count| *count == 0) {
+                return;
+            }
+            let lesser = self.kept.iter().rposition(|kept| kept.severity < fault.severity);
+            let Some(lesser) = lesser else { return };
+            self.kept.remove(lesser);
+        }
+        self.kept.push(fault);
+    }
 }
 
 impl Findings {
@@ -38,9 +53,7 @@ impl Findings {
     pub fn add(&mut self, fault: Fault) {
         let faults = self.by_code.entry(fault.code).or_default();
         faults.counts[fault.severity as usize] += 1;
-        if faults.kept.len() < Self::KEPT_PER_CODE {
-            faults.kept.push(fault);
-        }
+        faults.keep(fault);
     }
 
     /// Fills in a missing group, index or term from `fault`, in all kept faults with the same code
@@ -115,8 +128,7 @@ impl Findings {
         for (code, theirs) in other.by_code {
             let ours = self.by_code.entry(code).or_default();
             ours.counts.iter_mut().zip(theirs.counts).for_each(|(ours, more)| *ours += more);
-            let room = Self::KEPT_PER_CODE - ours.kept.len();
-            ours.kept.extend(theirs.kept.into_iter().take(room));
+            theirs.kept.into_iter().for_each(|fault| ours.keep(fault));
         }
     }
 
@@ -201,6 +213,22 @@ mod tests {
         assert_eq!(findings.count(Code::R122), 1_500);
         assert_eq!(findings.worst(), Some(Severity::Error));
         assert_eq!(findings.into_sorted().len(), 1_001);
+    }
+
+    #[test]
+    fn an_error_is_kept_even_after_a_thousand_infos_of_its_code() {
+        let info = || fault(Code::R101).as_severity(Severity::Info);
+        let mut added = Findings::default();
+        added.extend((0..1_500).map(|_| info()));
+        let mut merged = added.clone();
+        added.extend([fault(Code::R101), info()]);
+        let mut other = Findings::default();
+        other.add(fault(Code::R101));
+        merged.merge(other);
+        for findings in [added, merged] {
+            assert_eq!(findings.kept().count(), Findings::KEPT_PER_CODE);
+            assert_eq!(findings.without_infos().kept().count(), 1);
+        }
     }
 
     #[test]
