@@ -127,7 +127,7 @@ impl Members {
 
 /// Whether a member is a peer of a region of TiKV. Its address then names a store, and its id is
 /// decimal.
-pub(super) fn is_tikv_peer(server: &Server) -> bool {
+pub(crate) fn is_tikv_peer(server: &Server) -> bool {
     server.address.starts_with("store ")
 }
 

@@ -22,6 +22,7 @@ pub use cluster::{Cluster, Hindrance};
 pub use identity::{Evidence, Identity};
 pub use log::Log;
 pub use membership::Membership;
+pub(crate) use membership::is_tikv_peer;
 pub(crate) use reader::{EntryVisitor, Reader, check_snapshots};
 
 /// A group in an error message: `group "a"` or `unnamed group`.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::inspect::{GroupView, Overview, SizeBucket, Stats, TimesView, UtcTime};
 use crate::model::{Findings, Server, VoteView};
+use crate::node::is_tikv_peer;
 use crate::report::stream::shown_time;
 use crate::report::table::{Grid, bar, labelled};
 use crate::report::{Paint, Source, findings, words};
@@ -257,9 +258,13 @@ fn hard_state(group: &GroupView) -> String {
 /// Whether ids of members are shown in hexadecimal digits, as etcd does.
 fn has_hex_ids(group: &GroupView) -> bool {
     let vote = group.hard_state.vote.as_ref().and_then(VoteView::number);
-    let is_voted_for = |id: &str| vote.is_some_and(|vote| format!("{vote:x}") == id);
-    let mut servers = group.membership.iter().flat_map(|membership| &membership.servers);
-    group.is_from_etcd() || servers.any(|server| is_voted_for(&server.id))
+    let servers = group.membership.as_ref().map_or(&[][..], |membership| &membership.servers);
+    group.is_from_etcd() || vote.is_some_and(|vote| is_hex_id_of_member(vote, servers))
+}
+
+/// Whether `id`, written in hexadecimal, names one of `servers`. TiKV's ids are always decimal.
+fn is_hex_id_of_member(id: u64, servers: &[Server]) -> bool {
+    !servers.iter().any(is_tikv_peer) && servers.iter().any(|server| server.id == format!("{id:x}"))
 }
 
 fn group_table(groups: &[GroupView], paint: Paint) -> String {
@@ -434,4 +439,21 @@ fn term_table(stats: &Stats, paint: Paint) -> String {
         ]);
     }
     if grid.is_empty() { String::new() } else { grid.render(paint, "") }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::Suffrage;
+
+    #[test]
+    fn a_tikv_vote_is_decimal_even_if_its_hex_digits_name_another_peer() {
+        let server = |id: &str, address: &str| Server {
+            id: id.to_owned(),
+            address: address.to_owned(),
+            suffrage: Suffrage::Voter,
+        };
+        assert!(!is_hex_id_of_member(16, &[server("10", "store 1"), server("16", "store 2")]));
+        assert!(is_hex_id_of_member(16, &[server("10", "localhost:7080")]));
+    }
 }
