@@ -2,13 +2,14 @@
 //! in `docs/codes.md`.
 
 use crate::model::Code;
-use crate::report::table::labelled;
+use crate::report::table::{labelled, wrap};
 use crate::report::{Exit, Paint};
 use crate::simulate::Check;
 
 pub(crate) use crate::migrate::LossName;
 
-/// The source of the texts: a heading for each topic, and a line for each part of its explanation.
+/// The source of the texts. Each topic has a heading and three bullets: cause, risk and remedy.
+/// The cause and the remedy may end in a nested list.
 const PAGE: &str = include_str!("../../docs/codes.md");
 
 /// Cause, risk and remedy.
@@ -16,7 +17,7 @@ const PAGE: &str = include_str!("../../docs/codes.md");
 pub struct Explanation {
     /// Why it happens.
     pub cause: &'static str,
-    /// What may follow from it.
+    /// What can go wrong because of it.
     pub risk: &'static str,
     /// What to do about it.
     pub remedy: &'static str,
@@ -82,12 +83,13 @@ impl Topic {
         };
         let section = PAGE.split("\n### ").find(is_own).unwrap_or_default();
         let part = |label: &str| {
-            section.lines().find_map(|line| line.strip_prefix(label)).unwrap_or_default()
+            let mut parts = section.split("\n- ").flat_map(|part| part.split("\n\n"));
+            parts.find_map(|part| part.strip_prefix(label)).unwrap_or_default().trim_end()
         };
         Explanation {
-            cause: part("- **Cause:** "),
-            risk: part("- **Risk:** "),
-            remedy: part("- **Remedy:** "),
+            cause: part("**Cause:** "),
+            risk: part("**Risk:** "),
+            remedy: part("**Remedy:** "),
         }
     }
 
@@ -104,17 +106,27 @@ impl Topic {
             Topic::Check(check) => format!("{}: {}   (simulate)", check.word(), check.title()),
         };
         let mut text = format!("{}  {about}\n", paint.strong(self.name()));
-        let mut plain = Paint::PLAIN;
-        plain.width = Some(paint.width.unwrap_or(COLUMNS).min(COLUMNS));
+        let width = paint.width.unwrap_or(COLUMNS).min(COLUMNS);
+        let text_width = width.saturating_sub("  remedy  ".len()).max(20);
         let Explanation { cause, risk, remedy } = self.explanation();
         for (label, words) in [("  cause", cause), ("  risk", risk), ("  remedy", remedy)] {
-            text.push_str(&labelled(plain, label, "  remedy".len(), words));
+            let wrapped = wrap_with_list(words, text_width);
+            text.push_str(&labelled(Paint::PLAIN, label, "  remedy".len(), &wrapped));
         }
         text
     }
 }
 
-/// What may follow from a finding of rule `code`, one or two sentences.
+/// Wraps a paragraph and the nested list after it. The lines of a list item are indented.
+fn wrap_with_list(words: &str, width: usize) -> String {
+    let wrap_line = |line: &str| match line.strip_prefix("  - ") {
+        Some(item) => format!("- {}", wrap(item, Some(width - "- ".len())).join("\n  ")),
+        None => wrap(line, Some(width)).join("\n"),
+    };
+    words.lines().map(wrap_line).collect::<Vec<_>>().join("\n")
+}
+
+/// The risk that a finding of rule `code` poses, as one paragraph.
 pub fn risk(code: Code) -> &'static str {
     Topic::Rule(code).explanation().risk
 }
@@ -160,6 +172,7 @@ mod tests {
         assert_eq!(headings, wanted, "headings of docs/codes.md");
         for topic in Topic::all() {
             let Explanation { cause, risk, remedy } = topic.explanation();
+            assert!(!risk.contains('\n'), "error messages print the risk as one line: {risk}");
             for words in [cause, risk, remedy] {
                 assert!(
                     words.len() > 4 && words.ends_with('.'),
@@ -168,6 +181,14 @@ mod tests {
                 );
             }
         }
+    }
+
+    #[test]
+    fn a_list_is_printed_item_by_item_with_a_hanging_indent() {
+        let wrapped = wrap_with_list("Two cases:\n  - one two three\n  - four", 10);
+        assert_eq!(wrapped, "Two cases:\n- one two\n  three\n- four");
+        let text = Topic::Rule(Code::R110).text(Paint::PLAIN);
+        assert_eq!(text.matches("\n          - ").count(), 5, "{text}");
     }
 
     #[test]
