@@ -1,6 +1,5 @@
-//! The locks of the engine. Usually they are those of the standard library. If `cfg(shuttle)` is
-//! set, they are those of Shuttle, which runs threads in many different orders
-//! (`tests/interleavings/`).
+//! The engine's locks. They normally come from the standard library. Under `cfg(shuttle)` they come
+//! from Shuttle, which tries many thread interleavings (see `tests/interleavings/`).
 
 use std::sync::PoisonError;
 

@@ -13,37 +13,38 @@ use crate::policy::Ack;
 use crate::state::{Failure, Watcher};
 use crate::watermarks::OpNo;
 
-/// A batch that was accepted, as one operation of the log. Dropping the ticket does not cancel the
-/// batch. If the batch fails and the ticket is dropped without having reported that, the next
-/// [`FastLog::sync`](crate::FastLog::sync) or `close` returns the error, whichever thread
-/// calls it.
+/// A handle to an accepted batch. Each batch is one operation of the log.
 ///
-/// [`Ticket::wait`] waits for the acknowledgement. The other functions wait until the batch is
-/// accepted, written or durable, as their argument `mark` says: [`Ticket::wait_for`] blocks,
-/// [`Ticket::wait_until`] blocks until a deadline, [`Ticket::when`] calls a callback, and
-/// [`Ticket::reaching`] returns a future, which works with every executor.
+/// Dropping the ticket does not cancel the batch. If the batch fails and the ticket is dropped
+/// before it has reported the error, the next [`FastLog::sync`](crate::FastLog::sync) or `close` on
+/// any thread returns that error.
+///
+/// [`Ticket::wait`] waits for the acknowledgement. The other ways to wait take a `mark`, the stage
+/// to wait for (accepted, written or durable): [`Ticket::wait_for`] blocks, [`Ticket::wait_until`]
+/// blocks until a deadline, [`Ticket::when`] calls a callback, and [`Ticket::reaching`] returns a
+/// future that works with any executor.
 pub struct Ticket {
     pub(super) core: Arc<Core>,
     pub(super) op: OpNo,
     pub(super) ack: Ack,
     pub(super) failure: Arc<Failure>,
-    /// Whether the ticket has returned the error of its batch, or has a callback that gets it.
+    /// Whether the ticket has returned the batch's error, or has a callback that will receive it.
     pub(super) reports_error: AtomicBool,
 }
 
 impl Ticket {
-    /// The number of the operation, in the order of acceptance.
+    /// The operation number. Operations are numbered in the order in which they are accepted.
     pub fn op(&self) -> OpNo {
         self.op
     }
 
-    /// What its acknowledgement waits for.
+    /// The stage at which the batch is acknowledged.
     pub fn ack(&self) -> Ack {
         self.ack
     }
 
-    /// Whether it is acknowledged, or why it failed; `None` until that is known. With
-    /// [`Ack::Accepted`] it was already acknowledged, so the result is always `Some(Ok(()))`.
+    /// `Ok` if the batch is acknowledged, its error if it failed, or `None` while it is pending.
+    /// With [`Ack::Accepted`] it is already acknowledged, so the result is always `Some(Ok(()))`.
     pub fn outcome(&self) -> Option<Result<(), Error>> {
         if self.ack == Ack::Accepted {
             return Some(Ok(()));
@@ -51,7 +52,7 @@ impl Ticket {
         self.report(self.core.outcome(self.op, self.ack, &self.failure))
     }
 
-    /// Waits for the acknowledgement. The first thread that waits flushes for all.
+    /// Waits for the acknowledgement. The first thread to wait flushes on behalf of all waiters.
     ///
     /// # Errors
     /// As [`FastLog::write`](crate::FastLog::write).
@@ -62,7 +63,7 @@ impl Ticket {
         }
     }
 
-    /// Waits until the operation has reached `mark`, no matter what its acknowledgement waits for.
+    /// Waits until the operation has reached `mark`, regardless of when it is acknowledged.
     ///
     /// # Errors
     /// As [`Ticket::wait`].
@@ -71,7 +72,7 @@ impl Ticket {
             .unwrap_or(Err(Error::Closed))
     }
 
-    /// Like [`Ticket::wait_for`], but returns `None` when [`FastLog::now`](crate::FastLog::now)
+    /// Like [`Ticket::wait_for`], but returns `None` if [`FastLog::now`](crate::FastLog::now)
     /// reaches `deadline` first.
     ///
     /// # Errors
@@ -87,9 +88,9 @@ impl Ticket {
         result
     }
 
-    /// Calls `callback` once the operation has reached `mark` or has failed: at once, or later in a
-    /// thread of the log or in one that waits. The callback should be short and must not panic. It
-    /// may use the log.
+    /// Calls `callback` once the operation has reached `mark` or has failed. The callback runs
+    /// immediately, or later on a background thread or a waiting thread. It should be short and
+    /// must not panic. It may use the log.
     pub fn when(&self, mark: Ack, callback: impl FnOnce(Result<(), Error>) + Send + 'static) {
         let (op, failure) = (self.op, Arc::clone(&self.failure));
         self.reports_error.fetch_or(mark > Ack::Accepted, Ordering::Relaxed);
@@ -120,7 +121,7 @@ impl Ticket {
 
 impl Drop for Ticket {
     fn drop(&mut self) {
-        // A thread of the log must write the batch now, because no caller will wait for it. With
+        // A background thread must write the batch now, because no caller will wait for it. With
         // `Ack::Accepted`, `submit` already woke that thread.
         if self.ack != Ack::Accepted {
             self.core.abandon(self.op, &self.failure, *self.reports_error.get_mut());
@@ -138,7 +139,7 @@ struct Reached {
 /// executor can poll it.
 pub struct Reaching {
     shared: Arc<Mutex<Reached>>,
-    /// Passes the error on to the log if the future is dropped before it has returned it.
+    /// Hands the batch's error to the log if the future is dropped without having returned it.
     ticket: Ticket,
 }
 

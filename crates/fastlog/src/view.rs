@@ -23,22 +23,23 @@ use raftlog_model::{
 };
 use raftlog_vfs::{Held, LockMode, OpenMode, Vfs};
 
-/// Maximum number of faults that are collected. After that, reading stops.
+/// Reading stops after this many faults.
 const FAULTS_MAX: usize = 10_000;
-/// Maximum number of attempts to read a store that a writer purges at the same time.
+/// Maximum number of attempts to read a store while a writer is purging it.
 const ATTEMPTS_MAX: usize = 4;
 
-/// A store that is only read. Unless it was opened live, it keeps writers from opening the store.
+/// A read-only view of a store. It locks out writers, unless it was opened live.
 pub struct LogView {
     pub(super) files: Arc<Files>,
     pub(super) tables: Arc<Tables>,
     pub(super) uid: LogUid,
     pub(super) segments: Vec<SegmentNo>,
-    /// Segments that were created in advance; they are empty.
+    /// Empty segment files that were created in advance.
     spares: Vec<SegmentNo>,
     pub(super) oldest: SegmentNo,
     /// Where the frames of each segment end.
     pub(super) ends: BTreeMap<SegmentNo, u64>,
+    /// The contents of the anchor, the small file that lists the segments in use.
     pub(super) slots: Option<AnchorSlots>,
     pub(super) head: Head,
     faults: Vec<Fault>,
@@ -47,30 +48,29 @@ pub struct LogView {
     _lock: Option<Box<dyn Held>>,
 }
 
-/// Sizes and numbers of the data that was checked.
+/// Statistics about the data that was checked.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
     /// Segments that are part of the log.
     pub segments: u64,
-    /// Segments that were created in advance by a writer that did not close the store; they are
-    /// empty.
+    /// Empty preallocated segments, left behind by a writer that did not close the store.
     pub spares: u64,
     /// Valid frames.
     pub frames: u64,
-    /// Bytes of those frames.
+    /// Total size of the valid frames.
     pub frame_bytes: u64,
     /// Size of all files that belong to the store, in bytes.
     pub file_bytes: u64,
 }
 
 impl LogView {
-    /// Reads and checks everything in the directory. Memory grows with the number of groups and of
-    /// records of entries (about 20 bytes each), not with the size of entries.
+    /// Reads and checks everything in the directory. Memory use grows with the number of groups and
+    /// of entry records (about 20 bytes each), not with the size of the entries.
     ///
     /// # Errors
     /// `NotFound` when no file there belongs to a FastLog store, `Locked` when a writer uses the
     /// store, `Unsupported` when a newer version wrote it, `Io` when it cannot be read. Damage is
-    /// no error.
+    /// not an error: see [`LogView::faults`].
     pub fn open(vfs: Arc<dyn Vfs>, dir: &Path) -> Result<LogView, Error> {
         LogView::open_watched(vfs, dir, &mut |_, _| ControlFlow::Continue(()))
     }
@@ -86,7 +86,7 @@ impl LogView {
     }
 
     /// Like [`LogView::open_watched`], but every frame in `places` is treated as a complete batch.
-    /// So a repair keeps the other frames of a batch that has lost some.
+    /// This lets a repair keep the surviving frames of a damaged batch.
     #[doc(hidden)]
     pub fn open_split(
         vfs: Arc<dyn Vfs>,
@@ -100,8 +100,8 @@ impl LogView {
         LogView::read_once(files, (live, with_archive), watch)
     }
 
-    /// Like [`LogView::open_watched`], but a writer may use the store at the same time. What it
-    /// writes meanwhile may be visible or not, and an unfinished write may look like a torn tail.
+    /// Like [`LogView::open_watched`], but a writer may use the store at the same time. Concurrent
+    /// writes may or may not be visible, and an unfinished write may look like a torn tail.
     pub fn open_live(
         vfs: Arc<dyn Vfs>,
         dir: &Path,
@@ -115,26 +115,26 @@ impl LogView {
     /// log together with its [`ArchiveDir`](crate::ArchiveDir), if it has one. The view then also
     /// shows the entries that were compacted.
     ///
-    /// Everything that is wrong with the archive is a warning among the faults. If the archive is
-    /// damaged, the view only has the log itself.
+    /// Faults in the archive are reported as warnings. If the archive is damaged, the view shows
+    /// only the log itself.
     pub fn open_with_archive(
         vfs: Arc<dyn Vfs>,
         dir: &Path,
         live: bool,
         watch: &mut OpeningWatch<'_>,
     ) -> Result<LogView, Error> {
-        let whole = LogView::read(&vfs, dir, (live, true), watch)?;
+        let combined = LogView::read(&vfs, dir, (live, true), watch)?;
         let mut damage = Vec::new();
-        for fault in whole.faults.iter().filter(|fault| fault.severity == Severity::Error) {
+        for fault in combined.faults.iter().filter(|fault| fault.severity == Severity::Error) {
             let file = fault.place.as_ref().map(|place| &*place.file);
-            if whole.files.archived.values().any(|archived| Some(archived.as_path()) == file) {
+            if combined.files.archived.values().any(|archived| Some(archived.as_path()) == file) {
                 damage.push(fault.clone().as_severity(Severity::Warning));
             }
         }
         if damage.is_empty() {
-            return Ok(whole);
+            return Ok(combined);
         }
-        drop(whole);
+        drop(combined);
         let mut log = LogView::read(&vfs, dir, (live, false), watch)?;
         let found = "the archive is damaged, so only the log itself is read".to_owned();
         let fault = Fault::new(Code::R116, FaultKind::Note { found });
@@ -184,7 +184,7 @@ impl LogView {
             },
             _ => None,
         };
-        // The anchor is read after locking, because a writer may have changed it until then.
+        // Read the anchor only after locking, because until then a writer can still change it.
         let slots = anchor.map(AnchorSlots::read).transpose()?;
         let mut segments = files.segments()?;
         let mut faults = Vec::new();
@@ -248,7 +248,7 @@ impl LogView {
         self.slots.as_ref()?.newest()
     }
 
-    /// All faults in the order of the log. A torn tail is R114.
+    /// All faults, in log order. A torn tail has the code R114.
     pub fn faults(&self) -> &[Fault] {
         &self.faults
     }
@@ -258,12 +258,12 @@ impl LogView {
         self.torn.as_ref()
     }
 
-    /// Sizes and numbers of the data that was checked.
+    /// Statistics about the data that was checked.
     pub fn counts(&self) -> Counts {
         self.counts
     }
 
-    /// Sequence of the last frame of the log; 0 if there is none.
+    /// Sequence number of the log's last frame; 0 if there is none.
     pub fn last(&self) -> Sequence {
         Sequence(self.head.next.0.saturating_sub(1))
     }
@@ -278,7 +278,7 @@ impl LogView {
         anchor.into_iter().chain(segments).collect()
     }
 
-    /// Whether something is damaged, apart from a tail that no sync point covers.
+    /// Whether the store is damaged. A torn tail does not count, as it may never have been synced.
     pub(super) fn is_damaged(&self) -> bool {
         // Damage that a crash cannot explain, or missing files.
         let is_damage = |fault: &Fault| matches!(fault.code, Code::R115 | Code::R116);
@@ -290,7 +290,7 @@ impl LogView {
         self.tables.names.keys().cloned().collect()
     }
 
-    /// Everything of a group except its entries; `None` when there is no such group.
+    /// Everything that a group stores except its entries; `None` if there is no such group.
     pub fn state(&self, group: &GroupId) -> Option<LogState> {
         let number = self.tables.names.get(group)?;
         let (mut state, stable) = self.tables.group(*number)?.state();
@@ -298,8 +298,7 @@ impl LogView {
         Some(state)
     }
 
-    /// The entries of a group that were compacted, and are only here because the view was opened
-    /// with the archive.
+    /// The range of a group's compacted entries that the view can still read from the archive.
     pub fn history(&self, group: &GroupId) -> Option<IndexRange> {
         let group = self.tables.group(*self.tables.names.get(group)?)?;
         IndexRange::new(group.bounds?.first(), group.history_end?)
@@ -316,7 +315,7 @@ impl LogView {
         std::iter::from_fn(move || reader.as_mut()?.next_entry())
     }
 
-    /// Like [`LogView::entries`], but without contents.
+    /// Like [`LogView::entries`], but without the entries' data.
     pub fn heads(
         &self,
         group: &GroupId,
@@ -356,7 +355,8 @@ impl Lookup for Tables {
     }
 }
 
-/// Log uid, oldest and newest segment: from the anchor, or guessed from the headers.
+/// Returns the log's uid and its oldest and newest segment. They come from the anchor or, without a
+/// valid anchor, are inferred from the segment files.
 fn identify_log(
     files: &Files,
     slots: Option<&AnchorSlots>,
@@ -415,8 +415,8 @@ fn read_past_damage(
             }
             Err(error) => return Err(error),
         };
-        // The first search has already read everything after this place. If it has found that the
-        // log continues there, this is damage, and nothing is searched again.
+        // The first search already read the rest of the log. If it showed that the log continues
+        // past this stop, the stop is damage and there is no need to search again.
         let is_known_damage = searched
             && stop.place.is_some()
             && (walk.head.next <= walk.sync_point || walk.lost_header(&stop, newest)?.is_some());

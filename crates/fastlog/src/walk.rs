@@ -17,14 +17,14 @@ use crate::segment::{Files, FramePlace, SYNC_SLOT_OFFSETS};
 use crate::tables::Tables;
 use raftlog_model::{Code, Fault, FaultKind, Severity};
 
-/// Called from time to time with the number of bytes read and the total number of bytes. `Break`
-/// stops the reading with [`Error::Stopped`].
+/// A progress callback, called periodically with the bytes read so far and the total. Returning
+/// `Break` aborts the read with [`Error::Stopped`].
 pub type OpeningWatch<'w> = dyn FnMut(u64, u64) -> ControlFlow<()> + 'w;
 
-/// The head of the chain of frames: the values that the next frame must contain.
+/// The head of the frame chain: the values that the next frame must contain.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Head {
-    /// Sequence of the next frame.
+    /// Sequence number of the next frame.
     pub(super) next: Sequence,
     /// Checksum of the last frame.
     pub(super) previous: Masked,
@@ -36,12 +36,12 @@ impl Head {
         Head { next: header.first, previous: header.previous }
     }
 
-    /// Sequence of the last frame; 0 without any.
+    /// Sequence number of the last frame; 0 if there is none.
     pub(super) fn last(&self) -> Sequence {
         Sequence(self.next.0.saturating_sub(1))
     }
 
-    /// Whether `frame` is the next frame, if `frames` frames of its batch were already read.
+    /// Whether `frame` is the next frame, given that `frames` frames of its batch were read.
     pub(super) fn fits(&self, frame: &Frame, frames: u16) -> bool {
         let part_fits = match frame.kind {
             FrameType::Filler => frames == 0,
@@ -51,7 +51,7 @@ impl Head {
     }
 }
 
-/// A position between two batches, and the head there.
+/// A position between two batches, and the chain head at that position.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Point {
     pub(super) place: FramePlace,
@@ -61,11 +61,11 @@ pub(super) struct Point {
 /// A segment that the walk has entered.
 #[derive(Clone, Debug)]
 pub(super) struct WalkedSegment {
-    /// Its header; `None` if it is damaged.
+    /// `None` if the header is damaged.
     pub(super) header: Option<SegmentHeader>,
-    /// Offset of the end of its last complete batch, in bytes.
+    /// Byte offset at which the last complete batch ends.
     pub(super) end: u64,
-    /// Highest counter of its sync slots.
+    /// The highest counter in the segment's sync slots, the sectors that record sync points.
     pub(super) sync_counter: u64,
 }
 
@@ -87,30 +87,32 @@ pub(super) struct Walk<'f> {
     pub(super) oldest: SegmentNo,
     pub(super) tables: Tables,
     pub(super) head: Head,
+    /// The highest sync point found so far. All frames up to this one are known to be durable.
     pub(super) sync_point: Sequence,
     pub(super) walked: BTreeMap<SegmentNo, WalkedSegment>,
-    /// Segments that exist and are not read yet.
+    /// Segments that exist but have not been read yet.
     pub(super) unread: Vec<SegmentNo>,
     pub(super) frame_bytes: u64,
     pub(super) frames: u64,
     pub(super) slot_faults: Vec<Fault>,
-    /// Sequence and place of the first frame of every segment, and of some later frames.
+    /// Sequence number and location of the first frame of every segment, and of some later frames.
     pub(super) known_frames: Vec<(Sequence, FramePlace)>,
-    /// Caches, for some segments, the offset after the last byte that is not zero.
+    /// Caches, for some segments, the offset after the last nonzero byte.
     pub(super) data_ends: BTreeMap<SegmentNo, u64>,
-    /// Whether the next [`Walk::run`] continues inside a segment, and not at the beginning of one.
+    /// Whether the next [`Walk::run`] resumes in the middle of a segment.
     pub(super) resumes: bool,
     /// After a stop, the walk searches for valid frames. This is how many more bytes these searches
     /// may checksum without finding a frame; `None` before the first search.
     pub(super) search_budget: Option<u64>,
-    /// Sections of later segments that threads have already read.
+    /// Sections of later segments that the read-ahead threads have already read.
     pub(super) read_ahead: ReadAhead,
     /// The progress callback, and the total number of bytes.
     pub(super) watch: Option<(&'f mut OpeningWatch<'f>, u64)>,
 }
 
 impl<'f> Walk<'f> {
-    /// Begins with the first of `segments` that is still needed. `slots` are those of the anchor.
+    /// Starts at the first of `segments` that is still needed. `slots` holds the contents of the
+    /// anchor, the file that lists the segments in use.
     pub(super) fn new(
         files: &'f Files,
         uid: LogUid,
@@ -186,8 +188,8 @@ impl<'f> Walk<'f> {
         Ok(())
     }
 
-    /// Reads the sync slots of a segment, and raises the sync point to the highest one in them.
-    /// Returns their highest counter.
+    /// Reads a segment's sync slots, and raises `sync_point` to the highest sync point they record.
+    /// Returns the highest slot counter.
     pub(super) fn read_sync_slots(&mut self, number: SegmentNo) -> Result<u64, Error> {
         let (file, mut counter) = (self.files.segment(number)?, 0);
         for (slot, offset) in file.sync_slots()?.into_iter().zip(SYNC_SLOT_OFFSETS) {
@@ -210,7 +212,7 @@ impl<'f> Walk<'f> {
             let fault = Fault::new(Code::R116, kind).at(file.place(offset, SECTOR_BYTES as u64));
             // This is only a warning, because the other slot and the frames also have sync points.
             let fault = fault.as_severity(Severity::Warning);
-            // Slots after damage are read twice.
+            // The slots of segments that follow damage are read twice.
             if !self.slot_faults.contains(&fault) {
                 self.slot_faults.push(fault);
             }
@@ -259,7 +261,7 @@ impl<'f> Walk<'f> {
     }
 
     /// Reads the batches of the current segment. Returns what was found instead of the next frame,
-    /// and whether an incomplete batch comes before that.
+    /// and whether the last batch is incomplete.
     fn walk_batches(&mut self) -> Result<(FaultKind, bool), Error> {
         let number = self.walked.keys().next_back().copied().unwrap_or(self.oldest);
         self.read_ahead.skip_before(number);

@@ -1,9 +1,9 @@
-//! The progress of operations, for the whole log and for each group.
+//! Watermarks, which track how far operations have progressed in the whole log and in each group.
 
 use crate::policy::Ack;
 
-/// Number of an operation in the order of acceptance. It starts at 1 each time the log is opened; 0
-/// means none.
+/// An operation number. Operations are numbered in the order in which they are accepted, starting
+/// at 1 each time the log is opened; 0 means none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct OpNo(pub u64);
 
@@ -11,7 +11,7 @@ pub struct OpNo(pub u64);
 /// have failed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Watermarks {
-    /// The last operation whose position in the order is fixed.
+    /// The last operation that was accepted, which fixes its position in the log.
     pub accepted: OpNo,
     /// The last operation that was written to a file.
     pub written: OpNo,
@@ -30,14 +30,14 @@ impl Watermarks {
     }
 }
 
-/// The few operation numbers of one group from which its watermarks follow.
+/// The few operation numbers that are needed to compute one group's watermarks.
 #[derive(Clone, Debug, Default)]
 pub(super) struct GroupOps(Vec<OpNo>);
 
 impl GroupOps {
-    /// Adds the newest operation. `watermarks` are those that the log has now and those that a
-    /// running flush or sync will reach. Later watermarks are never below `op`. So of the group's
-    /// operations between two of `watermarks`, only the last is needed.
+    /// Adds the newest operation. `watermarks` holds the log's current watermarks and the targets
+    /// of any running flush or sync. Every later watermark is at least `op`, so between two
+    /// adjacent `watermarks` only the group's last operation needs to be kept.
     pub(super) fn push(&mut self, op: OpNo, watermarks: &[OpNo]) {
         self.0.push(op);
         self.0.dedup_by(|next, at| {

@@ -18,25 +18,25 @@ use crate::walk::{Head, Point};
 use crate::{Error, PastCache};
 use raftlog_model::IoError;
 
-/// Maximum number of zeros in one write call. The page cache keeps the bytes of one call as one
-/// unit, and later small writes into a larger unit are slower.
+/// Maximum number of zeros in one write call. The page cache stores the bytes of one call as one
+/// unit, and the larger the unit, the slower later small writes into it become.
 const ZEROS_BYTES: u64 = 64 << 10;
 static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
 /// If no sync follows, a write that extends the file is padded with zeros to a multiple of this.
 const PADDING_BYTES: u64 = 32 << 10;
-/// Files are filled with zeros in advance as long as flushes are not larger than this on average.
+/// Files are zero-filled in advance as long as the average flush is at most this large.
 /// Zeros would only delay larger flushes, because the disk would write everything twice.
 const SMALL_FLUSH_BYTES_MAX: u64 = 128 << 10;
-/// If a sync follows, a large batch is written in pieces of this size. The disk already writes one
-/// piece while the next one is copied into the page cache, so the sync is shorter.
+/// If a sync follows, a large batch is written in pieces of this size. The disk can then write one
+/// piece while the next is copied into the page cache, which shortens the sync.
 const WRITE_OUT_BYTES: usize = 1 << 20;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct WriterOptions {
     pub(super) segment_bytes: u64,
-    /// How far a segment is filled with zeros after its last frame.
+    /// How many bytes past its last frame a segment is zero-filled.
     pub(super) fill_step: u64,
-    /// Whether segments are created in advance, as spares.
+    /// Whether segment files are created in advance. Such a file is called a spare.
     pub(super) spares: bool,
     /// Maximum number of full segments that may wait for a sync. Each of them is an open file.
     pub(super) unsynced_max: usize,
@@ -44,17 +44,16 @@ pub(super) struct WriterOptions {
     pub(super) syncing: Syncing,
 }
 
-/// What is synced when a new segment begins.
+/// What is synced when a new segment begins. This depends on the durability level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Syncing {
-    /// Level 1: the full segment, and the new one with its name.
+    /// Level 1: the full segment, the new segment and its directory entry.
     Always,
     /// Level 0: nothing; the next sync does it all.
     Later,
-    /// Level -1: the new segment with its name; the full one waits until a caller requests a sync.
+    /// Level -1: the new segment and its directory entry. The full segment is synced on request.
     OnRequest,
-    /// Nothing until [`Writer::seal`]. This is for the bulk writer, whose log nobody uses before
-    /// that.
+    /// Nothing until [`Writer::seal`]. For the bulk writer, whose log is not used until then.
     AtTheEnd,
 }
 
@@ -83,13 +82,13 @@ pub(super) struct Writer {
     head: Head,
     /// Whether a spare was requested since the active segment was begun.
     has_requested_spare: bool,
-    /// Whether a durable anchor says that the log is not closed.
+    /// Whether the anchor durably records that the log is not closed.
     dirty: bool,
     /// The oldest segment whose file may still exist. It is below the anchor's oldest segment if a
     /// purge could not remove a file.
     pub(super) oldest_file: SegmentNo,
     bypass: CacheBypass,
-    /// Moving average of the size of flushes.
+    /// Moving average of the flush size.
     average_bytes: u64,
 }
 
@@ -129,8 +128,8 @@ impl Writer {
         Point { place, head: self.head }
     }
 
-    /// Writes batches in order, and syncs them if `durably` is set. Returns how many are in the log
-    /// after that, and the error of the others.
+    /// Writes batches in order, and syncs them if `durably` is set. Returns how many of them made
+    /// it into the log, and the error that stopped the rest.
     pub(super) fn write(
         &mut self,
         now: Duration,
@@ -240,15 +239,15 @@ impl Writer {
     pub(super) fn request_spare(&mut self) -> bool {
         let WriterOptions { segment_bytes, fill_step, spares, syncing, .. } = self.options;
         let is_small = self.average_bytes <= SMALL_FLUSH_BYTES_MAX;
-        let (quarters, size) = match syncing {
+        let (due_after_quarters, size) = match syncing {
             Syncing::Always if fill_step > 0 && is_small => (1, segment_bytes),
-            // An empty spare is quickly made, but a file that grows is slow to sync. So this waits
-            // for a purge, which may provide a full-size file.
+            // An empty spare is quick to create, but a growing file is slow to sync. Request it
+            // late, in case a purge provides a full-size file first.
             Syncing::Always => (3, FRAMES_OFFSET),
-            // The zeros of a spare are synced. This is extra work, except at level 1.
+            // A zero-filled spare has to be synced, which is extra work below level 1.
             _ => (1, FRAMES_OFFSET),
         };
-        let is_due = self.end().place.offset > segment_bytes / 4 * quarters;
+        let is_due = self.end().place.offset > segment_bytes / 4 * due_after_quarters;
         let requests = spares && is_due && !self.has_requested_spare;
         if requests {
             self.has_requested_spare = true;
@@ -275,8 +274,8 @@ impl Writer {
         let WriterOptions { syncing, unsynced_max, .. } = self.options;
         if syncing == Syncing::Always {
             // This sync is not needed for safety, because every batch is synced before it is
-            // acknowledged, whatever segment it is in. But after it, the next header records that
-            // all of this segment is durable.
+            // acknowledged, whatever segment it is in. But it lets the next header record that all
+            // of this segment is durable.
             self.syncs.sync(now)?;
         } else if self.syncs.unsynced_segments() > unsynced_max {
             self.syncs.sync_oldest(now, 1)?;
@@ -285,7 +284,7 @@ impl Writer {
             Some(active) => active.number.next(),
             None => self.syncs.with_anchor(|anchor| anchor.current().newest.next()),
         };
-        // The first segment of a log and its name are synced at once, whatever the level.
+        // A log's first segment and its directory entry are synced immediately at every level.
         let is_synced = match syncing {
             Syncing::Always | Syncing::OnRequest => true,
             Syncing::Later => self.active.is_none(),
@@ -321,7 +320,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Creates a segment with its header. Returns it, and whether its name is durable.
+    /// Creates a segment with its header. Also returns whether its directory entry is durable.
     fn begin_segment(
         &mut self,
         number: SegmentNo,
@@ -346,8 +345,8 @@ impl Writer {
         Ok((active, name_synced || is_synced))
     }
 
-    /// Syncs everything and records that the log ends here. `trim` shortens the last segment to its
-    /// frames.
+    /// Syncs everything and records that the log ends here. With `trim`, truncates the last
+    /// segment after its last frame.
     pub(super) fn seal(&mut self, now: Duration, trim: bool) -> Result<(), Error> {
         self.syncs.check()?;
         if self.spares.clear() {
@@ -390,8 +389,8 @@ impl Writer {
         self.remove_old()
     }
 
-    /// Removes the segments that the anchor does not need, oldest first. One that cannot be
-    /// removed is tried again by the next purge.
+    /// Removes the segments that the anchor no longer lists, oldest first. If a removal fails, the
+    /// next purge retries it.
     pub(super) fn remove_old(&mut self) -> Result<u64, Error> {
         let (before, oldest) = (self.oldest_file, self.syncs.with_anchor(|a| a.current().oldest));
         while self.oldest_file < oldest {
@@ -412,9 +411,9 @@ impl Writer {
         Ok(self.oldest_file.0 - before.0)
     }
 
-    /// Whether a purged segment may become a spare: it must have about the usual size. At level -1,
-    /// it is always removed: its old data may not be on the disk yet, and the system does not write
-    /// the data of a removed file.
+    /// Whether a purged segment may become a spare: it must have about the usual size. Level -1
+    /// never recycles: the old data may not be on disk yet, and removing the file saves the kernel
+    /// from writing it.
     fn is_worth_recycling(&self, number: SegmentNo) -> bool {
         let WriterOptions { segment_bytes: full, spares, syncing, .. } = self.options;
         let size = self.files.segment(number).and_then(|file| file.size());
@@ -433,22 +432,22 @@ impl Active {
         end: u64,
         options: &WriterOptions,
     ) -> Result<(), IoError> {
-        // If not every batch is synced, the same call also writes the zeros. Then the page cache of
-        // the file is allocated in larger units.
+        // Unless every batch is synced, write the zeros in the same call, so that the file's page
+        // cache is allocated in larger units.
         if end > self.filled && self.writes_zeros && options.syncing != Syncing::Always {
             let target = end.next_multiple_of(PADDING_BYTES).min(options.segment_bytes).max(end);
             if self.write_with_zeros(batches, target - end).is_ok() {
                 self.filled = target;
                 return Ok(());
             }
-            // There may be room enough without the zeros.
+            // There may be enough room without the zeros.
             self.writes_zeros = false;
         }
         match batches {
-            [alone] if matches!(options.syncing, Syncing::Always | Syncing::AtTheEnd) => {
-                self.write_before_sync(&alone.bytes, options.syncing)?;
+            [batch] if matches!(options.syncing, Syncing::Always | Syncing::AtTheEnd) => {
+                self.write_before_sync(&batch.bytes, options.syncing)?;
             }
-            [alone] => self.file.write(self.end, &alone.bytes)?,
+            [batch] => self.file.write(self.end, &batch.bytes)?,
             _ => self.write_with_zeros(batches, 0)?,
         }
         self.filled = self.filled.max(end);
@@ -481,8 +480,8 @@ impl Active {
         Ok(())
     }
 
-    /// Writes zeros up to one step after the last frame, unless flushes are large. The zeros only
-    /// save time later, so an error is ignored.
+    /// Zero-fills `fill_step` bytes past the last frame, unless flushes are large. This is only an
+    /// optimization, so errors are ignored.
     #[cold]
     fn fill_ahead(&mut self, average_bytes: u64, options: &WriterOptions) {
         let (from, step) = (self.end, options.fill_step);

@@ -14,7 +14,7 @@ pub enum Severity {
 }
 
 impl Severity {
-    /// The word for this severity in every output.
+    /// The name of this severity, as used in all output.
     pub fn as_str(self) -> &'static str {
         match self {
             Severity::Info => "info",
@@ -45,7 +45,7 @@ macro_rules! codes {
                 match self { $(Code::$name => $title,)* }
             }
 
-            /// The usual severity. A finding can have another one.
+            /// The default severity. A finding can override it.
             pub fn severity(self) -> Severity {
                 match self { $(Code::$name => Severity::$severity,)* }
             }

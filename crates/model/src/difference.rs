@@ -1,5 +1,5 @@
-//! Compares two entries, or the states of two logs (what they store beside their entries). The
-//! caller chooses which fields are compared, and whether equal values may have different encodings.
+//! Compares two entries, or the states of two logs (what they store besides entries). The caller
+//! chooses which fields are compared, and whether equal values may have different encodings.
 
 use std::fmt;
 
@@ -20,9 +20,9 @@ pub enum Field {
     Extensions,
     /// The append time.
     AppendedAt,
-    /// Data that only the format of the source can store.
+    /// Data that only the source format can store.
     Note,
-    /// A part of the state: `term`, `vote`, `commit`, or a key that a Raft library stores beside
+    /// A part of the state: `term`, `vote`, `commit`, or a key that a Raft library stores next to
     /// the log (a stable key).
     State(String),
     /// The newest snapshot.
@@ -57,7 +57,7 @@ pub struct EntryFields {
     pub kind_code: bool,
     /// Payloads.
     pub payload: bool,
-    /// Whether a payload that is nil differs from an empty one.
+    /// Whether a nil payload differs from an empty one.
     pub nil_payload: bool,
     /// Extensions. `nil_payload` applies to them, too.
     pub extensions: bool,
@@ -65,7 +65,7 @@ pub struct EntryFields {
     pub appended_at: bool,
     /// Encoding and zone of append times, and whether they are nil, absent or zero.
     pub time_form: bool,
-    /// Data that only the format of the source can store: [`crate::EntryExtra::note`].
+    /// Data that only the source format can store: [`crate::EntryExtra::note`].
     pub note: bool,
 }
 
@@ -147,7 +147,7 @@ pub struct StateFields {
     pub stable_form: bool,
     /// The last entry that was removed from the beginning of the log, and the newest snapshot.
     pub snapshot: bool,
-    /// Name of the schema, and data that only the format of the source can store.
+    /// The schema name, and data that only the source format can store.
     pub note: bool,
 }
 
@@ -256,7 +256,7 @@ fn vote_text(state: &LogState, with_candidate: bool) -> Option<String> {
     let term = vote.term.map_or("no term".to_owned(), |term| format!("term {term}"));
     let candidate = match vote.candidate.as_ref().filter(|_| with_candidate) {
         None => String::new(),
-        // Some programs show the ids of their members in hexadecimal.
+        // Some programs show member ids in hexadecimal.
         Some(crate::Candidate::Id(id @ 10..)) => format!(" for {id} (hex {id:x})"),
         Some(crate::Candidate::Id(id)) => format!(" for {id}"),
         Some(crate::Candidate::Bytes(bytes)) => match std::str::from_utf8(bytes) {

@@ -9,13 +9,13 @@ pub enum Durability {
     Low,
     /// `0`, `mid`: entries are synced about once a second. A power cut may remove the newest ones.
     Mid,
-    /// `1`, `high`: entries are synced each time that they are written to the file.
+    /// `1`, `high`: entries are synced on every write.
     #[default]
     High,
 }
 
 impl Durability {
-    /// Every level, from the weakest.
+    /// Every level, from weakest to strongest.
     pub const ALL: [Durability; 3] = [Durability::Low, Durability::Mid, Durability::High];
 
     /// The level as a number: -1, 0 or 1.

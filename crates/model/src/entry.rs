@@ -18,9 +18,9 @@ pub enum EntryKind {
     AddPeer,
     /// All members after one was removed, as old versions of hashicorp/raft store them.
     RemovePeer,
-    /// A change of one member: etcd's raftpb.ConfChange.
+    /// A membership change for one member: etcd's raftpb.ConfChange.
     ConfChange,
-    /// A change of several members: etcd's raftpb.ConfChangeV2.
+    /// A membership change for several members: etcd's raftpb.ConfChangeV2.
     ConfChangeV2,
     /// A numeric code that the Raft libraries of this format do not define.
     Unknown,
@@ -40,7 +40,7 @@ impl EntryKind {
         EntryKind::Unknown,
     ];
 
-    /// The word for this kind in every output and on the command line.
+    /// The name of this kind, as used in all output and on the command line.
     pub fn as_str(self) -> &'static str {
         match self {
             EntryKind::Command => "command",
@@ -59,7 +59,7 @@ impl EntryKind {
 /// The encoding of an append time in hashicorp/raft. Some programs can read only one of the two.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum TimeForm {
-    /// The old form of go-msgpack: the binary time of Go, with its zone.
+    /// The old go-msgpack encoding: Go's binary time format, which includes the zone.
     Old,
     /// The msgpack timestamp payload, in UTC.
     New,
@@ -72,7 +72,7 @@ pub enum Zone {
     Utc,
     /// Seconds east of UTC.
     East {
-        /// Offset in seconds, negative for the west.
+        /// Offset in seconds, negative west of UTC.
         seconds: i32,
     },
 }
@@ -129,8 +129,8 @@ pub struct EntryExtra {
     pub extensions: Option<SharedBytes>,
     /// When the leader added the entry.
     pub appended_at: AppendTime,
-    /// What the format of the source stores beyond this model, such as unknown fields or the node
-    /// id of the leader. Only that format can read it. Usually empty.
+    /// What the source format stores beyond this model, such as unknown fields or the leader's node
+    /// id. Only that format can read it. Usually empty.
     pub note: SharedBytes,
 }
 
@@ -145,14 +145,14 @@ pub struct Entry {
     pub kind: EntryKind,
     /// The numeric code of the kind in the source, if it has one.
     pub kind_code: Option<u32>,
-    /// Data of the application. `None` is nil, which some formats distinguish from empty.
+    /// Application data. `None` is nil, which some formats distinguish from empty.
     pub payload: Option<SharedBytes>,
     /// Everything else.
     pub extra: EntryExtra,
 }
 
 impl Entry {
-    /// An entry with data of the application.
+    /// An entry that holds application data.
     pub fn command(index: LogIndex, term: Term, payload: &[u8]) -> Entry {
         Entry {
             index,
@@ -164,12 +164,12 @@ impl Entry {
         }
     }
 
-    /// Its index and term.
+    /// The entry's index and term.
     pub fn id(&self) -> LogId {
         LogId { index: self.index, term: self.term }
     }
 
-    /// The entry without its data. `place` says where the entry is stored.
+    /// The entry without its data. `place` is where the entry is stored.
     pub fn head(&self, place: Option<Place>) -> EntryHead {
         EntryHead {
             index: self.index,
@@ -206,11 +206,11 @@ pub struct HeadRun {
     pub kind: EntryKind,
     /// The numeric code of the kind in the source, if it has one.
     pub kind_code: Option<u32>,
-    /// Length of all payloads together.
+    /// Total length of the payloads.
     pub payload_bytes: u64,
     /// Length of the longest payload.
     pub payload_bytes_max: u64,
-    /// Length of the encoded entries together.
+    /// Total length of the encoded entries.
     pub encoded_bytes: u64,
 }
 
@@ -271,6 +271,6 @@ pub struct EntryHead {
     pub payload_len_bytes: u64,
     /// Length of the extensions.
     pub extensions_len_bytes: u64,
-    /// Where the entry is in the file, if the reader of the format provides that.
+    /// Where the entry is in the file, if the format's reader reports it.
     pub place: Option<Place>,
 }

@@ -24,15 +24,15 @@ pub enum Phase {
     Unpacking,
     /// Measuring.
     Measuring,
-    /// Recovering and checking the disk contents that a crash may leave. It counts disk images, not
-    /// entries.
+    /// Recovering and checking the disk contents that a crash may leave. This phase counts disk
+    /// images, not entries.
     Simulating,
-    /// Killing processes while they write. It counts processes, not entries.
+    /// Killing processes while they write. This phase counts processes, not entries.
     Killing,
 }
 
 impl Phase {
-    /// The singular and the plural name of the unit of work of this phase.
+    /// The name of this phase's unit of work, in singular and plural.
     pub fn units(self) -> (&'static str, &'static str) {
         match self {
             Phase::Simulating => ("image", "images"),
@@ -78,7 +78,7 @@ pub enum Event {
         /// Total number of entries to process, if known.
         total_entries: Option<u64>,
     },
-    /// Some work was done. This is not sent for each single entry.
+    /// Some work was done. This is sent periodically, not for every entry.
     Advanced {
         /// Which phase.
         phase: Phase,
@@ -92,7 +92,7 @@ pub enum Event {
         /// Which phase.
         phase: Phase,
     },
-    /// Something that the operator should know while the job goes on.
+    /// Something that the operator should know while the job is running.
     Noted {
         /// The message, in one line.
         message: String,
@@ -186,7 +186,7 @@ impl Meter {
         self.entries(EntryCount(1), bytes, observer)
     }
 
-    /// Counts several entries with `bytes` bytes together.
+    /// Counts several entries with a total of `bytes` bytes.
     ///
     /// # Errors
     /// [`Stopped`] when the observer wants the job to stop.
@@ -218,7 +218,7 @@ impl Meter {
         self.report(observer)
     }
 
-    /// Reports at once, because the job now waits for more data.
+    /// Reports immediately. Call this when the job is about to wait for more data.
     ///
     /// # Errors
     /// [`Stopped`] when the observer wants the job to stop.
@@ -226,7 +226,7 @@ impl Meter {
         self.report(observer)
     }
 
-    /// Reports the last totals, and ends the phase.
+    /// Reports the final totals, and ends the phase.
     ///
     /// # Errors
     /// [`Stopped`] when the observer wants the job to stop.
@@ -307,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn large_entries_are_reported_by_their_bytes_and_a_stop_is_passed_on() {
+    fn large_entries_trigger_a_report_and_the_observer_can_stop_the_job() {
         let mut listener = Listener { events: Vec::new(), events_max: 2 };
         let mut meter = Meter::start(Phase::Copying, None, None, &mut listener).expect("go");
         assert_eq!(meter.entry(1 << 20, &mut listener), Ok(()));

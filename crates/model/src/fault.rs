@@ -24,7 +24,7 @@ impl fmt::Display for Place {
     }
 }
 
-/// What is wrong with data. [`fmt::Display`] gives one line.
+/// What is wrong with data. [`fmt::Display`] prints it as one line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FaultKind {
     /// A stored checksum does not match the bytes. Both checksums are in hexadecimal.
@@ -58,16 +58,16 @@ pub enum FaultKind {
     Short {
         /// What is truncated.
         what: &'static str,
-        /// The least number of bytes that it should have.
+        /// The minimum length, in bytes.
         needed_bytes: u64,
-        /// The bytes that it has.
+        /// The actual length, in bytes.
         found_bytes: u64,
     },
     /// Pages form a cycle, or a page is used twice.
     Cycle {
         /// The kind of pages.
         what: &'static str,
-        /// Number of the page that was found twice.
+        /// The page number that was found twice.
         page: u64,
     },
     /// A recorded count is wrong.
@@ -181,7 +181,7 @@ impl fmt::Display for FaultKind {
 pub struct Fault {
     /// The rule.
     pub code: Code,
-    /// Usually [`Code::severity`]. A finding can have another one.
+    /// Defaults to [`Code::severity`].
     pub severity: Severity,
     /// The group, if it is known.
     pub group: Option<GroupId>,
@@ -196,7 +196,7 @@ pub struct Fault {
 }
 
 impl Fault {
-    /// A fault with the usual severity.
+    /// A fault with the default severity of `code`.
     pub fn new(code: Code, kind: FaultKind) -> Fault {
         Fault {
             code,
@@ -256,7 +256,7 @@ impl fmt::Display for Fault {
     }
 }
 
-/// An operation on a file that failed.
+/// A failed file operation.
 #[derive(Debug)]
 pub struct IoError {
     /// The operation as a verb: "open", "read", "sync", "rename".
@@ -265,12 +265,12 @@ pub struct IoError {
     pub path: PathBuf,
     /// The position in the file, if the operation has one.
     pub offset_bytes: Option<u64>,
-    /// The error of the system.
+    /// The operating system's error.
     pub source: io::Error,
 }
 
 impl IoError {
-    /// Adds operation and path to an error of the system.
+    /// Adds the operation and the path to an operating system error.
     pub fn new(action: &'static str, path: impl Into<PathBuf>, source: io::Error) -> IoError {
         IoError { action, path: path.into(), offset_bytes: None, source }
     }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::{Code, Fault, Place, Severity};
 
 /// The faults that a job found. All are counted, but at most [`Findings::KEPT_PER_CODE`] of each
-/// code are kept, to limit the memory for a badly damaged store.
+/// code are kept, to limit memory use on a badly damaged store.
 #[derive(Clone, Debug, Default)]
 pub struct Findings {
     by_code: BTreeMap<Code, FaultsOfCode>,
@@ -57,7 +57,7 @@ impl Findings {
     }
 
     /// Fills in a missing group, index or term from `fault`, in all kept faults with the same code
-    /// and place. This is for damage that was found before its entry could be identified.
+    /// and location. This is for damage that was found before its entry could be identified.
     pub fn complete(&mut self, fault: &Fault) {
         let faults = self.by_code.get_mut(&fault.code);
         let kept = faults.map(|faults| faults.kept.iter_mut()).into_iter().flatten();
@@ -87,7 +87,7 @@ impl Findings {
         self.count_of(Severity::Warning)
     }
 
-    /// Number of faults that are only information.
+    /// Number of informational faults.
     pub fn infos(&self) -> u64 {
         self.count_of(Severity::Info)
     }
@@ -107,7 +107,7 @@ impl Findings {
         self.by_code.iter().filter(|(_, faults)| faults.errors() > 0).map(|(code, _)| *code)
     }
 
-    /// The highest severity, or `None` without any fault.
+    /// The highest severity, or `None` if there are no faults.
     pub fn worst(&self) -> Option<Severity> {
         let all = [Severity::Error, Severity::Warning, Severity::Info];
         all.into_iter().find(|severity| self.count_of(*severity) > 0)
@@ -132,7 +132,7 @@ impl Findings {
         }
     }
 
-    /// The findings without those that are only information.
+    /// Drops the informational findings.
     pub fn without_infos(mut self) -> Findings {
         self.by_code.retain(|_, faults| {
             faults.counts[Severity::Info as usize] = 0;
@@ -142,7 +142,7 @@ impl Findings {
         self
     }
 
-    /// The kept faults, sorted by file, offset and index. Those without a place come last.
+    /// The kept faults, sorted by file, offset and index. Those without a location come last.
     pub fn into_sorted(self) -> Vec<Fault> {
         let mut kept: Vec<Fault> =
             self.by_code.into_values().flat_map(|faults| faults.kept).collect();
@@ -151,7 +151,7 @@ impl Findings {
     }
 }
 
-/// The codes and places of faults that were already reported, to detect duplicates.
+/// The codes and locations of faults that were already reported, to detect duplicates.
 #[derive(Clone, Debug, Default)]
 pub struct KnownFaults(BTreeSet<(Code, Place)>);
 
@@ -162,7 +162,7 @@ impl KnownFaults {
         KnownFaults(faults.iter().filter_map(place).collect())
     }
 
-    /// Whether a fault with the same code and place is known.
+    /// Whether a fault with the same code and location is known.
     pub fn has(&self, fault: &Fault) -> bool {
         let place = fault.place.clone().map(|place| (fault.code, place));
         place.is_some_and(|place| self.0.contains(&place))
@@ -195,7 +195,7 @@ mod tests {
     use super::*;
     use crate::{FaultKind, LogIndex, Place};
 
-    /// A fault with the usual severity of `code`: R114 is a warning, R126 is information, and the
+    /// A fault with the default severity of `code`: R114 is a warning, R126 is information, and the
     /// other codes in these tests are errors.
     fn fault(code: Code) -> Fault {
         Fault::new(code, FaultKind::Note { found: "x".to_owned() })

@@ -117,14 +117,14 @@ impl fmt::Display for IndexRange {
 
 /// Identifies a group: one of the Raft logs in a store.
 ///
-/// Every output lists groups in the order of this type: first the unnamed group, then the others by
+/// All output lists groups in this type's sort order: first the unnamed group, then the others by
 /// the bytes of their names. `Named("")` is not `Unnamed`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum GroupId {
     /// A log without a name. Many stores have only this one.
     #[default]
     Unnamed,
-    /// A log with a name. Numbers are used as names, too.
+    /// A log with a name. A numeric group id also counts as a name.
     Named(Arc<str>),
 }
 

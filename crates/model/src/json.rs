@@ -131,11 +131,11 @@ impl VoteView {
 pub struct SnapshotView {
     /// Index of the last entry that the snapshot covers.
     pub index: LogIndex,
-    /// Term of this entry.
+    /// Term of the last entry that the snapshot covers.
     pub term: Term,
     /// Name of the snapshot, if it has one.
     pub id: Option<String>,
-    /// Size of the data in the snapshot; null unless the snapshot was found beside the log.
+    /// Size of the data in the snapshot; null unless the snapshot was found next to the log.
     pub size_bytes: Option<u64>,
 }
 

@@ -33,7 +33,7 @@ pub enum Suffrage {
 }
 
 impl Suffrage {
-    /// The word in every output.
+    /// The name of this suffrage, as used in all output.
     pub fn as_str(self) -> &'static str {
         match self {
             Suffrage::Voter => "voter",
@@ -53,7 +53,7 @@ impl Suffrage {
     }
 }
 
-/// How a log encodes memberships. A membership is the list of the members of a cluster.
+/// How a log encodes memberships. A membership is the list of a cluster's members.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Dialect {
     /// The encoding is not known. A decoder must find out which one fits.
@@ -73,7 +73,7 @@ pub enum Dialect {
     Sorock,
     /// As SOFAJRaft does: in separate fields of the entry, not in its payload.
     Sofa,
-    /// As raft-rs does. It uses other numbers for the kinds of membership changes than etcd.
+    /// As raft-rs does. It numbers the kinds of membership changes differently from etcd.
     RaftRs,
     /// As d-engine does.
     DEngine,
@@ -91,7 +91,7 @@ pub enum NodeIds {
 /// Which entries of a log contain memberships, and how they are encoded.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Memberships {
-    /// The kinds of entries whose payload must be a membership, or a change of a membership.
+    /// The entry kinds whose payload must be a membership or a membership change.
     pub must: &'static [EntryKind],
     /// How the memberships are encoded.
     pub dialect: Dialect,

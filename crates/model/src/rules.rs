@@ -1,15 +1,15 @@
 //! Checks whether a log obeys the rules of Raft. The checker receives the entries in order, without
 //! their payloads, and needs constant memory.
 //!
-//! It is independent of file formats: [`Surroundings`] supplies the limits of a format, and facts
-//! from outside the log. Each rule has a [`Code`], which `docs/codes.md` explains.
+//! The checker is independent of file formats: [`Surroundings`] supplies a format's limits, and
+//! facts from outside the log. Each rule has a [`Code`], which `docs/codes.md` explains.
 
 use crate::{
     Code, EntryHead, EntryKind, Fault, FaultKind, Findings, GroupId, HardState, HeadRun,
     IndexRange, LogId, LogIndex, LogState, Place, Severity, Term,
 };
 
-/// The inputs of the rules in addition to the entries and the state of the group.
+/// What the rules need to know besides a group's entries and state.
 ///
 /// "The library" is the code that reads and writes the format for a server, such as
 /// hashicorp/raft-wal.
@@ -22,8 +22,7 @@ pub struct Surroundings {
     /// Whether raftlog has looked for snapshots next to the log. If not, the log may have a
     /// snapshot that is missing from its state.
     pub snapshots_in_view: bool,
-    /// Whether the newest snapshot, or a database beside the log, contains the members of the
-    /// cluster.
+    /// Whether the newest snapshot, or a database next to the log, contains the membership.
     pub membership_in_snapshot: bool,
     /// The last entry that the server applied to its data, if this is recorded.
     pub applied: Option<LogIndex>,
@@ -55,17 +54,17 @@ pub enum PurgeMark {
 }
 
 impl Surroundings {
-    /// The stable key in which programs record the last applied entry.
+    /// The key in [`LogState::stable`] under which programs record the last applied index.
     const APPLIED_KEY: &'static [u8] = b"applied_index";
 
-    /// The facts that `state` contains. Snapshots next to the log are not considered.
+    /// Derives the surroundings from `state` alone. Snapshots next to the log are not considered.
     pub fn of(state: &LogState, usual_min: LogIndex, payload_bytes_max: u64) -> Surroundings {
         let applied = state.stable.get(Self::APPLIED_KEY).and_then(|value| value.as_u64());
         Surroundings {
             index_usual_min: usual_min,
             payload_bytes_max,
             snapshots_in_view: false,
-            // The note of a snapshot holds the members, in the encoding of the store.
+            // A snapshot's note holds the membership, in the store's own encoding.
             membership_in_snapshot: state.snapshot.as_ref().is_some_and(|one| !one.note.is_empty()),
             applied: applied.map(LogIndex),
             unfinished_from: None,
@@ -90,16 +89,16 @@ pub struct Checker<'s> {
     surroundings: Surroundings,
     /// The entry that was checked before; `None` at the beginning of the log.
     previous: Option<LogId>,
-    /// Place of the previous entry, if it is known.
+    /// Location of the previous entry, if it is known.
     previous_place: Option<Place>,
     /// Whether something between the previous and the next entry could not be read.
     after_unreadable: bool,
-    /// Whether an entry had a membership that decoded.
+    /// Whether any entry so far held a decodable membership.
     has_membership: bool,
 }
 
 impl<'s> Checker<'s> {
-    /// Begins with an empty log.
+    /// A checker that has not seen any entry yet.
     pub fn new(group: &GroupId, state: &'s LogState, surroundings: Surroundings) -> Checker<'s> {
         Checker {
             group: group.clone(),
@@ -126,7 +125,7 @@ impl<'s> Checker<'s> {
         self.previous_place.clone_from(&head.place);
     }
 
-    /// Checks a run of entries in one step, if none of them can break a rule. Otherwise it returns
+    /// Checks a run of entries in one step, if none of them can break a rule. Otherwise returns
     /// false, and [`Checker::check_entry`] must check them one by one.
     pub fn check_run(&mut self, run: &HeadRun) -> bool {
         let (first, last) = (run.range.first(), run.range.last());
@@ -145,7 +144,7 @@ impl<'s> Checker<'s> {
         }
         self.after_unreadable = false;
         self.previous = Some(LogId { index: last, term: run.term });
-        // A run does not contain the place of its last entry.
+        // A run does not record the location of its last entry.
         self.previous_place = None;
         true
     }
@@ -156,12 +155,12 @@ impl<'s> Checker<'s> {
         self.after_unreadable = true;
     }
 
-    /// Whether an entry had a membership that decoded.
+    /// Whether any entry so far held a decodable membership.
     pub fn has_membership(&self) -> bool {
         self.has_membership
     }
 
-    /// Records whether the membership in an entry decoded.
+    /// Records whether the membership in an entry could be decoded.
     pub fn record_membership(&mut self, head: &EntryHead, decoded: bool, findings: &mut Findings) {
         if decoded {
             self.has_membership = true;
@@ -177,8 +176,8 @@ impl<'s> Checker<'s> {
         self.finish_with(findings, &|_| None);
     }
 
-    /// Like [`Checker::finish`]. If the last entry breaks a rule and was checked in a run, its
-    /// place is not known yet, and `place_of` finds it.
+    /// Like [`Checker::finish`]. If a finding concerns the last entry and that entry was checked as
+    /// part of a run, `place_of` is called to look up its location.
     pub fn finish_with(self, findings: &mut Findings, place_of: &PlaceOf<'_>) {
         // An empty log ends where its snapshot ends, or where it was purged.
         let end = self.previous.or(self.state.snapshot_id()).or(self.state.compacted);
@@ -208,8 +207,8 @@ impl<'s> Checker<'s> {
         }
         let purge_mark = self.surroundings.purge_mark;
         let before = head.index.previous();
-        // The last purged entry. It only explains a late first entry if the program can start
-        // without a snapshot of what was purged.
+        // The last purged entry. It justifies a log that begins late only if the program can start
+        // without a snapshot of the purged entries.
         let record = self.state.compacted.filter(|_| purge_mark != PurgeMark::Nothing);
         let is_explained = record.is_some_and(|purged| before <= Some(purged.index));
         // Most logs begin at 1, even if the format allows an entry 0.
@@ -271,8 +270,8 @@ impl<'s> Checker<'s> {
         }
     }
 
-    /// Checks the term of the first entry after the snapshot. If the log has the entry at which the
-    /// snapshot ends, `check_order` compares the terms of these two entries.
+    /// Checks the term of the first entry after the snapshot. If the log still has the snapshot's
+    /// last entry, `check_order` does this comparison instead.
     fn check_term_after_snapshot(&self, head: &EntryHead, findings: &mut Findings) {
         let Some(snapshot) = self.state.snapshot_id() else { return };
         let before = self.previous.or(self.state.compacted);
@@ -284,7 +283,7 @@ impl<'s> Checker<'s> {
         }
     }
 
-    /// Checks that index and term of an entry fit those of the previous one.
+    /// Checks an entry's index and term against those of the previous entry.
     fn check_order(&self, previous: LogId, head: &EntryHead, findings: &mut Findings) {
         if head.index <= previous.index {
             let message = match head.index == previous.index {
@@ -417,7 +416,7 @@ impl<'s> Checker<'s> {
         findings.add(self.with_log_end(fault, last, place_of));
     }
 
-    /// Checks that all committed entries are there. `end` is where the log ends.
+    /// Checks that no committed entry is missing. `end` is where the log ends.
     fn check_commit(&self, end: Option<LogId>, findings: &mut Findings) {
         let Some(commit) = self.state.hard.commit else { return };
         if end.is_none() && self.surroundings.purge_mark == PurgeMark::Elsewhere {
@@ -484,9 +483,9 @@ impl<'s> Checker<'s> {
         }
     }
 
-    /// Reports a missing one of the [`SERVER_KEYS`] if another key differs from it in a single
-    /// byte. That key is the damaged original, and a server would not notice that its term or vote
-    /// is gone.
+    /// Reports when one of the [`SERVER_KEYS`] is missing and another key differs from it in a
+    /// single byte. The similar key is the damaged original, and a server would not notice that its
+    /// term or vote is gone.
     fn check_stable_keys(&self, findings: &mut Findings) {
         let stable = &self.state.stable;
         let missing = SERVER_KEYS.iter().filter(|key| !stable.contains_key(key.as_bytes()));
@@ -524,9 +523,9 @@ impl<'s> Checker<'s> {
         let values = (format!("at least {}", last.term), None);
         let fault = self.fault(Code::R113, message, values, None);
         let fault = self.with_log_end(fault, last, place_of);
-        // A group without any state never voted, so it cannot vote twice. If other state is there
-        // and the term is not, the term was lost. Before the first election, in term 0, there was
-        // no term to record.
+        // A group without any state never voted, so it cannot vote twice. If it has other state
+        // but no term, the term was lost. Before the first election, in term 0, there was no term
+        // to record.
         let never_voted = self.state.hard == HardState::default() && self.state.stable.is_empty();
         findings.add(match never_voted || last.term == Term(0) {
             true => fault.as_severity(Severity::Info),
@@ -569,7 +568,7 @@ impl<'s> Checker<'s> {
         }
     }
 
-    /// Adds index and term of `end`, the end of the log, and its file range if it is an entry.
+    /// Adds the index and term at which the log ends, and the last entry's location if it is known.
     fn with_log_end(&self, fault: Fault, end: LogId, place_of: &PlaceOf<'_>) -> Fault {
         let fault = fault.at_index(end.index).at_term(end.term);
         let find_place = || if self.previous == Some(end) { place_of(end.index) } else { None };

@@ -1,9 +1,9 @@
-//! Parses the ranges of indexes or terms that are given on the command line.
+//! Parses index and term ranges from the command line.
 
 use std::fmt;
 use std::str::FromStr;
 
-/// A range of indexes or terms that an operator asks for: `100..200` (with both ends), `..200`,
+/// A range of indexes or terms that an operator asks for: `100..200` (inclusive), `..200`,
 /// `100..`, `42`, or `~50` for the 50 highest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Selection {
@@ -37,8 +37,8 @@ impl Selection {
             }
             Selection::Last(count) => {
                 let highest = highest?;
-                let others = count.checked_sub(1)?;
-                Some((highest.saturating_sub(others), highest))
+                let below_highest = count.checked_sub(1)?;
+                Some((highest.saturating_sub(below_highest), highest))
             }
         }
     }

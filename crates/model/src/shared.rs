@@ -8,7 +8,7 @@ use std::sync::Arc;
 /// Immutable bytes that share a buffer. Cloning and slicing copy no data.
 ///
 /// Many payloads may share the buffer of one read, and each of them keeps the whole buffer in
-/// memory. To keep a single payload for long, use [`SharedBytes::detached`].
+/// memory. To keep a single payload long-term, use [`SharedBytes::detached`].
 #[derive(Clone, Default)]
 pub struct SharedBytes {
     /// `None` in the default value, which needs no allocation.

@@ -1,13 +1,13 @@
 //! What a Raft group stores in addition to its entries.
 //!
 //! Many Raft libraries, such as hashicorp/raft, keep term and vote in a small key-value store
-//! beside the entries. Its keys are called stable keys here, and a program may add its own.
+//! next to the entries. Its keys are called stable keys here, and a program may add its own.
 
 use std::collections::BTreeMap;
 
 use crate::{IndexRange, LogId, LogIndex, SharedBytes, Term};
 
-/// The node that got a vote.
+/// The node that received a vote.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Candidate {
     /// Its number, as in etcd.
@@ -22,7 +22,7 @@ pub enum Candidate {
 pub struct Vote {
     /// Term of the vote, if it is recorded.
     pub term: Option<Term>,
-    /// The node that got the vote, if it is recorded.
+    /// The node that received the vote, if it is recorded.
     pub candidate: Option<Candidate>,
 }
 
@@ -89,12 +89,12 @@ pub type StableMap = BTreeMap<Vec<u8>, StableValue>;
 pub struct SnapshotNote {
     /// Index of the last entry that the snapshot covers.
     pub index: LogIndex,
-    /// Term of this entry.
+    /// Term of the last entry that the snapshot covers.
     pub term: Term,
     /// Name of the snapshot, if it has one.
     pub id: Option<String>,
-    /// What else the store records about the snapshot, such as the members of the cluster, in the
-    /// encoding of the store. Usually empty.
+    /// What else the store records about the snapshot, such as the cluster membership, in the
+    /// store's own encoding. Usually empty.
     pub note: SharedBytes,
 }
 
@@ -115,8 +115,7 @@ pub struct LogState {
     pub bounds: Option<IndexRange>,
     /// Schema of the store that the log comes from, if it has one.
     pub schema: Option<String>,
-    /// Everything else that the store records about the group, in the encoding of the store.
-    /// Usually empty.
+    /// Everything else that the store records about the group, in its own encoding. Usually empty.
     pub note: SharedBytes,
 }
 

@@ -10,17 +10,17 @@ use raftlog_vfs::sim::{ImageNo, Seed};
 /// leaves image 37. A point is a moment of the run. An image is one state of the disk that a power
 /// cut at this point may leave.
 ///
-/// Together with the flags of the run, a case reproduces the same bytes on every machine.
+/// Together with the run's flags, a case reproduces the same bytes on every machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Case {
     /// Seed of the run.
     pub seed: Seed,
-    /// The fault of the device during or after the run, if there is one.
+    /// The device fault that is injected during or after the run, if any.
     pub fault: Option<DeviceFault>,
-    /// Number of the point at which the crash happens, from 0.
+    /// The point at which the crash happens, counted from 0.
     pub point: usize,
-    /// Number of the image. `None` means that only the process ended and the power stayed on, so
-    /// everything that was written is there.
+    /// The image number. `None` means that the process died but the power stayed on, so everything
+    /// that was written survives.
     pub image: Option<ImageNo>,
     /// Point and image of a second crash, during or after the recovery from the first. Empty if
     /// there is no second crash. There is never a third one.
@@ -48,7 +48,7 @@ impl FromStr for Case {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Case, String> {
-        // An unknown fault gets an error of its own, which lists the known ones.
+        // Parse the fault first, because its error message lists the known faults.
         if let Some((_, fault)) = text.split(':').next().and_then(|run| run.split_once('+')) {
             fault.parse::<DeviceFault>()?;
         }
@@ -91,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cases_are_read_as_they_are_printed() {
+    fn valid_cases_round_trip_and_invalid_ones_are_refused() {
         let without_fault = ["7f3a:118", "7f3a:118:37", "0:0:0/3:511", "ffffffffffffffff:1:2/3:4"];
         let with_fault = ["7f3a+sync-eio@42:118", "1+write-enospc@0:1:2/3:4", "1+read-eio@7:9"];
         for text in without_fault.into_iter().chain(with_fault) {

@@ -1,8 +1,8 @@
-//! The checks of the simulator: what must hold after a crash. `docs/codes.md` explains each code.
+//! The simulator's checks: what must hold after a crash. `docs/codes.md` explains each code.
 
 use std::fmt;
 
-/// Each line has the code, a short name, and what must hold.
+/// Defines [`Check`]. Each input line has the code, a short name, and what must hold.
 macro_rules! checks {
     ($($name:ident $word:literal $title:literal)*) => {
         /// Something that must hold after a crash.

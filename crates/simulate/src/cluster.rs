@@ -16,14 +16,14 @@ const CLUSTERS_TRIED: u64 = 32;
 pub struct ClusterResult {
     /// How many nodes the cluster has.
     pub nodes: u32,
-    /// Power cuts tried, each of all nodes at the same moment.
+    /// Power cuts tried. Each one hits all nodes at the same moment.
     pub cuts: u64,
     /// Cuts after which no majority had every committed entry.
     pub cuts_with_loss: u64,
-    /// Half of the cuts lost no more committed entries than this. A node whose log does not open
-    /// counts as a node without entries.
+    /// Median number of committed entries lost in a cut. A node whose log does not open counts as
+    /// having no entries.
     pub committed_lost_p50: u64,
-    /// 99 of 100 cuts lost no more committed entries than this.
+    /// 99th percentile of the number of committed entries lost in a cut.
     pub committed_lost_p99: u64,
     /// The most committed entries that one cut lost.
     pub committed_lost_max: u64,
@@ -34,23 +34,24 @@ pub struct ClusterResult {
 /// Counts what power cuts do to clusters.
 #[derive(Clone, Debug, Default)]
 pub struct Clusters {
-    /// All counts except those of lost entries, which `lost` has.
+    /// All results except the numbers of lost entries, which are in `lost`.
     counts: ClusterResult,
-    /// How many committed entries the cuts lost.
+    /// How many committed entries each cut lost.
     lost: Histogram,
 }
 
 impl Clusters {
-    /// For clusters of this many nodes.
+    /// Starts counting for clusters of `nodes` nodes.
     pub fn of(nodes: u32) -> Clusters {
         let counts = ClusterResult { nodes, ..ClusterResult::default() };
         Clusters { counts, lost: Histogram::default() }
     }
 
-    /// Cuts the power of clusters at one moment. Each node is left with a random image, which is a
-    /// state of the disk that the power cut may leave. `kept_in_images` has the number of
-    /// operations in the log of each image, or `None` if the log does not open. `losses[n]` is what
-    /// a node has lost if it kept `n` operations.
+    /// Simulates a power cut at one moment on several random clusters. Each node is left with a
+    /// random image: one of the disk states that the cut may leave.
+    ///
+    /// `kept_in_images` holds the number of operations that survive in each image, or `None` if the
+    /// log does not open. `losses[n]` is what a node has lost if it kept `n` operations.
     pub fn cut_power(&mut self, losses: &[Loss], kept_in_images: &[Option<OpNumber>], seed: Seed) {
         if kept_in_images.is_empty() {
             return;
@@ -115,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn what_two_of_three_nodes_hold_is_not_lost() {
+    fn entries_that_two_of_three_nodes_keep_are_not_lost() {
         let losses = losses_of_three_entries();
         let cut_power = |kept_in_images: &[Option<OpNumber>]| {
             let mut clusters = Clusters::of(3);

@@ -1,5 +1,5 @@
-//! Describes in words the calls that a log makes to the disk, and what a power cut kept of the
-//! pending changes. A change is pending until a sync makes it durable.
+//! Describes in words the calls that a log makes to the disk, and which pending changes survived a
+//! power cut. A change is pending until a sync makes it durable.
 
 use std::path::Path;
 
@@ -9,10 +9,10 @@ use crate::recording::{Job, record_run};
 use crate::replay::image_of;
 use raftlog_vfs::sim::{Decision, Disk, Operation, TracedCall};
 
-/// How many changes a list names. Further changes are only counted.
+/// Maximum number of changes that are listed by name. The rest are only counted.
 const NAMED_MAX: usize = 5;
 
-/// The last part of a path.
+/// The last component of a path.
 pub fn file_name(path: &Path) -> String {
     path.file_name().unwrap_or_default().to_string_lossy().into_owned()
 }
@@ -40,7 +40,7 @@ pub fn call_text(traced: &TracedCall) -> String {
     format!("{number}{call}({file}{arguments}){fails}")
 }
 
-/// The calls of `trace` that changed `disk`. If there are more than `calls_max`, only the latest.
+/// The last `calls_max` calls in `trace` that changed `disk`.
 pub fn calls_before(disk: &Disk, trace: &[TracedCall], calls_max: usize) -> Vec<String> {
     let next = disk.next_call();
     let calls = trace.iter().filter(|traced| traced.call.is_some_and(|call| call < next));
@@ -73,8 +73,8 @@ fn decision_text(decision: &Decision, trace: &[TracedCall]) -> String {
     }
 }
 
-/// Lines about a case: which operations were acknowledged before the crash, if any, and what the
-/// disk kept and dropped. Empty if the run has no such case.
+/// Describes a simulated crash: which operations were acknowledged before it, if any, and what the
+/// disk kept and dropped. Returns no lines if the run has no such case.
 pub fn describe_case(options: &Options, job: Job, case: &Case) -> Vec<String> {
     let job = Job { fault: case.fault, ..job };
     let record = record_run(options, job, &options.steps_of(job));
@@ -108,7 +108,7 @@ pub fn describe_case(options: &Options, job: Job, case: &Case) -> Vec<String> {
 pub fn is_dropped(decision: &Decision) -> bool {
     match decision {
         Decision::Name { kept, .. } => !kept,
-        // The decision does not say whether this size is the newest one.
+        // The decision does not record whether this size is the newest one.
         Decision::Size { .. } => false,
         Decision::Page { version, versions, torn, .. } => version + 1 < *versions || *torn,
     }
@@ -124,7 +124,7 @@ fn join_names(mut names: Vec<String>) -> String {
     }
 }
 
-/// The pending change that `decision` is about; `None` if its call is not in `trace`.
+/// Names the pending change that `decision` is about; `None` if its call is not in `trace`.
 fn changed_part(decision: &Decision, trace: &[TracedCall]) -> Option<String> {
     match decision {
         Decision::Name { call, .. } => {
@@ -134,7 +134,7 @@ fn changed_part(decision: &Decision, trace: &[TracedCall]) -> Option<String> {
             Some(format!("{} at {size_bytes} bytes", file_name(path)))
         }
         Decision::Page { path, page, version, torn, .. } => {
-            // Version 0 usually is the page without any pending write.
+            // Version 0 is usually the page without any pending write.
             let part = if *torn || *version > 0 && is_dropped(decision) { " in part" } else { "" };
             Some(format!("page {page} of {}{part}", file_name(path)))
         }

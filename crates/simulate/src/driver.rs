@@ -19,7 +19,7 @@ use raftlog_model::Durability;
 use raftlog_vfs::Clock;
 use raftlog_vfs::sim::SimFs;
 
-/// An operation of another caller that arrives while a sync is already running. This sync does not
+/// An operation that another caller submits while a sync is already running. That sync does not
 /// cover the operation, so the log must not acknowledge it yet.
 #[derive(Default)]
 pub enum LateOperation {
@@ -46,7 +46,7 @@ impl LateOperation {
     }
 }
 
-/// A workload while it runs.
+/// A running workload.
 pub struct Run {
     fs: SimFs,
     recorder: Recorder,
@@ -59,7 +59,7 @@ pub struct Run {
     /// How many operations failed since the log was opened, after it had assigned them a sequence
     /// number.
     failed_operations: usize,
-    /// What went wrong without any crash.
+    /// Checks that failed during the run itself, without any crash.
     failed_checks: Vec<Wrong>,
 }
 
@@ -80,10 +80,10 @@ impl Run {
         }
     }
 
-    /// Opens the log and runs `steps`. Ends early if a step fails or `stop` demands it.
+    /// Opens the log and runs `steps`. Ends early if a step fails or a stop is requested.
     ///
     /// # Errors
-    /// The error of the log.
+    /// Any error that the log returns.
     pub fn run_steps(&mut self, steps: &[Step], stop: &Stop) -> Result<(), Error> {
         self.open()?;
         for step in steps.iter().take_while(|_| !stop.is_asked()) {
@@ -93,8 +93,8 @@ impl Run {
         Ok(())
     }
 
-    /// Uses the log after an operation failed with `error`, as other callers would. Checks what
-    /// readers see, submits other operations, and syncs.
+    /// Keeps using the log after an operation failed with `error`, as other callers would. Checks
+    /// what readers see, submits more operations, and syncs.
     pub fn continue_after_failure(&mut self, error: &Error) {
         self.recorder.notes().late = LateOperation::None;
         if self.log.is_none() {
@@ -148,7 +148,7 @@ impl Run {
     }
 
     /// Lets time pass. The log has no background thread here: `step` does the work that is due, and
-    /// returns when it must be called again.
+    /// returns the time at which to call it again.
     fn advance(&mut self, time: Duration) -> Result<(), Error> {
         let end = self.recorder.clock.monotonic() + time;
         loop {
@@ -261,7 +261,7 @@ impl Run {
         self.wait_for_late()
     }
 
-    /// Submits one operation after the other. Adds those that must be waited for to `tickets`.
+    /// Submits the operations in order. Adds a ticket for each one that must be waited for.
     fn submit_each(
         &mut self,
         operations: &[Actions],
@@ -294,8 +294,8 @@ impl Run {
         (self.mode.durability, self.mode.order) == (Durability::High, Order::DiskFirst)
     }
 
-    /// Returns the last operation separately if it can be submitted during the sync of the others,
-    /// as a [`LateOperation`].
+    /// Splits off the last operation if it can be a [`LateOperation`], submitted while the others
+    /// are being synced.
     fn split_off_late<'a>(
         &self,
         operations: &'a [Actions],
@@ -353,8 +353,8 @@ impl Run {
         Ok(())
     }
 
-    /// The last operation that readers see. `None` in modes that also show operations that are not
-    /// durable. Also `None` if readers see a state that the log never had, which fails check S16.
+    /// The last operation that readers see. `None` in modes that let readers see unsynced
+    /// operations, or if readers see a state that the log never had, which fails check S16.
     fn last_visible(&mut self) -> Result<Option<OpNumber>, Error> {
         if !self.shows_only_durable() {
             return Ok(None);

@@ -1,8 +1,8 @@
-//! Opens, writes, reads and recovers a FastLog on the simulated disk. The engine is the code of the
-//! release. Only its disk and its clock are simulated.
+//! Opens, writes, reads and recovers a FastLog on the simulated disk. This is the production
+//! engine: only its disk and its clock are simulated.
 //!
-//! An image is one state of the disk that a crash may leave. The codes `S01` to `S18` are the
-//! checks of the simulator, see [`Check`].
+//! An image is one state of the disk that a crash may leave. The codes `S01` to `S18` name the
+//! simulator's checks; see [`Check`].
 
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -22,7 +22,7 @@ use raftlog_vfs::{OpenMode, Vfs, read_exact_at};
 /// How many entries may wait to be flushed. The limit is low, so that small workloads reach it.
 pub const QUEUE_ENTRIES: u32 = 8;
 
-/// Directory of the log on the simulated disk.
+/// The log directory on the simulated disk.
 pub fn dir() -> &'static Path {
     Path::new("/log")
 }
@@ -73,7 +73,7 @@ pub fn encode(log: &FastLog, actions: &Actions) -> Result<Batch, Error> {
             Action::Hard(hard) => batch.hard_state(group, hard)?,
             Action::Put(key, value) => batch.set_stable(group, key, value)?,
             Action::Delete(key) => batch.remove_stable(group, key)?,
-            // The workload of FastLog never contains `Forget`, which only raft-fastlog can do.
+            // FastLog workloads never contain `Forget`, which only raft-fastlog supports.
             Action::Create | Action::Forget(_) => {}
         }
     }
@@ -102,7 +102,7 @@ pub fn digest_of(log: &FastLog) -> Result<u128, Error> {
 
 /// The result of recovering an image.
 pub struct RecoveredLog {
-    /// The log, which is open.
+    /// The open log.
     pub log: FastLog,
     /// The file system on which the log is open.
     pub fs: SimFs,
@@ -124,8 +124,8 @@ pub fn recover_on(fs: SimFs, options: &Options) -> Result<RecoveredLog, Wrong> {
     Ok(RecoveredLog { digest: oracle::digest_of(&state), log, fs, state })
 }
 
-/// Calls `open`, which opens a log after a crash. Returns the log and everything that it holds, or
-/// the failed check as [`recover`] does.
+/// Calls `open`, which opens a log after a crash. Returns the log and its contents, or fails the
+/// same checks as [`recover`].
 pub fn open_and_read(
     open: impl FnOnce() -> Result<FastLog, Error>,
 ) -> Result<(FastLog, State), Wrong> {
@@ -161,8 +161,7 @@ pub fn judge(
     recovered.judge(history, standing)
 }
 
-/// Returns `wrong`, the error of [`recover`], together with the other checks that fail because of
-/// it.
+/// Returns `wrong`, a failed check from [`recover`], together with the other failures it implies.
 pub fn with_consequences(wrong: Wrong, standing: &Standing) -> Vec<Wrong> {
     let promised = standing.promised();
     let mut failed_checks = Vec::new();
@@ -208,8 +207,8 @@ impl RecoveredLog {
         None
     }
 
-    /// Check S13: recovering the same disk again gives the same log and writes nothing. Returns the
-    /// failed check, or `None`.
+    /// Check S13: recovering the same disk again yields the same log and writes nothing. Returns
+    /// the failed check, or `None`.
     pub fn check_second_recovery(self, options: &Options) -> Option<Wrong> {
         let RecoveredLog { log, fs, digest, .. } = self;
         drop(log);
@@ -235,7 +234,7 @@ pub fn read_file(fs: &SimFs, path: &Path) -> Option<Vec<u8>> {
 }
 
 /// The smallest range that covers all bytes that are nonzero in `before` and zero or missing in
-/// `after`; `None` if there is no such byte. Ignores the header of the file.
+/// `after`; `None` if there is no such byte. Ignores the file header.
 fn overwritten_range(before: &[u8], after: &[u8]) -> Option<Range<u64>> {
     if before == after {
         return None;

@@ -1,6 +1,6 @@
-//! Tests of purges. A purge removes the oldest files of a log (its segments) that no group needs
-//! any more. If the log has an archive, the archive gets a copy of each segment first. The tests
-//! interrupt purges, let them fail, or read the log meanwhile.
+//! Tests for purging, which removes the oldest log files (segments) once no group needs them. If
+//! the log has an archive, each segment is copied there first. The tests interrupt purges, make
+//! them fail, or read the log while they run.
 
 use std::ops::ControlFlow;
 use std::sync::Mutex;
@@ -12,8 +12,8 @@ use crate::{Archive, ArchiveDir, PurgedSegment};
 use raftlog_model::IoError;
 use raftlog_vfs::sim::Disk;
 
-/// Runs `work`. Returns copies of the disk: one before each call that changes it, and one from the
-/// end.
+/// Runs `work`. Returns a copy of the disk from before each call that changes it, followed by a
+/// copy of the final disk.
 fn disks_during(fs: &SimFs, work: impl FnOnce()) -> Vec<Disk> {
     let copies = Arc::new(Mutex::new(Vec::new()));
     let watched = Arc::clone(&copies);
@@ -25,8 +25,8 @@ fn disks_during(fs: &SimFs, work: impl FnOnce()) -> Vec<Disk> {
     disks
 }
 
-/// At durability level 0 (`Mid`), a log syncs about once a second. So when a purge begins, neither
-/// the full segments nor the name of the newest one may be durable yet.
+/// At durability level 0 (`Mid`), a log syncs about once a second. When a purge begins, the full
+/// segments and the newest segment's directory entry may therefore still be unsynced.
 #[test]
 fn a_purge_at_level_0_syncs_everything_that_it_depends_on() {
     let options = Options { level: Some(Durability::Mid), spares: false, ..options() };
@@ -50,11 +50,11 @@ fn a_purge_at_level_0_syncs_everything_that_it_depends_on() {
     }
 }
 
-/// Otherwise a power cut could remove entries that are already in the archive, and the log would
-/// continue with other entries.
+/// If an unsynced segment were archived, a power cut could remove its entries from the log. The log
+/// would then continue with entries that differ from the archived ones.
 #[test]
 fn a_segment_is_durable_before_the_archive_gets_it() {
-    /// Checks that no power cut changes the segments that it gets.
+    /// An archive that checks that each segment it receives would survive any power cut unchanged.
     struct DurabilityCheck(SimFs);
     impl Archive for DurabilityCheck {
         fn keep(&self, segment: &PurgedSegment<'_>) -> Result<(), IoError> {
@@ -103,8 +103,8 @@ fn a_segment_that_could_not_be_removed_is_removed_by_the_next_purge() {
     assert!(failures > 1, "{failures}");
 }
 
-/// [`LogView::open_live`] reads a running log. If a purge has removed or reused segments meanwhile,
-/// it reads the log again.
+/// [`LogView::open_live`] reads a running log. It starts over if a purge removes or reuses
+/// segments during the read.
 #[test]
 fn a_purge_does_not_look_like_damage_to_a_live_view() {
     let (fs, log, group) = fresh(&options());
@@ -138,8 +138,8 @@ fn a_live_view_that_was_stopped_is_not_read_again_after_a_purge() {
     assert_eq!(calls, 1);
 }
 
-/// A purge first writes all submitted batches. Their callbacks run in the thread that purges, so
-/// they must be able to use the log.
+/// A purge first writes all submitted batches. Their callbacks run on the purging thread, and must
+/// still be able to use the log.
 #[test]
 fn a_callback_can_purge_during_a_purge() {
     for has_archive in [false, true] {
@@ -149,10 +149,10 @@ fn a_callback_can_purge_during_a_purge() {
             *log.core.archive.lock().expect("no panic") = Some(Arc::new(archive));
         }
         let log = Arc::new(log);
-        let (same, (sender, purged)) = (Arc::clone(&log), channel());
+        let (callback_log, (sender, purged)) = (Arc::clone(&log), channel());
         let ticket = log.submit(appended(group, &[entry(1, 1, 1)])).expect("accepted");
         ticket.when(Ack::Written, move |_| {
-            sender.send(same.purge().is_ok()).expect("received");
+            sender.send(callback_log.purge().is_ok()).expect("received");
         });
         log.purge().expect("purged");
         assert_eq!(purged.try_recv(), Ok(true));

@@ -1,5 +1,5 @@
-//! Tests of spares. A spare is the file of a future segment: the log creates it in advance, piece
-//! by piece, or recycles the file of a purged segment.
+//! Tests for spares. A spare is a file that is set aside to become a future segment. The log either
+//! preallocates it piece by piece, or recycles the file of a purged segment.
 
 use super::*;
 use crate::format::SegmentHeader;
@@ -32,8 +32,8 @@ fn open_view(fs: &SimFs) -> LogView {
     LogView::open(Arc::new(fs.clone()), Path::new(DIR)).expect("opens")
 }
 
-/// Appends entries of 1000 bytes from `index` on, until the log writes to segment `number`. Returns
-/// the index of the next entry.
+/// Appends 1000-byte entries, starting at `index`, until the log reaches segment `number`. Returns
+/// the next index.
 pub(super) fn fill_to(fs: &SimFs, log: &FastLog, group: GroupNo, index: u64, number: u64) -> u64 {
     fill_to_with_entries_of(1000, fs, log, group, index, number)
 }
@@ -54,7 +54,7 @@ fn fill_to_with_entries_of(
     index
 }
 
-/// Lets the log create all pieces of the spare for segment `number`.
+/// Steps the log until the spare for segment `number` is fully preallocated.
 fn create_spare(fs: &SimFs, log: &FastLog, number: u64) {
     for _ in 0..9 {
         let size = fs.open(&segment_path(number), OpenMode::Read).and_then(|file| file.size());
@@ -71,14 +71,14 @@ pub(super) fn all_entries(log: &FastLog, group: GroupNo) -> Vec<Entry> {
 }
 
 #[test]
-fn the_next_segment_is_created_in_advance_and_used_without_a_sync_of_the_directory() {
+fn the_next_segment_is_preallocated_and_used_without_a_directory_sync() {
     let (fs, log, group) = fresh(&options());
     log.write(appended(group, &[entry(1, 1, 1000)])).expect("written");
     assert_eq!(file_names(&fs), ["00000001.seg", "anchor.fastlog"]);
     log.step().expect("stepped");
     assert_eq!(file_names(&fs), ["00000001.seg", "00000002.seg", "anchor.fastlog"]);
     let spare = fs.open(&segment_path(2), OpenMode::Read).expect("there");
-    assert_eq!(spare.size().expect("known"), 4096, "a piece of it");
+    assert_eq!(spare.size().expect("known"), 4096, "only the first piece");
     create_spare(&fs, &log, 2);
     fs.start_trace();
     fill_to(&fs, &log, group, 2, 2);
@@ -90,7 +90,7 @@ fn the_next_segment_is_created_in_advance_and_used_without_a_sync_of_the_directo
     assert!(!is_recycled(&fs, 2));
 }
 
-/// One sync is for the header, one for the anchor, and one for the entry.
+/// The log syncs the segment header, the anchor (the file that lists the segments) and the entry.
 #[test]
 fn the_write_that_begins_a_segment_waits_for_three_syncs() {
     let (fs, log, group) = fresh(&options());
@@ -116,7 +116,7 @@ fn large_segments() -> Options {
 }
 
 #[test]
-fn a_segment_can_be_used_before_all_its_pieces_are_created() {
+fn a_spare_can_be_used_before_it_is_fully_preallocated() {
     for level in [Durability::High, Durability::Mid] {
         let (fs, log, group) = fresh(&Options { level: Some(level), ..large_segments() });
         let mut next = 1;
@@ -127,7 +127,7 @@ fn a_segment_can_be_used_before_all_its_pieces_are_created() {
         }
         let spare = fs.open(&segment_path(2), OpenMode::Read).expect("there");
         let size = spare.size().expect("known");
-        assert!(size > 0 && size < 4 << 20, "{size}: a piece of it");
+        assert!(size > 0 && size < 4 << 20, "{size}: partly preallocated");
         fs.start_trace();
         let next = fill_to_with_entries_of(100 << 10, &fs, &log, group, next, 2);
         let calls = fs.take_trace();
@@ -145,7 +145,7 @@ fn a_segment_can_be_used_before_all_its_pieces_are_created() {
 }
 
 #[test]
-fn a_purged_segment_replaces_a_spare_that_is_not_complete() {
+fn a_purged_segment_replaces_an_incomplete_spare() {
     let (fs, log, group) = fresh(&large_segments());
     let mut next = fill_to_with_entries_of(100 << 10, &fs, &log, group, 1, 2);
     while file_names(&fs).len() == 3 {
@@ -175,7 +175,7 @@ fn a_spare_is_not_reported_as_damage_and_the_next_start_removes_it() {
     let view = open_view(&fs);
     assert_eq!((view.faults(), view.torn()), (&[][..], None));
     assert_eq!((view.counts().segments, view.counts().spares), (1, 1));
-    assert!(view.paths().contains(&segment_path(2)), "it is a file of the store");
+    assert!(view.paths().contains(&segment_path(2)), "the spare belongs to the store");
     let mut records = 0;
     let count = |record: crate::RecordView| {
         records += 1;
@@ -216,7 +216,7 @@ fn with_spares_turned_off_no_segment_is_created_in_advance() {
 /// A purged segment still contains the frames that the log wrote to it (one for each batch). They
 /// must not be mistaken for new ones.
 #[test]
-fn purged_segments_are_used_again_and_their_old_frames_are_ignored() {
+fn purged_segments_are_recycled_and_their_old_frames_are_ignored() {
     for level in [Durability::High, Durability::Mid] {
         let options = Options { level: Some(level), ..options() };
         let (fs, mut log, group) = fresh(&options);
@@ -259,7 +259,7 @@ fn an_incomplete_frame_in_a_recycled_segment_is_cut_off() {
     log.write(compacted(group, next - 1, 1)).expect("compacted");
     log.purge().expect("purged");
     let next = fill_to(&fs, &log, group, next, 4);
-    assert!(is_recycled(&fs, 4), "the file of segment 1 is used again");
+    assert!(is_recycled(&fs, 4), "the file of segment 1 is recycled");
     for index in next..next + 2 {
         log.write(appended(group, &[entry(index, 1, 100)])).expect("written");
     }
@@ -270,8 +270,8 @@ fn an_incomplete_frame_in_a_recycled_segment_is_cut_off() {
     let damage = Damage::FlippedBit { offset_bytes: last.end - 3, bit: 1 };
     let damaged = SimFs::on(killed.disk().damaged(&segment_path(4), &damage).expect("a file"));
     let codes: Vec<Code> = open_view(&damaged).faults().iter().map(|fault| fault.code).collect();
-    // R114: an incomplete write at the end of the log. No sync point proves that this frame was
-    // complete.
+    // R114: an incomplete write at the end of the log. Nothing on disk shows that this frame was
+    // ever synced.
     assert_eq!(codes, [Code::R114]);
     let log = sim_log(&damaged, &options()).expect("opens");
     assert!(log.recovery().torn.is_some());
@@ -284,7 +284,7 @@ fn an_incomplete_frame_in_a_recycled_segment_is_cut_off() {
 }
 
 #[test]
-fn a_log_continues_without_a_spare_that_cannot_be_created() {
+fn a_log_keeps_working_if_creating_a_spare_fails() {
     let refusals = [DiskRefusal::Enospc, DiskRefusal::Eio];
     for (refusal, call) in refusals.into_iter().flat_map(|r| (0..3).map(move |c| (r, c))) {
         let (fs, log, group) = fresh(&options());
@@ -301,7 +301,7 @@ fn a_log_continues_without_a_spare_that_cannot_be_created() {
 }
 
 #[test]
-fn a_reader_gets_an_error_when_its_segment_was_purged_and_used_again() {
+fn a_reader_gets_an_error_when_its_segment_was_purged_and_recycled() {
     let (fs, log, group) = fresh(&options());
     let next = fill_to(&fs, &log, group, 1, 3);
     // The reader has read the file of segment 1, but not that of segment 2.
@@ -326,7 +326,7 @@ fn a_reader_gets_an_error_when_its_segment_was_purged_and_used_again() {
 fn with_large_flushes_a_purged_segment_is_used_before_a_new_file() {
     let (fs, log, group) = fresh(&Options { segment_bytes: Some(4 << 20), ..options() });
     let write = |index| log.write(appended(group, &[entry(index, 1, 500_000)])).expect("written");
-    // Eight entries fill the first segment, and four more half of the second.
+    // Eight entries fill the first segment, and four more fill half of the second.
     (1..=12).for_each(write);
     log.write(compacted(group, 12, 1)).expect("written");
     finish_due_work(&log);

@@ -1,5 +1,5 @@
-//! CRC checksums, and the search for a single wrong byte from the difference between the expected
-//! and the actual checksum.
+//! CRC checksums, and a search that uses the difference between the expected and the actual
+//! checksum to locate a single wrong byte.
 //!
 //! A CRC shifts its input through a register, bit by bit. Each step can be reversed, so the search
 //! runs the CRC backwards.
@@ -16,8 +16,8 @@ impl Crc32 {
         Crc32::default()
     }
 
-    /// Continues after bytes that have the checksum `crc`. An arbitrary number instead of a
-    /// checksum works as a salt.
+    /// Resumes from `crc`, the checksum of the preceding bytes. Passing an arbitrary number instead
+    /// salts the checksum.
     #[inline]
     pub fn resumed(crc: u32) -> Crc32 {
         Crc32 { hasher: crc32fast::Hasher::new_with_initial(crc) }
@@ -55,7 +55,7 @@ const CASTAGNOLI: u32 = 0x82f6_3b78;
 const IEEE: u32 = 0xedb8_8320;
 
 /// The inverse of [`crc32c_resumed`]: `crc` is the checksum after `bytes` were added. Returns the
-/// checksum before that.
+/// checksum before they were added.
 pub fn crc32c_before(crc: u32, bytes: &[u8]) -> u32 {
     let register = bytes
         .iter()
@@ -64,7 +64,7 @@ pub fn crc32c_before(crc: u32, bytes: &[u8]) -> u32 {
     !register
 }
 
-/// The register before a bit with the value 0 was added.
+/// The register before a zero bit was added.
 fn before_zero_bit(polynomial: u32, register: u32) -> u32 {
     match register >> 31 {
         0 => register << 1,
@@ -72,13 +72,13 @@ fn before_zero_bit(polynomial: u32, register: u32) -> u32 {
     }
 }
 
-/// The register before a byte with the value 0 was added.
+/// The register before a zero byte was added.
 fn before_zero_byte(polynomial: u32, register: u32) -> u32 {
     (0..8).fold(register, |register, _| before_zero_bit(polynomial, register))
 }
 
 /// Finds a single wrong byte among `len_bytes` bytes. `difference` is the XOR of the expected and
-/// the actual CRC-32C. Returns the distance of the byte from the last one, and a mask of its wrong
+/// the actual CRC-32C. Returns the byte's distance from the last byte, and a mask of its wrong
 /// bits.
 ///
 /// Other damage can cause the same `difference` by chance, more often in longer inputs. To keep
@@ -101,30 +101,30 @@ pub fn crc32_likely_wrong_byte(difference: u32, len_bytes: u64) -> Option<(u64, 
     find_wrong_byte(IEEE, difference, len_bytes, any_bits)
 }
 
-/// The four bytes that change a CRC-32 by `difference` if they replace four zeros. `later_bytes`
-/// more bytes follow them.
+/// The four bytes that change a CRC-32 by `difference` if they replace four zeros. `later_bytes` is
+/// the number of bytes after those four.
 #[doc(hidden)]
 pub fn crc32_four_bytes(difference: u32, later_bytes: u64) -> [u8; 4] {
-    // Each step runs the CRC backwards by one bit. A step is linear, so `results` describes it as a
+    // Each step runs the CRC backwards by one bit. A step is linear, so `matrix` describes it as a
     // 32 x 32 bit matrix. Repeated squaring yields the matrices for 1, 2, 4, 8 ... steps, so a
     // gigabyte takes hardly longer than a byte.
     let (mut steps, mut register) = (later_bytes.saturating_add(4).saturating_mul(8), difference);
-    let mut results: [u32; 32] = std::array::from_fn(|bit| before_zero_bit(IEEE, 1 << bit));
+    let mut matrix: [u32; 32] = std::array::from_fn(|bit| before_zero_bit(IEEE, 1 << bit));
     while steps > 0 {
         if steps % 2 == 1 {
-            register = after_steps(&results, register);
+            register = multiply(&matrix, register);
         }
-        results = results.map(|result| after_steps(&results, result));
+        matrix = matrix.map(|column| multiply(&matrix, column));
         steps /= 2;
     }
     register.to_le_bytes()
 }
 
-/// Multiplies `register` by the bit matrix `results`, whose element `n` is the result for a
-/// register in which only bit `n` is set.
-fn after_steps(results: &[u32; 32], register: u32) -> u32 {
-    let set_bits = (0u32..32).zip(results).filter(|(bit, _)| (register >> *bit) & 1 == 1);
-    set_bits.fold(0, |sum, (_, result)| sum ^ *result)
+/// Multiplies `register` by a bit matrix. Element `n` of `matrix` is the result for a register in
+/// which only bit `n` is set.
+fn multiply(matrix: &[u32; 32], register: u32) -> u32 {
+    let set_bits = (0u32..32).zip(matrix).filter(|(bit, _)| (register >> *bit) & 1 == 1);
+    set_bits.fold(0, |sum, (_, column)| sum ^ *column)
 }
 
 /// See [`crc32c_wrong_byte`].
@@ -132,7 +132,7 @@ fn wrong_byte(polynomial: u32, difference: u32, len_bytes: u64) -> Option<(u64, 
     /// Maximum number of candidate errors. Other damage matches a given candidate in one of 2^32
     /// cases, so it matches any of them in one of 2^13.
     const ERRORS_MAX: u64 = 1 << 19;
-    // A byte can have 8 errors of a single bit, and 255 errors in all.
+    // A byte can have 8 different single-bit errors, and 255 errors in all.
     let tries_one_bit = len_bytes.saturating_mul(8) <= ERRORS_MAX;
     let any_bits = len_bytes.saturating_mul(255) <= ERRORS_MAX;
     if tries_one_bit { find_wrong_byte(polynomial, difference, len_bytes, any_bits) } else { None }
@@ -189,7 +189,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn crc64_has_the_known_value_of_xz() {
+    fn crc64_matches_the_xz_check_value() {
         assert_eq!(Crc64::new().value(), 0);
         let mut crc = Crc64::new();
         crc.update(b"1234");
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn crc32c_has_the_known_value_and_can_be_resumed() {
+    fn crc32c_matches_the_check_value_and_can_be_resumed() {
         assert_eq!(crc32c_resumed(0, b"123456789"), 0xe306_9283);
         assert_eq!(crc32c_resumed(crc32c_resumed(0, b"1234"), b"56789"), 0xe306_9283);
         assert_eq!(crc32c_resumed(7, b""), 7);
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_likely_wrong_byte_is_found_among_many_bytes() {
+    fn in_a_long_input_only_the_likely_search_finds_a_wrong_byte() {
         let long = [&b"123456789"[..], &[0; 100_000]].concat();
         let mut wrong = long.clone();
         wrong[3] = b'0';
@@ -235,14 +235,14 @@ mod tests {
     }
 
     #[test]
-    fn other_differences_than_one_wrong_byte_are_not_explained() {
+    fn nothing_is_found_unless_exactly_one_byte_is_wrong() {
         let six_wrong_bytes = crc32c_resumed(0, b"123456") ^ crc32c_resumed(0, b"654321");
         assert_eq!(crc32c_wrong_byte(six_wrong_bytes, 6), None);
         assert_eq!(crc32c_wrong_byte(0, 6), None, "no byte is wrong");
     }
 
     #[test]
-    fn four_bytes_give_a_crc32_any_value() {
+    fn four_bytes_can_force_a_crc32_to_any_value() {
         let mut bytes = *b"12345\0\0\0\0abc";
         let wanted = 0x1234_5678;
         let sum = crc32(&bytes);

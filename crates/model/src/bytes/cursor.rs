@@ -9,7 +9,7 @@ use crate::bytes::{BytesError, Overlong, varint};
 /// Reads untrusted bytes from front to back, never beyond their end, and tracks their file offset
 /// for error messages.
 ///
-/// Every read gets the name of the expected value as `what`, for the error. A read that fails does
+/// Every read takes `what`, the name of the expected value, to use in its error. A failed read does
 /// not move the cursor. To return to a position later, clone the cursor there.
 #[derive(Clone, Debug)]
 pub struct Cursor<'a> {
@@ -41,7 +41,7 @@ macro_rules! integers {
 }
 
 impl<'a> Cursor<'a> {
-    /// Starts at the first of `bytes`, whose offset in the file is `base_offset_bytes`.
+    /// A cursor at the start of `bytes`. `base_offset_bytes` is their offset in the file.
     pub fn new(bytes: &'a [u8], base_offset_bytes: u64) -> Cursor<'a> {
         Cursor { bytes, position: 0, base_offset_bytes }
     }
@@ -58,7 +58,7 @@ impl<'a> Cursor<'a> {
         self.base_offset_bytes.saturating_add(self.position as u64)
     }
 
-    /// Bytes that are left.
+    /// Number of bytes left.
     #[inline]
     pub fn remaining(&self) -> usize {
         self.rest().len()
@@ -305,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn places_contain_offsets_in_the_file() {
+    fn places_use_file_offsets() {
         let file: Arc<Path> = Arc::from(Path::new("raft.db"));
         let mut cursor = Cursor::new(&[7; 32], 4096);
         cursor.skip("head", 8).unwrap();
@@ -343,7 +343,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn varints_are_read_as_they_were_written(
+        fn varints_round_trip(
             values in prop::collection::vec(any::<u64>(), 0..20),
         ) {
             let mut bytes = Vec::new();

@@ -44,7 +44,7 @@ pub enum BytesError {
         what: &'static str,
         /// Where it begins.
         offset_bytes: u64,
-        /// Its number of bytes.
+        /// Its length in bytes.
         found_bytes: u64,
     },
 }
@@ -60,8 +60,8 @@ impl BytesError {
         }
     }
 
-    /// The file range of those bytes of the value that exist. For [`BytesError::Bounds`] it is the
-    /// empty range after the number.
+    /// The file range of the value, or of as much of it as exists. For [`BytesError::Bounds`] this
+    /// is the empty range after the number.
     pub fn place(&self, file: &Arc<Path>) -> Place {
         let len_bytes = match self {
             BytesError::Short { found_bytes, .. }

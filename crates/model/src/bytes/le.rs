@@ -5,17 +5,17 @@ pub fn u16_at(bytes: &[u8], at: usize) -> Option<u16> {
     bytes.get(at..)?.first_chunk().map(|found| u16::from_le_bytes(*found))
 }
 
-/// Like [`u16_at`], but with four bytes.
+/// Like [`u16_at`], but reads a `u32`.
 pub fn u32_at(bytes: &[u8], at: usize) -> Option<u32> {
     bytes.get(at..)?.first_chunk().map(|found| u32::from_le_bytes(*found))
 }
 
-/// Like [`u16_at`], but with eight bytes.
+/// Like [`u16_at`], but reads a `u64`.
 pub fn u64_at(bytes: &[u8], at: usize) -> Option<u64> {
     bytes.get(at..)?.first_chunk().map(|found| u64::from_le_bytes(*found))
 }
 
-/// Like [`u16_at`], but with sixteen bytes.
+/// Like [`u16_at`], but reads a `u128`.
 pub fn u128_at(bytes: &[u8], at: usize) -> Option<u128> {
     bytes.get(at..)?.first_chunk().map(|found| u128::from_le_bytes(*found))
 }

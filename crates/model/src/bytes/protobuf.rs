@@ -2,7 +2,7 @@
 
 use crate::bytes::varint::{Decoded, decode};
 
-/// The value of a field of a protobuf message, by its wire type. Its type in the schema is unknown.
+/// The value of a protobuf field, by wire type. The field's type in the schema is unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Field<'b> {
     /// A varint.
@@ -39,7 +39,7 @@ impl<'b> Fields<'b> {
         self.rest
     }
 
-    /// After an error, whether the message ends inside a field. Otherwise the field is invalid.
+    /// After an error: true if the message ends inside a field, false if the field is invalid.
     pub fn is_unfinished(&self) -> bool {
         self.is_unfinished
     }
@@ -125,7 +125,7 @@ mod tests {
             ),
             ("three of four bytes", &[0x1d, 0, 0, 0]),
             ("one of eight bytes", &[0x21, 0]),
-            ("the old type group", &[0x0b]),
+            ("the deprecated wire type group", &[0x0b]),
             ("the field number 0", &[0x00, 0x01]),
             ("a field number that does not end", &[0x80; 11]),
         ];

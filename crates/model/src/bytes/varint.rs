@@ -1,7 +1,7 @@
 //! Varints: numbers with seven bits in each byte, the least significant first. The highest bit of a
-//! byte says whether another byte follows.
+//! byte indicates whether another byte follows.
 
-/// Maximum number of bytes of a varint with 64 bits.
+/// Maximum length of a 64-bit varint, in bytes.
 pub const VARINT_LEN_MAX: usize = 10;
 
 /// Whether a varint may have more bytes than its value needs.
@@ -30,7 +30,7 @@ pub(super) fn decode(bytes: &[u8]) -> Decoded {
     let mut value = 0u64;
     for (at, byte) in bytes.iter().take(VARINT_LEN_MAX).enumerate() {
         let seven_bits = u64::from(byte & 0x7f);
-        // Nine bytes have bits 0 to 62, so only one bit is left for the tenth.
+        // Nine bytes hold bits 0 to 62, so only one bit is left for the tenth.
         if at + 1 == VARINT_LEN_MAX && seven_bits > 1 {
             return Decoded::TooLong;
         }
@@ -42,7 +42,8 @@ pub(super) fn decode(bytes: &[u8]) -> Decoded {
     if bytes.len() < VARINT_LEN_MAX { Decoded::Unfinished } else { Decoded::TooLong }
 }
 
-/// Splits a varint from the bytes after it; `None` if it does not end or has more than 64 bits.
+/// Decodes a varint and returns it with the remaining bytes; `None` if it is truncated or has more
+/// than 64 bits.
 #[inline(always)]
 pub fn split_varint(bytes: &[u8]) -> Option<(u64, &[u8])> {
     let (&first, mut rest) = bytes.split_first()?;
@@ -105,7 +106,7 @@ mod tests {
     #[test]
     fn more_than_64_bits_are_refused() {
         let mut bytes = [0xff; 10];
-        // The tenth byte has a bit too many, or says that another byte follows.
+        // The tenth byte has one bit too many, or has its continuation bit set.
         for tenth in [0x02, 0x81] {
             bytes[9] = tenth;
             assert!(matches!(decode(&bytes), Decoded::TooLong));

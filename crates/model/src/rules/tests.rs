@@ -170,8 +170,8 @@ fn r102_reports_terms_that_go_down_in_the_log_or_after_the_purged_entries() {
 fn r103_reports_an_index_that_occurs_twice() {
     let twice = log(&[(1, 1), (2, 1), (2, 1), (3, 1)]);
     assert_eq!(judge(&state(1), &twice, SURROUNDINGS), [(Code::R103, Severity::Error)]);
-    let begun_again = log(&[(1, 1), (2, 1), (1, 1), (2, 1), (3, 1)]);
-    assert_eq!(judge(&state(1), &begun_again, SURROUNDINGS), [(Code::R103, Severity::Error)]);
+    let restarted = log(&[(1, 1), (2, 1), (1, 1), (2, 1), (3, 1)]);
+    assert_eq!(judge(&state(1), &restarted, SURROUNDINGS), [(Code::R103, Severity::Error)]);
 }
 
 #[test]
@@ -192,7 +192,7 @@ fn r106_reports_a_current_term_below_the_log_or_the_vote() {
     let mut voted = state(5);
     voted.hard.vote = Some(Vote { term: Some(Term(9)), candidate: None });
     assert_eq!(judge(&voted, &whole, SURROUNDINGS), [(Code::R106, Severity::Error)]);
-    // If a write did not finish, the current term need not be as high as that of its entries.
+    // The entries of an unfinished write may have a higher term than the current term.
     let unfinished = |from| Surroundings { unfinished_from: Some(LogIndex(from)), ..SURROUNDINGS };
     assert_eq!(judge(&state(4), &whole, unfinished(2)), []);
     assert_eq!(judge(&state(4), &whole, unfinished(3)), [(Code::R106, Severity::Error)]);
@@ -218,7 +218,7 @@ fn r107_reports_a_log_that_begins_late_if_no_snapshot_exists() {
 }
 
 #[test]
-fn terms_in_the_log_and_the_current_term_must_not_be_below_that_of_the_snapshot() {
+fn later_entries_and_the_current_term_must_not_be_below_the_snapshot_term() {
     let mut node_state = state(5);
     node_state.snapshot = snapshot(4, 3);
     let lower_term = [(Code::R102, Severity::Error)];
@@ -234,7 +234,7 @@ fn terms_in_the_log_and_the_current_term_must_not_be_below_that_of_the_snapshot(
 }
 
 #[test]
-fn r108_reports_a_snapshot_whose_term_differs_from_that_of_the_entry() {
+fn r108_reports_a_snapshot_whose_term_differs_from_its_last_entry() {
     let mut node_state = state(2);
     node_state.snapshot = snapshot(2, 2);
     let whole = log(&[(1, 1), (2, 1), (3, 1)]);
@@ -274,7 +274,7 @@ fn r110_reports_a_membership_that_is_missing_or_does_not_decode() {
 }
 
 #[test]
-fn r111_reports_an_entry_above_the_limit_only() {
+fn r111_reports_only_entries_above_the_size_limit() {
     let mut large = log(&[(1, 1), (2, 1)]);
     large[0].payload_len_bytes = 1_000;
     large[1].payload_len_bytes = 1_001;
@@ -329,9 +329,9 @@ fn r127_reports_an_index_that_the_library_never_writes() {
 #[test]
 fn a_finding_names_group_index_term_and_place() {
     let group = GroupId::named("7");
-    let of_group = state(9);
+    let node_state = state(9);
     let mut findings = Findings::default();
-    let mut checker = Checker::new(&group, &of_group, SURROUNDINGS);
+    let mut checker = Checker::new(&group, &node_state, SURROUNDINGS);
     checker.check_entry(&head(1, 9), &mut findings);
     let place = crate::Place {
         file: std::sync::Arc::from(std::path::Path::new("x")),
@@ -408,7 +408,7 @@ fn a_falling_term_is_a_warning_if_the_program_writes_such_terms() {
 }
 
 #[test]
-fn a_damaged_key_of_term_or_vote_is_reported_and_other_keys_are_not() {
+fn a_damaged_term_or_vote_key_is_reported_and_other_keys_are_not() {
     let judge_keys = |keys: &[&str]| {
         let mut state = state(1);
         for key in keys {
