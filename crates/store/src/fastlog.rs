@@ -1,11 +1,10 @@
-//! Reads and writes directories of FastLog, the log engine of this project.
+//! Reads and writes directories of FastLog, this project's own log engine.
 //!
-//! A FastLog directory holds segments (the files with the entries) and an anchor (the file with the
-//! settings of the log).
+//! A FastLog directory holds segments (the entry files) and an anchor (the settings file).
 //!
-//! Opening a store reads and checks everything once, and keeps an index with about 20 bytes for
-//! each entry, or much less if the entries were written in large batches. A request that needs no
-//! contents is answered from the index. A request for contents reads and checks the files again.
+//! Opening a store reads and checks everything once, and keeps an index of about 20 bytes per
+//! entry, or much less if the entries were written in large batches. Requests for metadata are
+//! answered from the index. Requests for entry contents read and check the files again.
 
 mod driver;
 mod salvage;
@@ -40,7 +39,7 @@ use raftlog_model::{
 use raftlog_vfs::{Fs, Vfs};
 pub use salvage::FastLogSalvage;
 
-/// A FastLog store can hold everything except for logs with missing indexes.
+/// What a FastLog store can hold: everything except logs with index gaps.
 pub static PROFILE: Profile = Profile {
     format: Format::FastLog,
     schema: "",
@@ -73,7 +72,7 @@ pub fn recognise(fs: &dyn Fs, dir: &Path) -> Result<Option<Vec<String>>, StoreEr
     evidence_in(fs, dir, &fs.list(dir).map_err(io_error("list", dir))?)
 }
 
-/// As [`recognise`], for a directory that holds `names`.
+/// Like [`recognise`], but uses the existing directory listing `names`.
 fn evidence_in(
     fs: &dyn Fs,
     dir: &Path,
@@ -103,8 +102,8 @@ fn evidence_in(
     Ok((!evidence.is_empty()).then_some(evidence))
 }
 
-/// Whether `dir` holds the archived segments of one log. An archive names this directory after the
-/// uid of the log, and stores a lock file in it, but no anchor.
+/// Whether `dir` holds the archived segments of one log. Such a directory is named after the log's
+/// uid, and has a lock file but no anchor.
 pub(crate) fn is_archive(dir: &Path, names: &[PathBuf]) -> bool {
     let is_uid = |name: &str| name.len() == 32 && name.bytes().all(|byte| byte.is_ascii_hexdigit());
     let is_archived_segment = |path: &PathBuf| {
@@ -134,20 +133,20 @@ impl FastLogStore {
     /// Reads and verifies the whole store.
     ///
     /// # Errors
-    /// `Locked` when a writer uses it, `NotFound` if the directory holds no FastLog, `Unsupported`
-    /// when a newer version wrote it, `Io`. Damage is not an error: [`Store::opening_faults`]
-    /// returns it.
+    /// `Locked` if a writer has the store open, `NotFound` if the directory holds no FastLog,
+    /// `Unsupported` if a newer version wrote it, or `Io`. Damage is not an error:
+    /// [`Store::opening_faults`] returns it.
     pub fn open(fs: &Arc<dyn Fs>, dir: &Path) -> Result<FastLogStore, StoreError> {
         let live = false;
         FastLogStore::open_watched(fs, dir, live, &mut unwatched)
     }
 
-    /// As [`FastLogStore::open`]. With `live`, a writer may continue to write. `watch` is called
-    /// with the progress.
+    /// Like [`FastLogStore::open`], but reports progress to `watch`. If `live` is set, a writer may
+    /// keep writing.
     ///
     /// # Errors
-    /// As [`FastLogStore::open`], but without `Locked` if `live` is set. `Stopped` if `watch` stops
-    /// the opening.
+    /// Same as [`FastLogStore::open`], plus `Stopped` if `watch` cancels. Never `Locked` if `live`
+    /// is set.
     pub fn open_watched(
         fs: &Arc<dyn Fs>,
         dir: &Path,
@@ -160,10 +159,10 @@ impl FastLogStore {
         })
     }
 
-    /// As [`FastLogStore::open_watched`], but reads the log and its archive as one.
+    /// Like [`FastLogStore::open_watched`], but also reads the log's archived segments.
     ///
     /// # Errors
-    /// As [`FastLogStore::open_watched`].
+    /// Same as [`FastLogStore::open_watched`].
     pub fn open_with_archive(
         fs: &Arc<dyn Fs>,
         dir: &Path,
@@ -196,7 +195,7 @@ impl FastLogStore {
         Ok(FastLogStore { view, dir: dir.to_owned(), files })
     }
 
-    /// The settings of the store, one line each.
+    /// Describes the store's settings, as lines of text.
     pub fn evidence(&self) -> Vec<String> {
         let Some(anchor) = self.view.anchor() else { return Vec::new() };
         let Settings { level, strategy, flush, .. } = anchor.settings;
@@ -216,7 +215,7 @@ impl FastLogStore {
         vec![version, format!("{strategy}, flushes {flushes}: {promise}")]
     }
 
-    /// Returns a function that converts the errors of reading `group`, and names the group in them.
+    /// Returns a function that converts read errors and attributes their faults to `group`.
     ///
     /// # Errors
     /// `NotFound` if the group does not exist.
@@ -339,7 +338,7 @@ impl Store for FastLogStore {
     }
 }
 
-/// A reading position in a FastLog that a writer still extends.
+/// A cursor in a FastLog that is still being written.
 struct FastLogFollow {
     follower: Follower,
     dir: PathBuf,
@@ -386,7 +385,7 @@ fn located(placed: PlacedEntry) -> Located {
     Located { entry: placed.entry, place: Some(placed.place), faults: Vec::new() }
 }
 
-/// Converts an error of the engine.
+/// Converts a FastLog engine error.
 fn store_error(dir: &Path, error: Error) -> StoreError {
     match error {
         Error::Io(error) | Error::Poisoned { cause: error, .. } => {
@@ -439,8 +438,8 @@ pub struct FastLogSink {
 }
 
 impl FastLogSink {
-    /// Creates a store that later opens with the level `durability`; `None` means level 1. The copy
-    /// itself is always synced.
+    /// Creates a store that will open at the given `durability` level; `None` means level 1. The
+    /// sink's own writes are synced at every level.
     ///
     /// # Errors
     /// When the directory or its files cannot be created.

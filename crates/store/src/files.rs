@@ -23,18 +23,18 @@ pub struct OpenFiles {
 }
 
 impl OpenFiles {
-    /// Starts without any open file.
+    /// Creates an empty cache.
     pub fn new(fs: &Arc<dyn Fs>) -> Arc<OpenFiles> {
         Arc::new(OpenFiles { fs: Arc::clone(fs), files: Mutex::default() })
     }
 
-    /// The file at `path`, whose size is `size_bytes`. It is opened when it is first read.
+    /// Returns a [`Source`] that opens the file at `path` on the first read.
     pub fn source(self: &Arc<OpenFiles>, path: Arc<Path>, size_bytes: u64) -> Source {
         let file = LazyFile { files: Arc::clone(self), path: Arc::clone(&path) };
         Source { file: Arc::new(file), path, size_bytes }
     }
 
-    /// The open file at `path`. Opens it if necessary.
+    /// Returns the cached handle for `path`, opening the file if necessary.
     fn get(&self, path: &Arc<Path>) -> io::Result<Arc<dyn VfsFile>> {
         let mut files = self.files.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((_, file)) = files.iter().find(|(known, _)| Arc::ptr_eq(known, path)) {
@@ -74,7 +74,7 @@ impl ReadAt for LazyFile {
     }
 }
 
-/// Opens every file of `paths`, in their order.
+/// Opens every file in `paths`, in order.
 ///
 /// # Errors
 /// If a file cannot be opened.
@@ -85,9 +85,8 @@ pub fn open_all(
     open_each(fs, paths).collect()
 }
 
-/// As [`open_all`], but opens a file only when the iterator reaches it. If the caller reads each
-/// file before it takes the next one, no file is opened twice, even in a log with more than
-/// `OPEN_MAX` files.
+/// Like [`open_all`], but opens a file only when the iterator reaches it. If the caller reads each
+/// file before advancing, no file is opened twice, even in a log with more than `OPEN_MAX` files.
 pub fn open_each(
     fs: &Arc<dyn Fs>,
     paths: impl IntoIterator<Item = PathBuf>,

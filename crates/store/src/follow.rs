@@ -1,4 +1,4 @@
-//! Reads new entries of a store that another process still writes.
+//! Reads new entries from a store while another process is writing to it.
 //!
 //! Nothing is locked. Every returned entry was complete when it was read. It may not have been
 //! synced yet, and the writer may replace it later.
@@ -31,9 +31,9 @@ pub type FollowVisit<'v> = dyn FnMut(&GroupId, Result<Located, Box<Fault>>) -> C
 
 /// A cursor that polls a growing store for new entries.
 pub trait Follow {
-    /// Calls `visit` for the entries that became readable since the previous call, in the order of
-    /// writing. An entry replaces all older ones with the same or a higher index. If nothing was
-    /// written, a call reads a few kilobytes, whatever the size of the store.
+    /// Calls `visit` for the entries that became readable since the previous call, in the order
+    /// they were written. An entry replaces all older ones with the same or a higher index. If
+    /// nothing was written, a call reads a few kilobytes, whatever the size of the store.
     ///
     /// # Errors
     /// When the files cannot be read. A later call may succeed, because the writer may be replacing

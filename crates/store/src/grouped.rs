@@ -1,5 +1,5 @@
-//! Presents several stores as one store with many groups. The caller gives each store a name, from
-//! which the names of its groups are derived.
+//! Presents several stores as one store with many groups. The caller names each store, and the
+//! group names are derived from that name.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -16,8 +16,8 @@ const LISTED_MAX: usize = 20;
 /// One of the combined stores.
 struct Part {
     name: GroupId,
-    /// Whether the store has a single group, which gets `name`. If it has several, each gets
-    /// `name`, a slash and its own name, such as `a/7`.
+    /// Whether the store has a single group, which is then simply called `name`. Otherwise, group
+    /// names are prefixed with `name` and a slash, as in `a/7`.
     is_single: bool,
     store: Box<dyn Store>,
 }
@@ -32,7 +32,7 @@ pub struct GroupedStore {
 }
 
 impl GroupedStore {
-    /// Combines stores under these names.
+    /// Combines the given `(name, store)` pairs.
     ///
     /// # Errors
     /// `Refused` when two groups would get the same name, or when a store has no group.
@@ -72,7 +72,7 @@ impl GroupedStore {
         formats
     }
 
-    /// The store that holds a group, and the name of the group in that store.
+    /// The store that holds a group, and the group's name in that store.
     fn part(&self, group: &GroupId) -> Result<(&Part, &GroupId), StoreError> {
         let found = self.groups.get(group);
         let found = found.and_then(|(at, inner)| Some((self.parts.get(*at)?, inner)));
@@ -95,7 +95,7 @@ fn refused(store: &dyn Store, what: String) -> StoreError {
 }
 
 impl Part {
-    /// The combined name of a group of this store.
+    /// The name that this store's group `inner` has in the combined store.
     fn combined_name(&self, inner: &GroupId) -> GroupId {
         match (self.name.name(), inner.name()) {
             (Some(name), Some(inner)) if !self.is_single => {
@@ -105,7 +105,7 @@ impl Part {
         }
     }
 
-    /// Renames the group in a fault of this store to its combined name.
+    /// Replaces the group name in `fault` with the combined name.
     fn with_combined_name(&self, fault: Fault) -> Fault {
         match &fault.group {
             Some(inner) => {
@@ -117,7 +117,7 @@ impl Part {
     }
 }
 
-/// Returns a function that puts `group` into errors, in place of the group's name in its own store.
+/// Returns a function that replaces the group name in a fault with the combined name `group`.
 fn error_converter(group: &GroupId) -> impl Fn(StoreError) -> StoreError + Send + use<> {
     let group = group.clone();
     move |error| match error {
@@ -184,7 +184,7 @@ impl RecordScan for GroupedStore {
 }
 
 impl Store for GroupedStore {
-    /// The format of the first store. [`GroupedStore::formats`] returns all.
+    /// The format of the first store. [`GroupedStore::formats`] lists them all.
     fn format(&self) -> Format {
         let format = self.parts.first().map(|part| part.store.format());
         format.unwrap_or(Format::FastLog)

@@ -1,6 +1,6 @@
-//! The member and the cluster to which a log belongs. Logs of etcd and Dgraph contain both. raftlog
-//! keeps them as stable keys (named values beside the entries) in every format that can hold such
-//! keys.
+//! Identifies the member and cluster that a log belongs to. etcd and Dgraph logs record both ids.
+//! raftlog keeps them as stable keys (key-value pairs stored alongside the entries) in every format
+//! that supports such keys.
 
 use crate::dgraph;
 use crate::etcd_wal::{CLUSTER_ID_KEY, NODE_ID_KEY};
@@ -17,15 +17,15 @@ pub struct Whose {
 }
 
 impl Whose {
-    /// Reads the ids from the state of a log; `None` if it does not contain both.
+    /// Reads the ids from a log's state; `None` if either is missing.
     pub fn of(state: &LogState) -> Option<Whose> {
         let number = |key| state.stable.get(key)?.as_u64();
         let nonzero = |key| number(key).filter(|number| *number != 0);
-        let of_etcd = nonzero(NODE_ID_KEY).zip(nonzero(CLUSTER_ID_KEY));
-        // In Dgraph, each group is its own cluster. Its number can be 0: this is the group of the
-        // Dgraph Zero nodes.
-        let of_dgraph = || nonzero(dgraph::NODE_ID_KEY).zip(number(dgraph::GROUP_ID_KEY));
-        let (member, cluster) = of_etcd.or_else(of_dgraph)?;
+        let etcd_ids = nonzero(NODE_ID_KEY).zip(nonzero(CLUSTER_ID_KEY));
+        // In Dgraph, each group is its own cluster. Group 0 is valid: it consists of the Dgraph
+        // Zero nodes.
+        let dgraph_ids = || nonzero(dgraph::NODE_ID_KEY).zip(number(dgraph::GROUP_ID_KEY));
+        let (member, cluster) = etcd_ids.or_else(dgraph_ids)?;
         Some(Whose { member, cluster })
     }
 }

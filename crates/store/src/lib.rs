@@ -1,7 +1,7 @@
 //! Recognises, opens, reads and writes Raft logs of all formats.
 //!
-//! The reader of a format turns bytes into entries of the [`raftlog_model`]. All other code uses
-//! file offsets only to report faults. Sources are opened read-only and never written.
+//! Each format's reader decodes bytes into [`raftlog_model`] entries. All other code uses file
+//! offsets only to report faults. Sources are opened read-only and never written.
 
 #![deny(
     clippy::unwrap_used,
@@ -100,7 +100,7 @@ pub enum StoreError {
     Hidden {
         /// What is wrong with the data.
         fault: Box<Fault>,
-        /// The candidates for the log and how to choose one, as lines of text.
+        /// The parts of the file that could be the log, and how to choose one, as lines of text.
         seen: Vec<String>,
     },
     /// A live process uses the store.
@@ -108,7 +108,7 @@ pub enum StoreError {
     Locked {
         /// The locked file.
         path: PathBuf,
-        /// The process that uses it.
+        /// The process that holds the lock.
         holder: Holder,
     },
     /// The path does not exist, or has no Raft log.
@@ -149,9 +149,9 @@ pub enum StoreError {
     /// A target already exists, is inside its source, or cannot hold the data.
     #[error("{}: {what}", path.display())]
     Refused {
-        /// The path concerned.
+        /// The affected path.
         path: PathBuf,
-        /// Why, one line.
+        /// The reason, one line.
         what: String,
         /// What the operator can do, one line.
         way_out: String,
@@ -163,14 +163,14 @@ pub enum StoreError {
 pub enum Choice {
     /// By the path of one candidate.
     Path,
-    /// By a table of the file.
+    /// By naming a table in the file.
     Table,
-    /// By a file name pattern that matches the files that belong together.
+    /// By a file name pattern that matches a set of related files.
     Files(String),
 }
 
 impl StoreError {
-    /// Replaces `Hidden` by the plain fault, for callers that cannot choose a part of a file.
+    /// Turns `Hidden` into a plain `Fault`, for callers that cannot choose among its candidates.
     pub fn plain(self) -> StoreError {
         match self {
             StoreError::Hidden { fault, .. } => StoreError::Fault(fault),
@@ -199,10 +199,10 @@ fn describe_holder(holder: &Holder) -> String {
 pub struct Located {
     /// The entry.
     pub entry: Entry,
-    /// File and byte range of the encoded entry, if the reader of the format provides them.
+    /// File and byte range of the encoded entry, if the format's reader provides them.
     pub place: Option<Place>,
-    /// Problems of an entry that could still be read, for example an index that differs from its
-    /// key. Empty for a sound entry.
+    /// Faults that did not prevent the entry from being read, for example an index that differs
+    /// from its key. Empty for a sound entry.
     pub faults: Vec<Fault>,
 }
 
@@ -213,21 +213,21 @@ impl Located {
     }
 }
 
-/// An entry without its contents, and its problems.
+/// An entry's head (its metadata, without the contents) and its faults.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LocatedHead {
     /// The entry without contents.
     pub head: EntryHead,
-    /// As [`Located::faults`].
+    /// See [`Located::faults`].
     pub faults: Vec<Fault>,
 }
 
 /// An iterator over entries in index order. An `Err(StoreError::Fault)` stands for one damaged
-/// range, and the iterator continues after it. After any other error it ends. Another thread may
-/// run the iterator, see [`ahead`].
+/// range, and the iterator continues after it. After any other error it ends. The iterator can run
+/// on another thread; see [`ahead`].
 pub type Entries<'s> = Box<dyn Iterator<Item = Result<Located, StoreError>> + Send + 's>;
 
-/// As [`Entries`], without contents.
+/// Like [`Entries`], but without the entry contents.
 pub type Heads<'s> = Box<dyn Iterator<Item = Result<LocatedHead, StoreError>> + 's>;
 
 /// An item of [`HeadRuns`].
@@ -239,7 +239,7 @@ pub enum HeadPiece {
     One(LocatedHead),
 }
 
-/// As [`Heads`], but consecutive entries that differ only in their lengths may come as one run.
+/// Like [`Heads`], but consecutive entries that differ only in length may be merged into one run.
 pub type HeadRuns<'s> = Box<dyn Iterator<Item = Result<HeadPiece, StoreError>> + 's>;
 
 /// How thoroughly a store is checked.
@@ -252,7 +252,7 @@ pub enum Level {
 }
 
 impl Level {
-    /// The word for the level on the command line and in JSON.
+    /// The level's name on the command line and in JSON.
     pub fn as_str(self) -> &'static str {
         match self {
             Level::Quick => "quick",
@@ -267,10 +267,10 @@ impl Level {
     }
 }
 
-/// The name in [`Checked::counts`] for the number of replaced and deleted records.
+/// The [`Checked::counts`] key for the number of replaced and deleted records.
 pub const SUPERSEDED_RECORDS: &str = "superseded records";
 
-/// The name in [`Checked::counts`] for the number of encrypted payloads. raftlog neither shows nor
+/// The [`Checked::counts`] key for the number of encrypted payloads. raftlog neither shows nor
 /// copies them.
 pub const ENCRYPTED_PAYLOADS: &str = "encrypted payloads";
 
@@ -288,7 +288,7 @@ pub struct Checked {
 }
 
 impl Checked {
-    /// Adds the result for another part.
+    /// Merges in the result of checking another part of the store.
     pub fn add(&mut self, part: Checked) {
         self.faults.extend(part.faults);
         self.checked_bytes = self.checked_bytes.saturating_add(part.checked_bytes);
@@ -305,20 +305,20 @@ impl Checked {
 /// The state of a record in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum RecordStatus {
-    /// It is part of the log that a node would read.
+    /// Part of the log that a node would read.
     Live,
-    /// A later record replaced it.
+    /// Replaced by a later record.
     Superseded,
-    /// A later record deleted it, or nothing refers to it any more.
+    /// Deleted by a later record, or no longer referenced.
     Dead,
-    /// Its write was interrupted.
+    /// Left by an interrupted write.
     Torn,
-    /// It is damaged.
+    /// Damaged.
     Damaged,
 }
 
 impl RecordStatus {
-    /// The word for the status in every output.
+    /// The status name used in all output.
     pub fn as_str(self) -> &'static str {
         match self {
             RecordStatus::Live => "live",
@@ -330,19 +330,19 @@ impl RecordStatus {
     }
 }
 
-/// The result of verifying the checksum of a record.
+/// The result of verifying a record's checksum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum RecordChecksum {
     /// The checksum matches.
     Ok,
     /// The checksum does not match.
     Bad,
-    /// The record has none.
+    /// The record has no checksum.
     None,
 }
 
 impl RecordChecksum {
-    /// The word for the checksum in every output.
+    /// The name used for this result in all output.
     pub fn as_str(self) -> &'static str {
         match self {
             RecordChecksum::Ok => "ok",
@@ -355,21 +355,21 @@ impl RecordChecksum {
 /// A record as it is stored in a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
-    /// Its file and byte range.
+    /// The file and byte range.
     pub place: Place,
-    /// Its format-specific type: "leaf logs", "entries", "hard state", "slot 0".
+    /// The format-specific record type: "leaf logs", "entries", "hard state", "slot 0".
     pub kind: String,
-    /// The group to which it belongs, if any.
+    /// The group that the record belongs to, if any.
     pub group: Option<GroupId>,
-    /// The range of log indexes that it covers.
+    /// The log indexes that the record covers.
     pub range: Option<IndexRange>,
-    /// Number of entries in it.
+    /// Number of entries in the record.
     pub entries: u64,
-    /// Whether its checksum matches.
+    /// Whether the checksum matches.
     pub checksum: RecordChecksum,
-    /// Its state in the log.
+    /// The record's state in the log.
     pub status: RecordStatus,
-    /// The term, vote and commit index in it.
+    /// The term, vote and commit index stored in the record.
     pub says: RecordSays,
 }
 
@@ -392,11 +392,11 @@ impl Record {
 /// The term, vote and commit index in a record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RecordSays {
-    /// Term of the entry, the snapshot or the state.
+    /// The term of an entry, snapshot or hard state.
     pub term: Option<Term>,
-    /// The member that got the vote.
+    /// The member voted for.
     pub vote: Option<u64>,
-    /// Commit index of a state.
+    /// The commit index of a hard state.
     pub commit: Option<LogIndex>,
 }
 
@@ -412,7 +412,7 @@ pub struct Space {
 }
 
 impl Space {
-    /// Adds the space of another part.
+    /// Adds the space used by another part of the store.
     pub fn add(&mut self, part: Space) {
         self.file_bytes = self.file_bytes.saturating_add(part.file_bytes);
         self.live_bytes = self.live_bytes.saturating_add(part.live_bytes);
@@ -439,12 +439,13 @@ pub trait LogSource {
     fn groups(&self) -> Result<Vec<GroupId>, StoreError>;
     /// The state of a group, without its entries.
     fn state(&self, group: &GroupId) -> Result<LogState, StoreError>;
-    /// The entries of `group` in `range`, in the order of their indexes.
+    /// The entries of `group` in `range`, in index order.
     fn entries(&self, group: &GroupId, range: IndexRange) -> Result<Entries<'_>, StoreError>;
-    /// As [`LogSource::entries`], without contents. If the store has an index, no payload is read.
+    /// Like [`LogSource::entries`], but without the contents. If the store has an index, no payload
+    /// is read.
     fn heads(&self, group: &GroupId, range: IndexRange) -> Result<Heads<'_>, StoreError>;
-    /// As [`LogSource::heads`], but consecutive entries that differ only in their lengths may come
-    /// as one run. This is faster for callers that only count.
+    /// Like [`LogSource::heads`], but consecutive entries that differ only in length may be merged
+    /// into one run. This is faster for callers that only count.
     fn head_runs(&self, group: &GroupId, range: IndexRange) -> Result<HeadRuns<'_>, StoreError> {
         Ok(Box::new(self.heads(group, range)?.map(|head| head.map(HeadPiece::One))))
     }
@@ -480,13 +481,14 @@ pub trait Store: LogSource + RecordScan {
     fn segment_bytes(&self) -> Option<u64> {
         None
     }
-    /// Whether a server has written to the store. If so, its bytes differ from those of every other
-    /// node even if the logs are equal, whereas raftlog writes identical bytes for equal logs.
+    /// Whether a server has written to the store. Such a store differs bytewise from every other
+    /// node's, even if the logs are equal. By contrast, raftlog writes identical bytes for equal
+    /// logs.
     fn is_in_use(&self) -> bool {
         false
     }
-    /// Whether a node may start from this snapshot, which is stored beside the log. Some logs
-    /// record the snapshots from which a node may start; with other logs it may start from any.
+    /// Whether a node may start from this snapshot, which is stored next to the log. Some logs
+    /// record which snapshots are allowed. The rest allow any snapshot.
     fn starts_from(&self, _snapshot: LogId) -> bool {
         true
     }
@@ -495,30 +497,30 @@ pub trait Store: LogSource + RecordScan {
     fn unfinished_from(&self, _group: &GroupId) -> Option<LogIndex> {
         None
     }
-    /// The payload length of an entry of the unnamed group that [`LogSource::entries`] leaves out
-    /// because it is encrypted or damaged; `None` if there is no such entry.
+    /// The payload length of an encrypted or damaged entry that [`LogSource::entries`] omits;
+    /// `None` if the unnamed group has no such entry at this index.
     fn withheld_bytes(&self, _index: LogIndex) -> Option<u64> {
         None
     }
-    /// The last index that a database beside the log has applied. Entries up to it are committed.
+    /// The last index applied by the state machine database next to the log. Entries up to it are
+    /// committed.
     fn applied(&self) -> Option<LogIndex> {
         None
     }
-    /// The members according to the database of [`Store::applied`], which may have refused a change
-    /// that is in the log. Empty if the database does not name its members.
+    /// The members according to the state machine database, which may have rejected a membership
+    /// change that is in the log. Empty if the database does not record members.
     fn applied_members(&self) -> Vec<Server> {
         Vec::new()
     }
-    /// As [`Store::applied`], for one group.
+    /// Like [`Store::applied`], for one group.
     fn applied_in(&self, group: &GroupId) -> Option<LogIndex> {
         self.applied().filter(|_| *group == GroupId::Unnamed)
     }
-    /// As [`Store::applied_members`], for one group.
+    /// Like [`Store::applied_members`], for one group.
     fn members_in(&self, group: &GroupId) -> Vec<Server> {
         if *group == GroupId::Unnamed { self.applied_members() } else { Vec::new() }
     }
-    /// If the members of [`Store::members_in`] are in joint consensus, the ids of the old and of the
-    /// new voters.
+    /// The ids of the old and new voters, if [`Store::members_in`] is a joint configuration.
     fn joint_voters_in(&self, _group: &GroupId) -> Option<[Vec<String>; 2]> {
         None
     }
@@ -527,13 +529,12 @@ pub trait Store: LogSource + RecordScan {
     fn follow(&self) -> Option<Box<dyn follow::Follow>> {
         None
     }
-    /// Whether this is a redb file in file format 3 that release 2 of redb wrote. That release
-    /// cannot open format 3 files written by newer releases.
+    /// Whether redb 2.x wrote this file in file format 3. redb 2.x cannot open format 3 files
+    /// written by newer releases.
     fn is_of_redb_2_in_format_3(&self) -> bool {
         false
     }
-    /// The indexes of entries that the server has compacted, if they are read from an archive
-    /// beside the log.
+    /// The indexes of compacted entries that are read from an archive next to the log, if any.
     fn history(&self, _group: &GroupId) -> Option<IndexRange> {
         None
     }
@@ -548,7 +549,7 @@ pub trait Store: LogSource + RecordScan {
 pub struct StoreFile {
     /// The path.
     pub path: PathBuf,
-    /// Its size.
+    /// The file size.
     pub size_bytes: u64,
 }
 
@@ -597,7 +598,7 @@ pub(crate) fn broken(
     Fault::new(code, FaultKind::Broken { message, expected, found })
 }
 
-/// Returns `NotFound` for any named group. For stores that only have the unnamed group.
+/// Rejects any named group with `NotFound`. Used by stores that only have the unnamed group.
 pub(crate) fn only_unnamed(path: &Path, group: &GroupId) -> Result<(), StoreError> {
     let GroupId::Named(name) = group else { return Ok(()) };
     Err(StoreError::NotFound {

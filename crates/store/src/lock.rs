@@ -1,4 +1,4 @@
-//! Waits until no other process writes a store, and then keeps writers out.
+//! Waits until no other process is writing to a store, and then keeps writers out.
 
 use std::io;
 use std::path::Path;
@@ -33,8 +33,8 @@ pub(crate) fn wait_for<T>(
     }
 }
 
-/// Waits until no process writes `path`. The returned lock keeps writers out until it is dropped;
-/// `None` if the file system has no locks.
+/// Waits until no process is writing to `path`, then returns a lock that keeps writers out until it
+/// is dropped. Returns `None` if the file system does not support locks.
 pub fn lock_shared(
     fs: &dyn Fs,
     clock: &dyn Clock,
@@ -55,7 +55,7 @@ pub fn lock_shared(
     })
 }
 
-/// As [`lock_shared`], for a file that may be missing.
+/// Like [`lock_shared`], but returns `None` if the file is missing.
 pub(crate) fn lock_if_there(
     fs: &dyn Fs,
     clock: &dyn Clock,
@@ -69,7 +69,7 @@ pub(crate) fn lock_if_there(
 }
 
 /// For formats without a lock: waits until no visible process has `path` open for writing. The
-/// result tells whether some processes could not be inspected.
+/// result records whether some processes could not be inspected.
 pub(crate) fn wait_for_writers(
     fs: &dyn Fs,
     clock: &dyn Clock,
@@ -84,7 +84,7 @@ pub(crate) fn wait_for_writers(
     })
 }
 
-/// Describes the processes that use a store in a format without a lock.
+/// Describes what is known about the writers of a store whose format has no lock.
 pub fn describe_writers(writers: &Writers) -> String {
     let seen = match writers {
         Writers::Seen(_) => "a process has it open for writing".to_owned(),

@@ -1,4 +1,4 @@
-//! An in-memory store for tests. It can hold everything that any format can, and any damage.
+//! An in-memory store for tests. It can hold whatever any format can, and simulate any damage.
 
 #![allow(clippy::expect_used, clippy::indexing_slicing)]
 
@@ -47,7 +47,7 @@ pub type Piece = Result<Located, Box<Fault>>;
 /// A store in memory.
 #[derive(Clone)]
 pub struct MemoryStore {
-    /// The profile that it reports.
+    /// The result of [`LogSource::profile`].
     pub profile: &'static Profile,
     /// State and entries of each log.
     pub groups: BTreeMap<GroupId, (LogState, Vec<Piece>)>,
@@ -55,11 +55,11 @@ pub struct MemoryStore {
     pub opening: Vec<Fault>,
     /// The result of [`Store::check`].
     pub checked: Checked,
-    /// Its physical records.
+    /// The records that [`RecordScan::scan`] visits.
     pub records: Vec<Record>,
-    /// Tables beside the log, with their rows.
+    /// Names and row counts of tables that are not part of the log.
     pub other: Vec<(String, u64)>,
-    /// Its files.
+    /// The result of [`Store::files`].
     pub files: Vec<StoreFile>,
     /// The index at which a read returns a disk error.
     pub fails_at: Option<LogIndex>,
@@ -81,7 +81,8 @@ impl Default for MemoryStore {
 }
 
 impl MemoryStore {
-    /// A store whose unnamed group holds `pairs` of index and term, with a matching HardState.
+    /// A store whose unnamed group has one entry per `(index, term)` pair, with a matching
+    /// HardState.
     pub fn of(pairs: &[(u64, u64)]) -> MemoryStore {
         let mut store = MemoryStore::default();
         let term = pairs.iter().map(|(_, term)| Term(*term)).max();
@@ -102,7 +103,7 @@ impl MemoryStore {
         &mut self.group(&GroupId::Unnamed).0
     }
 
-    /// The entry at a position of the unnamed group's log.
+    /// The entry at position `at` (not a log index) in the unnamed group.
     pub fn unnamed_entry(&mut self, at: usize) -> &mut Entry {
         &mut self.group(&GroupId::Unnamed).1[at].as_mut().expect("no damaged piece").entry
     }

@@ -1,4 +1,4 @@
-//! Detects a renamed or leftover log that is newer than the log that the server opens.
+//! Detects a renamed or leftover log that is newer than the one the server opens.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -9,17 +9,17 @@ use crate::{OpeningStep, OpeningWatch, Store, StoreError, rejoin};
 use raftlog_model::{FaultKind, GroupId, IndexRange, LogId, LogIndex, Severity, Term};
 use raftlog_vfs::{Clock, Fs};
 
-/// The end of a log: its last entry, and its current term.
+/// A log's last entry and current term.
 #[derive(Clone, Copy)]
-struct End {
+struct LogEnd {
     last: LogId,
     term: Term,
 }
 
-/// Opens the files that were reported as leftovers beside the `opened` log. If one of them is a log
-/// that ends later, the server was probably started without its log, or with an older copy of it.
-/// The finding for this file is then reworded to say so, and becomes an error if the `opened` log
-/// is empty. `watch` may stop the search.
+/// Opens the files that were reported as leftovers next to the `opened` log. If one of them is a
+/// log that ends later, the server was probably started without its log, or with an older copy of
+/// it. The finding for that file is then reworded to say so, and becomes an error if the `opened`
+/// log is empty. `watch` may stop the search.
 ///
 /// # Errors
 /// `Stopped`.
@@ -29,12 +29,12 @@ pub(crate) fn report_newer_logs(
     opened: &mut Opened,
     watch: &mut OpeningWatch<'_>,
 ) -> Result<(), StoreError> {
-    // Only logs of servers on hashicorp/raft are compared. Other servers may begin a new history in
-    // the same directory, as etcd does after a restore. A server is on hashicorp/raft if it looks
+    // Only hashicorp/raft logs are compared. Other servers may begin a new history in the same
+    // directory, as etcd does after a restore. A server counts as using hashicorp/raft if it looks
     // for a `peers.json`.
     let product = opened.description.product();
-    let is_on_hashicorp_raft = product.is_some_and(|product| product.server().peers.is_some());
-    let own = end(opened.store.as_ref()).filter(|_| is_on_hashicorp_raft);
+    let uses_hashicorp_raft = product.is_some_and(|product| product.server().peers.is_some());
+    let own = log_end(opened.store.as_ref()).filter(|_| uses_hashicorp_raft);
     let Some(mut own) = own else { return Ok(()) };
     let newest = opened.snapshots.as_ref().and_then(|snapshots| snapshots.list().first());
     // If the log has reached the term of the newest snapshot, entries up to the snapshot are not
@@ -47,13 +47,13 @@ pub(crate) fn report_newer_logs(
     // `watch` has already counted the bytes of the opened log.
     let mut read_bytes: u64 = description.files.iter().map(|file| file.size_bytes).sum();
     for fault in &mut description.faults {
-        // Only a leftover that is reported as a warning may be such a log.
+        // Only leftovers reported as warnings can be newer logs.
         let Some(place) = fault.place.clone().filter(|_| fault.severity == Severity::Warning)
         else {
             continue;
         };
         let other = &*place.file;
-        // `raftlog repair` suggests such a name for the damaged log that it replaces.
+        // `raftlog repair` suggests this suffix for the damaged log that it replaces.
         let suffix = other.extension().unwrap_or_default().to_string_lossy();
         let is_replaced = suffix.starts_with("damaged");
         let may_be_opened = description.other_logs.iter().any(|log| log.as_path() == other);
@@ -77,7 +77,8 @@ pub(crate) fn report_newer_logs(
             Err(_) => continue,
         };
         read_bytes = read_bytes.saturating_add(place.len_bytes);
-        let newer_end = end(leftover.store.as_ref()).filter(|newer_end| newer_end.is_after(own));
+        let newer_end =
+            log_end(leftover.store.as_ref()).filter(|newer_end| newer_end.is_after(own));
         let Some(newer_end) = newer_end else { continue };
         let has_usual_name = leftover.description.format.driver().has_usual_name(path);
         let found = message(fs.as_ref(), (path, own), (other, newer_end), has_usual_name);
@@ -91,9 +92,10 @@ pub(crate) fn report_newer_logs(
     Ok(())
 }
 
-impl End {
-    /// Whether this log is newer: its last entry has a higher index or term, and neither is lower.
-    fn is_after(self, other: End) -> bool {
+impl LogEnd {
+    /// Whether this log is newer than `other`: its last entry is ahead in index or term, and behind
+    /// in neither.
+    fn is_after(self, other: LogEnd) -> bool {
         self.last.index >= other.last.index
             && self.last.term >= other.last.term
             && self.last != other.last
@@ -101,23 +103,24 @@ impl End {
 }
 
 /// The end of the log in `store`; `None` if it cannot be read.
-fn end(store: &dyn Store) -> Option<End> {
+fn log_end(store: &dyn Store) -> Option<LogEnd> {
     let group = GroupId::Unnamed;
     let state = store.state(&group).ok()?;
     let term = state.hard.term.unwrap_or_default();
     let Some(last) = state.bounds.map(IndexRange::last) else {
-        return Some(End { last: LogId { index: LogIndex(0), term: Term(0) }, term });
+        return Some(LogEnd { last: LogId { index: LogIndex(0), term: Term(0) }, term });
     };
     let head = store.heads(&group, IndexRange::single(last)).ok()?.find_map(Result::ok)?.head;
-    Some(End { last: LogId { index: head.index, term: head.term }, term })
+    Some(LogEnd { last: LogId { index: head.index, term: head.term }, term })
 }
 
-/// Compares the two logs for the operator, and gives the remedy. `path` is the log that the server
-/// opens. `has_usual_name` says whether the server would open the newer log under the same path.
+/// Builds the message that compares the two logs and suggests a remedy. `path` is the log that the
+/// server opens. `has_usual_name` is true if the server would open the newer log once it is moved
+/// to `path`.
 fn message(
     fs: &dyn Fs,
-    (path, own): (&Path, End),
-    (newer, newer_end): (&Path, End),
+    (path, own): (&Path, LogEnd),
+    (newer, newer_end): (&Path, LogEnd),
     has_usual_name: bool,
 ) -> String {
     let (log, other) = (quoted_path(path), quoted_path(newer));
@@ -136,7 +139,7 @@ fn message(
         ),
     };
     // If the older log has a higher term, the server may have voted in that term. It must not
-    // forget the vote, so the logs cannot be exchanged.
+    // forget the vote, so the logs cannot be swapped.
     let remedy = match has_usual_name && own.term <= newer_end.term {
         true => {
             let new_name = quoted_path(&unused_name(fs, path, ".older"));

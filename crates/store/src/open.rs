@@ -1,4 +1,4 @@
-//! Opens sources and creates targets of any format. The driver of the format does the work.
+//! Opens sources and creates targets of any format. The format's driver does the work.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -28,16 +28,16 @@ pub use crate::lock::lock_shared;
 /// How a source is opened.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OpenOptions {
-    /// The format that the operator named. If it is `None`, raftlog recognises the format.
+    /// The format that the operator named. If it is `None`, raftlog detects the format.
     pub format: Option<Format>,
     /// How long to wait for a lock that another process holds.
     pub lock_timeout: Duration,
-    /// Whether to ignore everything beside the store, such as snapshots and other logs.
+    /// Whether to ignore everything next to the store, such as snapshots and other logs.
     pub alone: bool,
-    /// Whether to read while a server writes. Then no lock is checked or taken. This only works for
-    /// formats to which a server only appends.
+    /// Whether to read while a server is writing, without checking or taking any lock. This only
+    /// works for append-only formats.
     pub live: bool,
-    /// How to read a raft-fastlog file: with or without the deleted entries that return when
+    /// How to read a raft-fastlog file: with or without the deleted entries that reappear when
     /// tidwall/raft-fastlog itself loads the file.
     pub reading: Reading,
     /// The operator's options that locate the log in a redb file. raftlog detects whatever is not
@@ -49,17 +49,18 @@ pub struct OpenOptions {
 pub struct Opened {
     /// The store.
     pub store: Box<dyn Store>,
-    /// What it is, and how it was recognised.
+    /// What the store is, and how it was recognised.
     pub description: Description,
-    /// The snapshots beside it. `None` if the format has none, or with [`OpenOptions::alone`].
+    /// The store's snapshots. `None` if the format has none, or if [`OpenOptions::alone`] is set.
     pub snapshots: Option<Snapshots>,
 }
 
 /// Recognises and opens the store at `path` for reading.
 ///
 /// # Errors
-/// As [`detect`]; `Locked` when a live process uses the store, `Unsupported` for a format, version
-/// or feature that raftlog cannot read, `Fault` if the damage leaves nothing to open.
+/// Same as [`detect`], plus `Locked` when a live process uses the store, `Unsupported` for a
+/// format, version or feature that raftlog cannot read, `Fault` if the damage leaves nothing to
+/// open.
 pub fn open(
     fs: &Arc<dyn Fs>,
     clock: &dyn Clock,
@@ -69,10 +70,10 @@ pub fn open(
     open_watched(fs, clock, path, options, &mut unwatched)
 }
 
-/// As [`open`]. `watch` is called with the progress of reading a large store, and may cancel it.
+/// Like [`open`], but reports progress on large stores to `watch`, which may cancel.
 ///
 /// # Errors
-/// As [`open`], and `Stopped`.
+/// Same as [`open`], plus `Stopped`.
 pub fn open_watched(
     fs: &Arc<dyn Fs>,
     clock: &dyn Clock,
@@ -84,11 +85,11 @@ pub fn open_watched(
     open_as(fs, clock, path, (options, with_archive), watch)
 }
 
-/// As [`open_watched`], but reads a FastLog and its archive as one log, unless
+/// Like [`open_watched`], but reads a FastLog and its archived segments as one log, unless
 /// [`OpenOptions::alone`] is set.
 ///
 /// # Errors
-/// As [`open_watched`].
+/// Same as [`open_watched`].
 pub fn open_with_archive(
     fs: &Arc<dyn Fs>,
     clock: &dyn Clock,
@@ -130,7 +131,7 @@ fn open_as(
                 false => Snapshots::beside(fs, &description)?,
             };
             if let Some(snapshots) = &mut snapshots {
-                // Some logs name the snapshots from which a node may start. Ignore all others.
+                // Some logs record which snapshots a node may start from. Ignore all others.
                 snapshots.retain_known(|id| store.starts_from(id));
                 if let Some(first) = first_index(store.as_ref(), snapshots)? {
                     snapshots.set_first_log_index(first);
@@ -150,12 +151,12 @@ fn open_as(
     }
 }
 
-/// Opens a BoltDB file again if a server would not see its newest commit because of a single wrong
-/// byte. The checksum proves the right value, so the store then has the entries of that commit. Any
-/// other store is returned as it is.
+/// Reopens a BoltDB file if a single wrong byte hides its newest commit from a server. The checksum
+/// determines the correct byte, so the reopened store includes that commit's entries. Any other
+/// store is returned unchanged.
 ///
 /// # Errors
-/// As [`open`].
+/// Same as [`open`].
 #[doc(hidden)]
 pub fn with_newest_commit(
     fs: &Arc<dyn Fs>,
@@ -177,7 +178,7 @@ pub fn with_newest_commit(
 }
 
 /// The first index of the log, if there are snapshots to compare it with. `None` if the log is
-/// damaged: reading the log reports the damage.
+/// damaged; the damage is reported later, when the log is read.
 fn first_index(store: &dyn Store, snapshots: &Snapshots) -> Result<Option<LogIndex>, StoreError> {
     if snapshots.is_empty() {
         return Ok(None);
@@ -193,9 +194,9 @@ fn first_index(store: &dyn Store, snapshots: &Snapshots) -> Result<Option<LogInd
 pub struct Damaged {
     /// The recoverable part of the store.
     pub salvage: Box<dyn Salvage>,
-    /// What it is, and how it was recognised.
+    /// What the store is, and how it was recognised.
     pub description: Description,
-    /// The snapshots beside it.
+    /// The store's snapshots.
     pub snapshots: Option<Snapshots>,
 }
 
@@ -203,8 +204,8 @@ pub struct Damaged {
 /// damaged the store is.
 ///
 /// # Errors
-/// As [`open_watched`], but damage is not an error; `Unsupported` for a format that raftlog cannot
-/// repair.
+/// Same as [`open_watched`], but damage is not an error; `Unsupported` for a format that raftlog
+/// cannot repair.
 pub fn open_damaged(
     fs: &Arc<dyn Fs>,
     clock: &dyn Clock,
@@ -250,7 +251,7 @@ pub fn recognised_by(format: Format) -> &'static str {
     format.driver().recognised_by()
 }
 
-/// Refuses [`OpenOptions::live`] for formats in which a log cannot be read while its server writes.
+/// Refuses [`OpenOptions::live`] for formats that cannot be read while a server is writing.
 fn refuse_live_reading(description: &Description, options: &OpenOptions) -> Result<(), StoreError> {
     if description.format.is_followed() || !options.live {
         return Ok(());
@@ -258,54 +259,53 @@ fn refuse_live_reading(description: &Description, options: &OpenOptions) -> Resu
     Err(not_followable(description.format, &description.store))
 }
 
-/// The rules of the program that wrote a log, even if the log was converted since.
+/// The rules of the program that wrote a log, even if the log has since been converted.
 fn log_rules(state: &LogState) -> Option<LogRules> {
     let schema = state.schema.as_deref()?;
     Format::ALL.into_iter().find_map(|format| format.driver().log_rules(schema))
 }
 
-/// Whether the program that wrote a log may write an entry of a lower term after one of a higher
-/// term. Then falling terms are not damage.
+/// Whether the program that wrote a log lets terms decrease from one entry to the next. If so,
+/// decreasing terms are not damage.
 pub fn terms_may_fall(state: &LogState) -> bool {
     log_rules(state).is_some_and(|rules| rules.terms_may_fall)
 }
 
 /// Whether a log's own record of its purged entries is enough, or a snapshot must cover them.
-/// `profile` is that of the store that holds the log.
+/// `profile` describes the store that now holds the log.
 pub fn purge_mark(state: &LogState, profile: &Profile) -> PurgeMark {
     let for_program = log_rules(state).map_or(PurgeMark::Nothing, |rules| rules.purge_mark);
     profile.format.driver().purge_mark(for_program, state)
 }
 
-/// Whether the first entries of a log contain the initial membership of the cluster.
+/// Whether a log's first entries contain the cluster's initial membership.
 pub fn names_first_members(state: &LogState) -> bool {
     log_rules(state).is_none_or(|rules| rules.names_first_members)
 }
 
-/// How the program that wrote a log encodes its members. If the program is not known, the usual
-/// encoding of stores of `profile` is assumed.
+/// How the program that wrote a log encodes memberships. If the program is unknown, the usual
+/// encoding for `profile` is assumed.
 pub fn memberships(state: &LogState, profile: &Profile) -> Memberships {
     let usual = Memberships { must: profile.memberships, dialect: Dialect::Any };
     log_rules(state).map_or(usual, |rules| rules.memberships)
 }
 
-/// Options of a target besides its format.
+/// Format-specific options for writing a target.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SinkOptions {
     /// redb: file format. The default is the newer one.
     pub redb_format: Option<RedbFormat>,
     /// redb: name of the schema.
     pub redb_schema: Option<String>,
-    /// redb: pattern of the file names, if each group gets its own file.
+    /// redb: file name pattern, if each group gets its own file.
     pub redb_files: Option<Names>,
-    /// redb: the tables of the log. They are needed to read the target again if raftlog cannot find
-    /// them itself.
+    /// redb: the log's tables. Needed to read the target back if raftlog cannot detect them.
     pub redb: RedbSchema,
     /// fastlog: default durability of the target.
     pub durability: Option<Durability>,
-    /// boltdb: bytes of a page. The default is 4096.
+    /// boltdb: page size in bytes. The default is 4096.
     pub page_bytes: Option<u64>,
-    /// raft-wal: bytes of a segment. The default is 64 MiB.
+    /// raft-wal: segment size in bytes. The default is 64 MiB.
     pub segment_bytes: Option<u64>,
 }
 
@@ -329,7 +329,8 @@ pub fn target_profile(
     profile.ok_or_else(|| unwritable_error(driver.id(), target))
 }
 
-/// The note that a target stores about the redb file from which a log with this `state` was read.
+/// The note (extra bytes) that a target would store for this `state`. It describes the redb file
+/// that the log was read from.
 pub fn note_in_target(format: Format, options: &SinkOptions, state: &LogState) -> SharedBytes {
     format.driver().note_in_target(options, state)
 }
@@ -347,7 +348,7 @@ pub fn refuse_group(
     format.driver().refuse_group(options, target, group)
 }
 
-/// Estimates the disk space of a target of `format`.
+/// Estimates the disk space that a target of `format` needs.
 pub fn target_room(format: Format, options: &SinkOptions) -> Room {
     Room::of(format, options)
 }

@@ -11,11 +11,11 @@ pub struct OpeningStep {
     pub total_bytes: u64,
 }
 
-/// A callback that is called periodically with the progress. Returning `Break` cancels the opening
-/// with [`StoreError::Stopped`](crate::StoreError::Stopped).
+/// A progress callback, called periodically while a store is opened. Returning `Break` cancels with
+/// [`StoreError::Stopped`](crate::StoreError::Stopped).
 pub type OpeningWatch<'w> = dyn FnMut(OpeningStep) -> ControlFlow<()> + 'w;
 
-/// Ignores the progress and never stops the opening.
+/// An [`OpeningWatch`] that ignores progress and never cancels.
 pub fn unwatched(_: OpeningStep) -> ControlFlow<()> {
     ControlFlow::Continue(())
 }

@@ -1,4 +1,4 @@
-//! Recognises databases with Raft logs that raftlog does not read, and names the tool that does.
+//! Recognises Raft log databases that raftlog cannot read, and names the tool that can.
 
 use std::path::{Path, PathBuf};
 
@@ -9,9 +9,9 @@ use crate::{Format, Profile, SinkOptions, Store, StoreError, io_error};
 use raftlog_vfs::Fs;
 
 /// A kind of database that raftlog recognises but does not read. Such a database is a directory.
-pub(crate) struct Unread {
+pub(crate) struct RecognisedOnly {
     format: Format,
-    /// The name on the command line and in every output.
+    /// The name on the command line and in all output.
     id: &'static str,
     /// How the database is recognised, for `raftlog formats`.
     recognised_by: &'static str,
@@ -33,7 +33,7 @@ struct Signature {
 }
 
 /// RocksDB uses the same file names as Pebble, so only the content can tell them apart.
-pub(crate) static PEBBLE: Unread = Unread {
+pub(crate) static PEBBLE: RecognisedOnly = RecognisedOnly {
     format: Format::Pebble,
     id: "pebble",
     recognised_by: "Pebble's name in OPTIONS, or its magic number in a table",
@@ -45,15 +45,15 @@ pub(crate) static PEBBLE: Unread = Unread {
         },
         Signature {
             matches_name: |name| name.starts_with("MANIFEST-"),
-            // The header of the first record has 7 bytes. The name of the comparator follows, after
-            // the number of its field and its length.
+            // The first record's 7-byte header is followed by the comparator field: its tag, its
+            // length and the comparator name.
             offset: Some(7),
             bytes: b"\x01\x14cockroach_comparator",
         },
         Signature {
             matches_name: |name| name.ends_with(".sst"),
             offset: None,
-            // The magic number of a table: a cockroach in UTF-8, twice.
+            // The magic number of a table: the cockroach emoji in UTF-8, twice.
             bytes: b"\xf0\x9f\xaa\xb3\xf0\x9f\xaa\xb3",
         },
     ],
@@ -61,7 +61,7 @@ pub(crate) static PEBBLE: Unread = Unread {
     way_out: "stop the node, then `cockroach debug raft-log DIR RANGE` prints the log of a range",
 };
 
-pub(crate) static BADGER: Unread = Unread {
+pub(crate) static BADGER: RecognisedOnly = RecognisedOnly {
     format: Format::Badger,
     id: "badger",
     recognised_by: "the magic number of its MANIFEST",
@@ -76,13 +76,13 @@ pub(crate) static BADGER: Unread = Unread {
               in another directory: give raftlog the directory w of an Alpha, or zw of a Zero",
 };
 
-pub(crate) static LMDB: Unread = Unread {
+pub(crate) static LMDB: RecognisedOnly = RecognisedOnly {
     format: Format::Lmdb,
     id: "lmdb",
     recognised_by: "the magic number in data.mdb",
     signatures: &[Signature {
         matches_name: |name| name == "data.mdb",
-        // The header of the first page has 16 bytes.
+        // The magic number follows the first page's 16-byte header.
         offset: Some(16),
         bytes: &0xbeef_c0de_u32.to_le_bytes(),
     }],
@@ -91,7 +91,7 @@ pub(crate) static LMDB: Unread = Unread {
     way_out: "`consul-migrate DATA_DIR` writes that log as raft.db, which raftlog reads",
 };
 
-impl Unread {
+impl RecognisedOnly {
     /// The evidence that the file at `path` is part of such a database; `None` if it is not.
     fn evidence(&self, fs: &dyn Fs, path: &Path) -> Result<Option<String>, StoreError> {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
@@ -120,7 +120,7 @@ impl Unread {
     }
 }
 
-impl Driver for Unread {
+impl Driver for RecognisedOnly {
     fn id(&self) -> &'static str {
         self.id
     }

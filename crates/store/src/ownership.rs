@@ -1,13 +1,13 @@
-//! Sets owner and mode of targets. A target that replaces a store must be accessible to the server
-//! of that store, and to nobody else.
+//! Sets the owner and mode of targets (the stores that raftlog writes). A target that replaces a
+//! store must be accessible to that store's server, and to nobody else.
 
 use std::path::{Path, PathBuf};
 
 use crate::{StoreError, io_error};
 use raftlog_vfs::{FileKind, Fs, Metadata, OpenMode, Owner};
 
-/// Maximum number of files of a target whose owner raftlog changes.
-const NAMES_MAX: usize = 1_000_000;
+/// Limit on the number of files per target whose owner is changed.
+const FILES_MAX: usize = 1_000_000;
 /// Mode bits that every file gets: its owner, the server, must be able to read and write it.
 const FILE_MODE_MIN: u32 = 0o600;
 /// Mode bits that every directory gets: its owner must also be able to enter it.
@@ -49,8 +49,8 @@ impl Ownership {
             files.extend((found.kind == FileKind::File).then_some(found));
         }
         let first_owner = files.first().map(|first| first.owner);
-        // If the files have different owners, a command that root ran may have written some of
-        // them. Then the new files get the owner of the directory.
+        // If the files have different owners, some may have been written by a command run as root.
+        // In that case, the new files get the directory's owner.
         let common_owner =
             first_owner.filter(|owner| files.iter().all(|file| file.owner == *owner));
         // A new file gets the permissions that the directory and all its files have in common.
@@ -60,25 +60,25 @@ impl Ownership {
         Ok(Ownership { file, dir })
     }
 
-    fn rights(&self, kind: FileKind) -> OwnerAndMode {
+    fn for_kind(&self, kind: FileKind) -> OwnerAndMode {
         if kind == FileKind::Dir { self.dir } else { self.file }
     }
 
-    /// Sets owner and mode of everything at `path`. The topmost directory comes last, so that other
-    /// users have no access until the rest is done. If this process may not change an owner, the
-    /// files keep the owner of this process: see [`left_to_give`].
+    /// Sets the owner and mode of `path` and everything below it. The topmost directory comes last,
+    /// so that other users have no access until the rest is done. If this process is not allowed to
+    /// change owners, the files stay owned by its user; see [`left_to_give`].
     ///
     /// # Errors
     /// When the metadata of a file cannot be read, or the file cannot be synced.
     pub(crate) fn give(&self, fs: &dyn Fs, path: &Path) -> Result<(), StoreError> {
         let top = fs.symlink_metadata(path).map_err(io_error("access", path))?;
         let mut names: Vec<(PathBuf, Metadata)> = match top.kind {
-            FileKind::Dir => fs.walk(path, NAMES_MAX).map_err(io_error("list", path))?,
+            FileKind::Dir => fs.walk(path, FILES_MAX).map_err(io_error("list", path))?,
             _ => Vec::new(),
         };
         names.insert(0, (path.to_owned(), top));
         for (name, found) in names.iter().rev() {
-            let OwnerAndMode { owner, mode } = self.rights(found.kind);
+            let OwnerAndMode { owner, mode } = self.for_kind(found.kind);
             if (found.owner, found.mode) != (owner, mode) {
                 set_owner_and_mode(fs, name, found, owner, mode)?;
             }
@@ -87,7 +87,7 @@ impl Ownership {
     }
 }
 
-/// Sets owner and mode of one file or directory, and syncs it.
+/// Sets the owner and mode of one file or directory, and syncs it.
 fn set_owner_and_mode(
     fs: &dyn Fs,
     path: &Path,
@@ -96,8 +96,8 @@ fn set_owner_and_mode(
     mode: u32,
 ) -> Result<(), StoreError> {
     let only_new_group = Owner { uid: found.owner.uid, ..owner };
-    // If the owner cannot be set, at least the group is. If neither can be set, only the owner of
-    // the file gets permissions.
+    // Try user and group, then the group alone. If both fail, grant permissions only to the file's
+    // current owner.
     let attempts = [(owner, mode), (only_new_group, mode), (found.owner, mode & 0o700)];
     // If nothing can be set, the file stays private, as it was created.
     let _was_set =
@@ -109,8 +109,8 @@ fn set_owner_and_mode(
     synced.map_err(io_error("sync", path))
 }
 
-/// The owner that root would have to set for `target`, which replaces `source`; `None` if `target`
-/// already has the right owner.
+/// The owner that root must still set on `target` so that it can replace `source`; `None` if
+/// `target` already has the right owner.
 ///
 /// # Errors
 /// When the metadata of either path cannot be read.
@@ -120,6 +120,6 @@ pub fn left_to_give(
     target: &Path,
 ) -> Result<Option<Owner>, StoreError> {
     let found = fs.symlink_metadata(target).map_err(io_error("access", target))?;
-    let owner = Ownership::of(fs, source)?.rights(found.kind).owner;
+    let owner = Ownership::of(fs, source)?.for_kind(found.kind).owner;
     Ok((found.owner != owner).then_some(owner))
 }

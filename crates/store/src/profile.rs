@@ -1,11 +1,11 @@
-//! What each format can hold. `migrate` compares a source with the profile of its target to find
-//! out what would be lost.
+//! What each format can hold. `migrate` compares a source with the target's profile to find out
+//! what would be lost.
 
 use crate::Format;
 use crate::codec::{HASHICORP_KINDS, kind_of};
 use raftlog_model::EntryKind;
 
-/// How a format stores the candidate that got a vote.
+/// How a format stores the candidate that a node voted for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum VoteForm {
     /// As a number.
@@ -16,23 +16,23 @@ pub enum VoteForm {
     Both,
 }
 
-/// What a format can hold. A conversion loses what the source has and the target cannot hold.
+/// What a format can hold. A conversion loses any source data that the target cannot hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Holds {
     /// More than one group.
     pub many_groups: bool,
-    /// Missing indexes between entries.
+    /// Index gaps between entries.
     pub holes: bool,
-    /// Terms of entries.
+    /// The term of each entry.
     pub terms: bool,
     /// The times at which entries were appended.
     pub appended_at: bool,
-    /// Extensions: bytes that hashicorp/raft can store beside the payload of an entry.
+    /// Extensions: bytes that hashicorp/raft can store alongside an entry's payload.
     pub extensions: bool,
-    /// Notes: raw bytes from another format for which the model has no field. `migrate` calls them
-    /// `unknown-fields`.
+    /// Notes: raw bytes from another format that have no field in raftlog's data model. `migrate`
+    /// calls them `unknown-fields`.
     pub notes: bool,
-    /// Whether the format has two encodings of append times, of which some programs read only one.
+    /// Whether the format has two encodings for append times, and some programs read only one.
     pub time_form_matters: bool,
     /// The difference between no payload and an empty one.
     pub nil_payload: bool,
@@ -40,43 +40,43 @@ pub struct Holds {
     pub commit: bool,
     /// The form in which votes are stored.
     pub vote: VoteForm,
-    /// Stable keys of any name. These are values that a server stores beside its entries, such as
-    /// its current term.
+    /// Stable keys of any name. These are key-value pairs that a server stores alongside its
+    /// entries, such as its current term.
     pub stable_keys: bool,
     /// The last compacted index and the newest snapshot.
     pub snapshot_marker: bool,
 }
 
-/// Kinds of entries in which hashicorp/raft stores its members or a change of them.
+/// The entry kinds that hashicorp/raft uses for memberships and membership changes.
 pub const HASHICORP_MEMBERSHIPS: [EntryKind; 3] =
     [EntryKind::Configuration, EntryKind::AddPeer, EntryKind::RemovePeer];
 
-/// The abilities and limits of a format.
+/// The capabilities and limits of a format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Profile {
     /// The format.
     pub format: Format,
-    /// Name of the schema in the format; empty if there is only one.
+    /// The schema name; empty if the format has only one schema.
     pub schema: &'static str,
-    /// What it can hold.
+    /// What the format can hold.
     pub holds: Holds,
-    /// Kinds of entries it can hold.
+    /// The supported entry kinds.
     pub kinds: &'static [EntryKind],
-    /// Lowest index that it can hold.
+    /// The lowest supported index.
     pub index_min: u64,
     /// Lowest index that the format's own library writes. A lower one is reported as R127.
     pub index_usual_min: u64,
     /// Size limit of an encoded entry.
     pub entry_bytes_max: u64,
-    /// Kinds of entries that always contain members, because only the format's own library or
-    /// server writes them. An entry of such a kind that cannot be decoded is reported as R110. In
-    /// entries of other kinds, programs may store anything.
+    /// Entry kinds that always contain membership data, because only the format's own library or
+    /// server writes them. If such an entry cannot be decoded, it is reported as R110. Entries of
+    /// other kinds may contain anything.
     pub memberships: &'static [EntryKind],
 }
 
 impl Profile {
-    /// Whether this format preserves the kind of an entry. `code` is the number of the kind in the
-    /// source. Logs of hashicorp/raft only store that number, in one byte.
+    /// Whether this format preserves the kind of an entry. `code` is the kind's number in the
+    /// source. hashicorp/raft logs store only that number, as one byte.
     pub fn keeps_kind(&self, kind: EntryKind, code: Option<u32>) -> bool {
         // An unknown kind is preserved if its number fits in a byte and has no meaning in the
         // target.

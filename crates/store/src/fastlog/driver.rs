@@ -40,7 +40,7 @@ impl Driver for FastLogDriver {
 
     /// Programs that use FastLog persist their applied state themselves. A log that was converted
     /// to FastLog therefore needs no snapshot of its purged entries, even if the program that
-    /// originally wrote it did.
+    /// originally wrote the log needed one.
     fn purge_mark(&self, for_program: PurgeMark, _state: &LogState) -> PurgeMark {
         match for_program {
             PurgeMark::Nothing => PurgeMark::Enough,
@@ -70,8 +70,8 @@ impl Driver for FastLogDriver {
 
     fn open(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Store>, StoreError> {
         let live = opening.options.live;
-        // Taking this lock waits until a writer has closed the store. `FastLogStore` then takes a
-        // lock of its own, which keeps writers out.
+        // This lock only serves to wait for any writer to close the store. `FastLogStore` then
+        // takes a lock of its own, which keeps writers out.
         let lock = match live {
             true => None,
             false => opening.lock_if_there(&opening.store_path().join(ANCHOR_FILE))?,

@@ -1,14 +1,15 @@
-//! Recovers from a damaged FastLog all data that its checksums can verify.
+//! Recovers all data in a damaged FastLog that checksums can still verify.
 //!
 //! FastLog writes records, such as entries, in batches. A batch consists of one or more frames,
-//! each with a checksum.
+//! each with a checksum. The frames are stored in segment files; a separate file, the anchor, holds
+//! the log's settings.
 //!
 //! A frame with one wrong byte is corrected, because its checksum shows which byte that is. Any
 //! other damaged frame is lost, with all of its records. The other frames of its batch are still
-//! used: frames after the batch show that it was once complete.
+//! used: later frames prove that the batch was fully written.
 //!
-//! A FastLog cannot have missing indexes. So each group keeps one run of consecutive entries: the
-//! one that continues its snapshot, or else the first one.
+//! A FastLog cannot have index gaps, so each group keeps a single run of consecutive entries: the
+//! run that follows on from its snapshot, or else the first run.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -35,11 +36,11 @@ use raftlog_model::{
 use raftlog_vfs::{Fs, Held};
 
 /// Largest frame that is searched for a wrong byte.
-const MENDED_BYTES_MAX: usize = 512 << 10;
+const CORRECTABLE_BYTES_MAX: usize = 512 << 10;
 /// Length of the checksum at the start of a frame. The checksum covers the rest of the frame.
 const CHECKSUM_BYTES: usize = 4;
-/// Offset in a frame at which it repeats the checksum of the previous frame.
-const PREVIOUS_AT: usize = 12;
+/// Offset of the frame header field that repeats the previous frame's checksum.
+const PREVIOUS_CHECKSUM_OFFSET: usize = 12;
 
 /// A segment and an offset in it.
 type Position = (SegmentNo, u64);
@@ -63,7 +64,7 @@ fn begins_in(region: &Place, place: &Place) -> bool {
     (region.offset_bytes..end_of(region)).contains(&place.offset_bytes) && region.file == place.file
 }
 
-/// The first of `frames` that ends after `at`. `frames` must be in the order of the log.
+/// The first of `frames` that ends after `at`. `frames` must be in log order.
 fn first_after(frames: &[Place], at: Position) -> Option<&Place> {
     let next = frames.partition_point(|frame| (position_of(frame).0, end_of(frame)) <= at);
     frames.get(next)
@@ -72,8 +73,8 @@ fn first_after(frames: &[Place], at: Position) -> Option<&Place> {
 /// Whether a fault means that records are lost: a segment is missing, bytes before sound records
 /// are damaged (R115), or a record cannot be decoded (R122).
 fn is_loss(fault: &Fault) -> bool {
-    // A damaged segment header has the same code as a missing segment, but another `FaultKind`. A
-    // missing anchor has the same `FaultKind`, but its file is not a segment.
+    // Check both the kind and the file: a missing segment shares its code with a damaged segment
+    // header, and its `FaultKind` with a missing anchor.
     let is_missing_segment = matches!(fault.kind, FaultKind::Missing { .. })
         && fault.place.as_ref().is_some_and(|place| position_of(place).0 > SegmentNo(0));
     fault.severity == Severity::Error
@@ -85,7 +86,7 @@ pub struct FastLogSalvage {
     store: FastLogStore,
     /// The entries that each group keeps, and what it lost.
     groups: BTreeMap<GroupId, (Option<IndexRange>, Salvaged)>,
-    /// Places of wrong bytes that were corrected. The source itself does not change.
+    /// Locations of the corrected bytes. The source itself does not change.
     mended: Vec<Place>,
     /// Damage outside of the frames, for example in a segment header. A repair writes a new log
     /// without this damage.
@@ -114,12 +115,12 @@ impl FastLogSalvage {
         let faults = store.opening_faults().to_vec();
         let batches = damaged_batches(mended.fs().as_ref(), &store, &lost)?;
         if !batches.is_empty() {
-            // Read each valid frame of these batches on its own.
+            // Reopen the log, treating each valid frame in these batches as independent.
             store = FastLogStore::open_as(mended.fs(), dir, watch, |vfs, watch| {
                 LogView::open_split(vfs, dir, batches, watch)
             })?;
         }
-        // A fault without a damaged frame means that frames are missing at its place.
+        // If a lost region contains no damaged frame, its frames are missing altogether.
         let all = faults.iter().chain(store.opening_faults());
         let regions = all.filter(|fault| is_loss(fault)).filter_map(|fault| fault.place.as_ref());
         let missing = regions.filter(|region| !lost.iter().any(|frame| begins_in(region, frame)));
@@ -131,7 +132,7 @@ impl FastLogSalvage {
             losses.push(AFTER_LAST);
         }
         if is_archive(dir, &fs.list(dir).map_err(io_error("list", dir))?) {
-            // An archive lacks the newest segments, which are in the log itself.
+            // An archive lacks the newest segments, which are still in the log directory.
             losses.push(AFTER_LAST);
         }
         losses.sort_unstable();
@@ -145,7 +146,7 @@ impl FastLogSalvage {
             let salvaged = Salvaged { state: StateTaken::Lost, ..Salvaged::default() };
             groups.insert(GroupId::Unnamed, (None, salvaged));
         }
-        // Damage concerns the whole log. It is reported once, with the first group. R114 is an
+        // Damage affects the whole log, so report it once, with the first group. R114 is an
         // interrupted write at the end.
         let is_in_frames = |fault: &Fault| is_loss(fault) || fault.code == Code::R114;
         let (in_frames, others): (Vec<Fault>, Vec<Fault>) =
@@ -159,8 +160,7 @@ impl FastLogSalvage {
     }
 }
 
-/// The damaged frames, in the order of the log. The remains of an interrupted write at the end are
-/// not included.
+/// The damaged frames in log order, excluding a torn write at the end.
 fn lost_frames(store: &FastLogStore) -> Result<Vec<Place>, StoreError> {
     let regions = store.opening_faults().iter().filter(|fault| is_loss(fault));
     let regions: Vec<&Place> = regions.filter_map(|fault| fault.place.as_ref()).collect();
@@ -180,8 +180,8 @@ fn lost_frames(store: &FastLogStore) -> Result<Vec<Place>, StoreError> {
     Ok(frames)
 }
 
-/// The seed of the checksums in a segment. It depends on the uid of the log; `None` if neither the
-/// anchor nor the header of the segment contains the uid.
+/// A segment's checksum seed, which depends on the log's uid. `None` if neither the anchor nor the
+/// segment header provides the uid.
 fn salt_of(store: &FastLogStore, source: &Source) -> Result<Option<Salt>, StoreError> {
     let number = position_of(&source.place(0, 0)).0;
     let uid = match store.view.anchor() {
@@ -195,16 +195,15 @@ fn salt_of(store: &FastLogStore, source: &Source) -> Result<Option<Salt>, StoreE
     Ok(uid.map(|uid| Salt::new(uid, number)))
 }
 
-/// A correction of a frame.
 struct Correction {
     /// Offset of the wrong bytes in the frame.
     at: usize,
-    /// The right bytes.
+    /// The replacement bytes.
     bytes: Vec<u8>,
     /// Length of the frame.
     frame_bytes: usize,
-    /// Whether the checksums prove the correction, because other damage would rarely lead to the
-    /// same checksums. Otherwise the correction is only likely.
+    /// Whether the correction counts as proven rather than just likely: other damage would rarely
+    /// produce the same checksums.
     is_proven: bool,
 }
 
@@ -219,8 +218,8 @@ fn correct_frames(
     for place in lost {
         let source = Source::open(mended.fs().as_ref(), &place.file)?;
         let Some(salt) = salt_of(store, &source)? else { continue };
-        // `RecordScan` skips zeros before a damaged frame. If its checksum begins with zeros, the
-        // frame begins up to 4 bytes earlier.
+        // `RecordScan` skips zeros before a damaged frame. If the frame's checksum starts with
+        // zeros, the frame really begins up to 4 bytes before `place`.
         let earliest = place.offset_bytes.saturating_sub(CHECKSUM_BYTES as u64);
         let mut window = Window::new(&source);
         let bytes = window.at(earliest, CHECKSUM_BYTES)?.get(..CHECKSUM_BYTES).unwrap_or_default();
@@ -244,8 +243,8 @@ fn correct_frames(
     Ok(unproven)
 }
 
-/// Finds a single wrong byte in the frame at `begin`. The next sound frame begins at `next`, or the
-/// file ends there.
+/// Finds a single wrong byte in the frame at `begin`. `next` is the offset of the next sound frame,
+/// or the end of the file.
 fn find_correction(
     source: &Source,
     (begin, next): (u64, u64),
@@ -253,13 +252,13 @@ fn find_correction(
 ) -> Result<Option<Correction>, StoreError> {
     let to_next = usize::try_from(next.saturating_sub(begin)).unwrap_or(usize::MAX);
     let mut window = Window::new(source);
-    let wanted = to_next.min(MENDED_BYTES_MAX) + FRAME_HEADER_BYTES;
+    let wanted = to_next.min(CORRECTABLE_BYTES_MAX) + FRAME_HEADER_BYTES;
     let bytes = window.at(begin, wanted)?;
     let bytes = bytes.get(..wanted).unwrap_or(bytes);
     let claimed_len = u32_at(bytes, CHECKSUM_BYTES).and_then(|len| usize::try_from(len).ok());
     let claimed_len = claimed_len.map(|len| len.saturating_add(FRAME_HEADER_BYTES));
     // The next frame repeats the checksum of this one.
-    let repeated = bytes.get(to_next..).and_then(|next| u32_at(next, PREVIOUS_AT));
+    let repeated = bytes.get(to_next..).and_then(|next| u32_at(next, PREVIOUS_CHECKSUM_OFFSET));
     // Try two lengths: up to the next sound frame, and the length in the header, which applies if
     // more damaged frames follow.
     let lengths = [(Some(to_next), repeated), (claimed_len.filter(|len| *len < to_next), None)];
@@ -296,15 +295,15 @@ fn correct_one_byte(
             (at, vec![frame.get(at)? ^ bits], is_proven)
         }
     };
-    let mut whole = frame.to_vec();
-    whole.get_mut(at..at + bytes.len())?.copy_from_slice(&bytes);
-    let is_frame = matches!(Found::at_start(&whole, remaining, salt),
+    let mut corrected = frame.to_vec();
+    corrected.get_mut(at..at + bytes.len())?.copy_from_slice(&bytes);
+    let is_frame = matches!(Found::at_start(&corrected, remaining, salt),
         Found::Frame(found) if found.len_bytes() == frame.len());
     is_frame.then_some(Correction { at, bytes, frame_bytes: frame.len(), is_proven })
 }
 
-/// The damaged batches in which some frames are valid and can be used on their own. A batch that
-/// repeats the state of every group (a base) is excluded, because its records are only meaningful
+/// The damaged batches in which some frames are valid and can be used on their own. A base (a batch
+/// that repeats the state of every group) is excluded, because its records are only meaningful
 /// together.
 fn damaged_batches(
     fs: &dyn Fs,
@@ -321,9 +320,9 @@ fn damaged_batches(
         let Some(salt) = salt_of(store, &source)? else { continue };
         let (mut at, mut has_parts, mut has_base) = (region.offset_bytes, false, false);
         while at < end_of(region) {
-            if let Some((frame, is_of_base)) = frame_at(&source, at, salt)? {
+            if let Some((frame, is_in_base)) = frame_at(&source, at, salt)? {
                 has_parts |= frame.kind == FrameType::Part || frame.part > 1;
-                has_base |= is_of_base;
+                has_base |= is_in_base;
                 at = at.saturating_add(frame.len_bytes() as u64);
                 continue;
             }
@@ -349,19 +348,19 @@ fn frame_at(source: &Source, at: u64, salt: Salt) -> Result<Option<(Frame, bool)
             Found::Frame(frame) => {
                 let payload = bytes.get(FRAME_HEADER_BYTES..frame.len_bytes());
                 let mut records = Records::new(payload.unwrap_or_default());
-                let is_of_base = std::iter::from_fn(|| records.next_record().ok()?)
+                let is_in_base = std::iter::from_fn(|| records.next_record().ok()?)
                     .any(|record| matches!(record.op, Op::Base { .. } | Op::Bounds(_)));
-                return Ok(Some((frame, is_of_base)));
+                return Ok(Some((frame, is_in_base)));
             }
             _ => return Ok(None),
         }
     }
 }
 
-/// The positions of the live records of a group's state.
+/// Where a group's live state records are stored.
 #[derive(Clone, Copy, Debug, Default)]
 struct StateRecords {
-    /// Whether the record with the name of the group exists.
+    /// Whether the record that names the group exists.
     has_name: bool,
     /// The newest term and vote.
     hard: Option<Position>,
@@ -369,9 +368,8 @@ struct StateRecords {
     stable: Option<Position>,
 }
 
-/// Finds the live records of each group's state. Also returns the segments that have neither a
-/// valid header (R116) nor a readable record: their contents are unknown, so they are treated as
-/// lost.
+/// Finds each group's live state records. Also returns the segments that have neither a valid
+/// header (R116) nor a readable record: their contents are unknown, so they are treated as lost.
 fn find_state_records(
     store: &FastLogStore,
     faults: &[Fault],
@@ -399,9 +397,8 @@ fn find_state_records(
     Ok((states, segments.into_iter().map(position_of).collect()))
 }
 
-/// Selects the entries of a group that are kept, and reports what is missing or unverified.
-/// `losses` are the positions of lost frames, and `unproven` are frames that were corrected without
-/// proof.
+/// Selects which of a group's entries to keep, and reports what is missing or unverified. `losses`
+/// are the positions of lost frames, and `unproven` are frames that were corrected without proof.
 fn select_entries(
     store: &FastLogStore,
     group: &GroupId,
@@ -416,8 +413,8 @@ fn select_entries(
     let covered = state.compacted.map(|id| id.index).max(state.snapshot_id().map(|id| id.index));
     let (mut runs, mut salvaged) = (Vec::<IndexRange>::new(), Salvaged::default());
     let mut previous: Option<(LogIndex, Term, Position)> = None;
-    // The last entry that a lost frame may have replaced, and the entries in frames that were
-    // corrected without proof.
+    // `uncertain` is the last entry that a lost frame may have replaced. `corrected` lists the
+    // entries in `unproven` frames.
     let (mut uncertain, mut corrected) = (None, Vec::new());
     for located in store.heads(group, IndexRange::ALL)? {
         let head = match located {
@@ -429,7 +426,8 @@ fn select_entries(
         let (index, at) = (head.index, head.place.as_ref().map(position_of).unwrap_or_default());
         match previous {
             // A leader has all earlier entries when it writes an entry, and it never replaces
-            // entries that it wrote. So nothing was replaced if both entries have the same term.
+            // entries that it wrote. So a lost frame between two entries can only have replaced
+            // something if their terms differ.
             Some((last, term, from)) if term != head.term && is_lost_between(from, at) => {
                 uncertain = Some(last);
             }
@@ -506,7 +504,8 @@ impl Salvage for FastLogSalvage {
     fn state(&self, group: &GroupId) -> LogState {
         let mut state = self.store.state(group).unwrap_or_default();
         state.bounds = self.groups.get(group).and_then(|(selected, _)| *selected);
-        // A log begins right after `compacted`, so drop it if the kept entries begin elsewhere.
+        // A log begins right after `compacted`, so clear that field if the kept entries begin
+        // elsewhere.
         let begin = state.bounds.and_then(|bounds| bounds.first().previous());
         state.compacted = state.compacted.filter(|id| begin.is_none_or(|begin| id.index == begin));
         state

@@ -1,4 +1,4 @@
-//! Writes FastLog directories and reads them again.
+//! Writes FastLog directories and reads them back.
 
 use std::sync::Arc;
 
@@ -123,7 +123,7 @@ fn every_record_of_a_fresh_store_is_live() {
     let store = FastLogStore::open(&fs, &path).expect("opens");
     let (mut entries, mut kinds) = (0, Vec::new());
     let scanned = store.scan(&mut |record| {
-        // The anchor has two slots, and only the newer one is live.
+        // The anchor (the settings file) has two slots, and only the newer one is live.
         let is_anchor = record.kind == "anchor slot";
         assert!(record.status == RecordStatus::Live || is_anchor, "{record:?}");
         assert_eq!(record.checksum, RecordChecksum::Ok);
@@ -156,7 +156,7 @@ fn refused_entries_leave_no_target() {
 }
 
 #[test]
-fn a_store_in_use_names_its_holder_and_a_reader_keeps_writers_out() {
+fn a_locked_store_reports_the_lock_holder_and_a_reader_keeps_writers_out() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("log");
     let fs: Arc<dyn Fs> = Arc::new(OsFs);
@@ -181,9 +181,9 @@ fn a_store_in_use_names_its_holder_and_a_reader_keeps_writers_out() {
 }
 
 #[test]
-fn an_opening_reports_its_progress_and_can_be_stopped() {
+fn opening_a_store_reports_progress_and_can_be_stopped() {
     let dir = tempfile::tempdir().expect("a directory");
-    // FastLog writes about 1 MiB at once, and opening reports its progress after each such write.
+    // FastLog writes about 1 MiB at a time, and opening reports progress once per such chunk.
     let path = write_log_up_to(12_000, dir.path());
     let fs: Arc<dyn Fs> = Arc::new(OsFs);
     for live in [false, true] {

@@ -1,7 +1,8 @@
 //! Reads the batches of a raft-engine file and verifies each of them.
 //!
 //! raft-engine writes one batch at a time. A batch consists of a header, a block with Raft entries,
-//! and a footer with items: the operations that the batch applies. `format` describes the bytes.
+//! and a footer with items: the operations that the batch applies. The `format` module describes
+//! the layout.
 
 use std::ops::Range;
 
@@ -16,11 +17,11 @@ use raftlog_model::{FaultKind, SharedBytes};
 /// Maximum number of bytes that are read at once to verify a checksum.
 const STEP_BYTES: u64 = 1 << 20;
 
-/// A log file of raft-engine.
+/// A raft-engine log file.
 pub struct LogFile {
     pub source: Source,
     pub name: FileName,
-    /// Its header, or the fault in it.
+    /// The file header, or the reason it is invalid.
     pub header: Result<Header, FaultKind>,
 }
 
@@ -30,8 +31,8 @@ impl LogFile {
         Ok(LogFile { source, name, header })
     }
 
-    /// Searches for the first undamaged batch of a file whose header is damaged. Returns a header
-    /// with which the batch can be read, and the offset of the batch.
+    /// Searches for the first undamaged batch of a file whose header is damaged. Returns a
+    /// substitute file header that makes the batch readable, and the batch's offset.
     pub fn first_batch(&self) -> Result<Option<(Header, u64)>, StoreError> {
         for version in [2, 1] {
             let header = Header { version, alignment: 0 };
@@ -43,9 +44,9 @@ impl LogFile {
     }
 }
 
-/// A batch whose items have the right checksum.
+/// A batch with a valid footer checksum. Its entries may still be damaged.
 pub struct Batch {
-    /// Its offset in the file.
+    /// The batch's offset in the file.
     pub at: u64,
     pub head: BatchHeader,
     footer: SharedBytes,
@@ -67,7 +68,7 @@ impl Batch {
 pub enum Step {
     Batch(Batch),
     End,
-    /// Bytes that are not a batch, and the reason.
+    /// Bytes that are not a valid batch, with the reason.
     Broken(FaultKind),
 }
 
@@ -77,7 +78,7 @@ pub struct Batches<'s> {
     header: Header,
     window: Window<'s>,
     at: u64,
-    /// Length of the previous batch. If the next batch has the same length, it needs only one read.
+    /// Length of the previous batch. A next batch of equal length loads in one read.
     expected_bytes: usize,
 }
 
@@ -123,7 +124,7 @@ impl<'s> Batches<'s> {
         Ok(bytes.first_chunk().copied().unwrap_or_default())
     }
 
-    /// Whether a batch with this header, at `at`, ends inside the file.
+    /// Whether a batch with this header would fit in the file at offset `at`.
     pub fn is_inside(&self, at: u64, head: BatchHeader) -> bool {
         head.len_bytes <= self.file.source.size_bytes.saturating_sub(at)
     }
@@ -223,7 +224,7 @@ impl<'s> Batches<'s> {
         let size_bytes = self.file.source.size_bytes;
         // Random bytes rarely look like a batch header. This limit ends the search in a file that
         // was crafted to contain many false headers.
-        let mut search_bytes = size_bytes.saturating_mul(4);
+        let mut budget_bytes = size_bytes.saturating_mul(4);
         let mut window = Window::new(&self.file.source);
         loop {
             at = at.saturating_add(1);
@@ -245,8 +246,8 @@ impl<'s> Batches<'s> {
             if self.read(at)?.is_ok() {
                 return Ok(Some(at));
             }
-            match search_bytes.checked_sub(len_bytes) {
-                Some(remaining) => search_bytes = remaining,
+            match budget_bytes.checked_sub(len_bytes) {
+                Some(remaining) => budget_bytes = remaining,
                 None => return Ok(None),
             }
         }

@@ -1,4 +1,4 @@
-//! How raftlog recognises, opens, repairs and writes directories of raft-engine, the log of TiKV.
+//! How raftlog recognises, opens, repairs and writes directories of raft-engine, TiKV's log store.
 
 use std::path::{Path, PathBuf};
 
@@ -17,8 +17,8 @@ use raftlog_model::rules::PurgeMark;
 use raftlog_model::{Dialect, GroupId, LogState, Memberships};
 use raftlog_vfs::Fs;
 
-/// TiKV stores its members, its last applied index and its last compacted entry in another
-/// database.
+/// TiKV stores its members, its last applied index and its last compacted entry in a database
+/// separate from the log.
 pub(crate) const TIKV: LogRules = LogRules {
     memberships: Memberships { must: PROFILE.memberships, dialect: Dialect::RaftRs },
     terms_may_fall: false,
@@ -91,16 +91,16 @@ impl Driver for RaftEngineDriver {
         store.parent().filter(|_| self.has_usual_name(store)).map(Path::to_owned)
     }
 
-    /// TiKV stores its data beside the log: in `db`, or in `tablets` with the option
-    /// `partitioned-raft-kv`.
+    /// TiKV stores its data next to the log: in `db`, or in `tablets` if `partitioned-raft-kv` is
+    /// enabled.
     fn layout(&self, fs: &dyn Fs, root: &Path, store: &Path) -> Option<Layout> {
         let exists = |name: &str| fs.symlink_metadata(&root.join(name)).is_ok();
-        let is_of_tikv = self.data_dir(store).as_deref() == Some(root)
+        let is_tikv = self.data_dir(store).as_deref() == Some(root)
             && ["db", "tablets"].into_iter().any(exists);
-        is_of_tikv.then_some(Layout { product: Product::Tikv, node: None })
+        is_tikv.then_some(Layout { product: Product::Tikv, node: None })
     }
 
-    /// The data of TiKV's regions is stored beside the log and belongs to it.
+    /// TiKV's region data is stored next to the log, and checking the log covers it too.
     fn owns(&self, store: &Path, path: &Path) -> bool {
         let is_data = ["db", "tablets"].into_iter().any(|name| path.ends_with(name));
         is_data && self.has_usual_name(store) && path.parent() == store.parent()

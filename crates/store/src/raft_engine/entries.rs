@@ -1,8 +1,8 @@
-//! Reads the entries of a TiKV region by index.
+//! Reads the entries of a region (one of TiKV's Raft groups) by index.
 //!
-//! raft-engine writes the entries of many regions in one batch, which may be compressed. For each
-//! entry, memory only holds a [`Slot`], which locates the entry in its batch. The contents stay in
-//! the files.
+//! raft-engine writes the entries of many regions in one batch, which may be compressed. Only a
+//! [`Slot`] is kept in memory for each entry; it locates the entry in its batch. The contents stay
+//! in the files.
 
 use std::collections::BTreeMap;
 use std::iter::from_fn;
@@ -26,26 +26,26 @@ use raftlog_model::{
 
 /// Size limit of the [`BatchCache`].
 const CACHE_BYTES_MAX: usize = 64 << 20;
-/// Memory for each cached [`ReadBatch`], in addition to its entries.
+/// Memory overhead of each cached [`LoadedBatch`], on top of its entries.
 const CACHE_OVERHEAD_BYTES: usize = 160;
 
 /// Identifies a batch by its file and its offset.
 type BatchAt = (u32, u64);
 
-/// Verified bytes, or the fault in them.
+/// Verified bytes, or the reason verification failed.
 type BytesOrFault = Result<SharedBytes, FaultKind>;
 
-/// A compressed or damaged batch that was read, or its part for one region.
-struct ReadBatch {
+/// A compressed or damaged batch in memory: either all of it, or just one region's entries.
+struct LoadedBatch {
     batch: BatchAt,
     place: Place,
-    /// Start of `entries` in the decompressed entries of the batch.
+    /// Offset of `entries` in the batch's decompressed block.
     start: usize,
     entries: BytesOrFault,
 }
 
-impl ReadBatch {
-    /// An entry of this batch; `None` if `entries` does not contain it.
+impl LoadedBatch {
+    /// The encoded entry for `slot`; `None` if `entries` does not contain it.
     fn entry(&self, slot: &Slot) -> Option<BytesOrFault> {
         if self.batch != (slot.file, slot.batch_at) {
             return None;
@@ -63,9 +63,8 @@ impl ReadBatch {
     }
 }
 
-/// A cache of entries that were decompressed together with those of another region. The key
-/// consists of the rank of their region (its position in the list of groups), their batch, and
-/// their start in the batch.
+/// Caches entries that were decompressed while reading another region. The key is the region's rank
+/// (its position in the group list), the batch, and the offset in the batch.
 ///
 /// A compressed batch holds entries of many regions. A caller that reads the regions one after
 /// another, such as a migration, would otherwise decompress the batch again for each of them. When
@@ -73,19 +72,19 @@ impl ReadBatch {
 /// these regions last.
 #[derive(Default)]
 struct BatchCache {
-    entries: BTreeMap<(u32, BatchAt, usize), ReadBatch>,
+    entries: BTreeMap<(u32, BatchAt, usize), LoadedBatch>,
     bytes: usize,
 }
 
 impl BatchCache {
-    fn bytes_of(read: &ReadBatch) -> usize {
+    fn bytes_of(read: &LoadedBatch) -> usize {
         read.entries
             .as_ref()
             .map_or(0, |entries| entries.len())
             .saturating_add(CACHE_OVERHEAD_BYTES)
     }
 
-    fn insert(&mut self, rank: u32, read: ReadBatch) {
+    fn insert(&mut self, rank: u32, read: LoadedBatch) {
         let (key, len) = ((rank, read.batch, read.start), BatchCache::bytes_of(&read));
         let is_last = self.entries.last_key_value().is_none_or(|(last, _)| *last < key);
         if is_last && self.bytes.saturating_add(len) > CACHE_BYTES_MAX {
@@ -101,8 +100,9 @@ impl BatchCache {
         }
     }
 
-    /// Removes and returns the part that may hold an entry of the region with this rank.
-    fn take(&mut self, rank: u32, slot: &Slot) -> Option<ReadBatch> {
+    /// Removes and returns the cached part that may hold `slot`'s entry. `rank` identifies the
+    /// region.
+    fn take(&mut self, rank: u32, slot: &Slot) -> Option<LoadedBatch> {
         let batch = (slot.file, slot.batch_at);
         let before = (rank, batch, 0)..=(rank, batch, slot.range().start);
         let key = *self.entries.range(before).next_back()?.0;
@@ -114,7 +114,7 @@ impl BatchCache {
 
 /// The files of a store and their contents.
 pub struct Log {
-    /// The valid files, those of the rewrite queue first.
+    /// The valid files, with the rewrite queue first.
     pub files: Vec<LogFile>,
     pub replay: Replay,
     cache: Mutex<BatchCache>,
@@ -131,10 +131,10 @@ pub struct Reader<'s> {
     log: &'s Log,
     group: GroupId,
     rank: u32,
-    /// The file that was read most recently, by its position in [`Log::files`].
+    /// The most recently read file: its position in [`Log::files`], and its read buffer.
     window: Option<(u32, Window<'s>)>,
     /// The compressed or damaged batch that was read most recently.
-    batch: Option<ReadBatch>,
+    batch: Option<LoadedBatch>,
 }
 
 impl<'s> Reader<'s> {
@@ -147,8 +147,7 @@ impl<'s> Reader<'s> {
         self.log.files.get(usize::try_from(slot.file).ok()?)
     }
 
-    /// The byte range of an entry. For a compressed or damaged entry, this is the header of its
-    /// batch.
+    /// The byte range of an entry. For a compressed or damaged entry, this is the batch header.
     fn place(&self, slot: &Slot) -> Option<Place> {
         let source = &self.file(slot)?.source;
         Some(match slot.is_plain() {
@@ -158,7 +157,7 @@ impl<'s> Reader<'s> {
     }
 
     /// Reads the batch of an entry. Also caches the batch's entries for regions that come later.
-    fn read_batch(&self, slot: &Slot) -> Result<Option<ReadBatch>, StoreError> {
+    fn read_batch(&self, slot: &Slot) -> Result<Option<LoadedBatch>, StoreError> {
         let Some((file, Ok(header))) = self.file(slot).map(|file| (file, &file.header)) else {
             return Ok(None);
         };
@@ -176,7 +175,7 @@ impl<'s> Reader<'s> {
             Err(kind) => (HEAD_BYTES, Err(kind)),
         };
         let place = file.source.place(slot.batch_at, len_bytes);
-        Ok(Some(ReadBatch { batch: (slot.file, slot.batch_at), place, start: 0, entries }))
+        Ok(Some(LoadedBatch { batch: (slot.file, slot.batch_at), place, start: 0, entries }))
     }
 
     fn cache_for_later_regions(
@@ -200,13 +199,13 @@ impl<'s> Reader<'s> {
                 let (batch, place) = ((file, batch.at), place.clone());
                 cache.insert(
                     region.rank,
-                    ReadBatch { batch, place, start, entries: Ok(own.detached()) },
+                    LoadedBatch { batch, place, start, entries: Ok(own.detached()) },
                 );
             }
         }
     }
 
-    /// The bytes of an entry and their place. The place of a compressed entry is that of its batch.
+    /// An entry's location and bytes. For a compressed entry, the location covers the whole batch.
     fn bytes(&mut self, slot: &Slot) -> Result<(Option<Place>, BytesOrFault), StoreError> {
         if slot.is_plain() {
             let mut window = match (self.window.take(), self.file(slot)) {
@@ -218,7 +217,7 @@ impl<'s> Reader<'s> {
             self.window = Some((slot.file, window));
             return Ok((self.place(slot), Ok(bytes)));
         }
-        let entry = |read: &Option<ReadBatch>| {
+        let entry = |read: &Option<LoadedBatch>| {
             let read = read.as_ref()?;
             Some((Some(read.place.clone()), read.entry(slot)?))
         };
@@ -238,22 +237,22 @@ impl<'s> Reader<'s> {
     /// Reads the entry with this index, or returns the fault.
     fn entry(&mut self, index: u64, slot: &Slot) -> Result<Located, StoreError> {
         let (place, bytes) = self.bytes(slot)?;
-        let wrong = |code, kind| {
+        let to_error = |code, kind| {
             let fault = Fault::new(code, kind).in_group(&self.group).at_index(LogIndex(index));
             StoreError::from(match place.clone() {
                 Some(place) => fault.at(place),
                 None => fault,
             })
         };
-        let bytes = bytes.map_err(|kind| wrong(Code::R115, kind))?;
+        let bytes = bytes.map_err(|kind| to_error(Code::R115, kind))?;
         let parts = EntryParts::read(&bytes).map_err(|_| {
             let (expected, found) = ("fields of an Entry", "not a protobuf message");
-            wrong(Code::R122, FaultKind::field("encoded entry", expected, found))
+            to_error(Code::R122, FaultKind::field("encoded entry", expected, found))
         })?;
         if parts.index != index {
             let (expected, found) = (index.to_string(), parts.index.to_string());
             let kind = FaultKind::field("index inside the entry", expected, found);
-            return Err(wrong(Code::R120, kind));
+            return Err(to_error(Code::R120, kind));
         }
         let payload = parts.payload.clone();
         let numbers = (parts.code, parts.term, parts.index);
@@ -261,7 +260,7 @@ impl<'s> Reader<'s> {
         let note = match encoded_entry_bytes(numbers, payload.as_ref().map(ExactSizeIterator::len))
         {
             len if len == bytes.len() => SharedBytes::default(),
-            _ => note(&bytes),
+            _ => extra_fields(&bytes),
         };
         let entry = Entry {
             index: LogIndex(index),
@@ -284,8 +283,8 @@ impl<'s> Reader<'s> {
         until_disk_error(slots.map(move |(index, slot)| self.entry(index, &slot)))
     }
 
-    /// As [`Reader::entries`], without contents. This only reads the files for damaged entries, to
-    /// find the reason.
+    /// Like [`Reader::entries`], but without the contents. Reads from disk only to diagnose damaged
+    /// entries.
     pub fn heads(
         mut self,
         region: &'s Region,
@@ -308,7 +307,7 @@ impl<'s> Reader<'s> {
         }))
     }
 
-    /// As [`Reader::heads`], but joins neighbours with the same term and kind.
+    /// Like [`Reader::heads`], but merges adjacent entries with the same term and kind.
     pub fn head_runs(
         mut self,
         region: &'s Region,
@@ -340,9 +339,9 @@ impl<'s> Reader<'s> {
     }
 }
 
-/// The fields of an encoded entry except type, term, index and data, which are the fields 1 to 4.
-/// TiKV marks splits and merges in one of the returned fields, the context.
-fn note(entry: &[u8]) -> SharedBytes {
+/// Re-encodes an entry's varint and bytes fields other than 1 to 4 (type, term, index and data).
+/// One of these extra fields is the context, where TiKV marks splits and merges.
+fn extra_fields(entry: &[u8]) -> SharedBytes {
     let mut note = Vec::new();
     for (number, field) in fields(entry).flatten().filter(|(number, _)| *number > 4) {
         match field {

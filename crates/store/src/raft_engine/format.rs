@@ -1,4 +1,4 @@
-//! The format of the files of raft-engine, the library in which TiKV stores its logs.
+//! The file format of raft-engine, TiKV's log store.
 //!
 //! A file begins with [`MAGIC`], its version (u64) and, in version 2, an alignment (u64, 0 in all
 //! releases). The rest of the file consists of batches. L is the length of a batch, and F is the
@@ -13,12 +13,12 @@
 //!
 //! The numbers at the start of a file and of a batch are big-endian.
 //!
-//! The block contains the entries one after the other. With LZ4 it contains their uncompressed
-//! length (u32, little-endian) and a raw LZ4 block. The checksums are little-endian. In version 2,
-//! the checksum of the footer is xored with the low half of the file's number.
+//! An uncompressed block contains the entries back to back. A compressed block contains their
+//! uncompressed length (u32, little-endian) and a raw LZ4 block. The checksums are little-endian.
+//! In version 2, the footer checksum is xored with the low 32 bits of the file number.
 //!
-//! An item is one operation of the batch. It consists of the number of its group, its kind, and the
-//! fields listed at [`Item`]. All numbers are varints.
+//! An item is a single operation. It consists of a group number, an item kind, and the fields
+//! listed at [`Item`]. All numbers are varints.
 
 use std::ops::Range;
 
@@ -28,20 +28,21 @@ use raftlog_model::bytes::{split_varint, varint_len_bytes};
 pub const MAGIC: &[u8] = b"RAFT-LOG-FILE-HEADER-9986AB3E47F320B394C8E84916EB0ED5";
 /// The field name that faults use for the version in the file header.
 pub const VERSION: &str = "version of the file";
-/// Bytes of a batch before its entries.
+/// Length of a batch header.
 pub const HEAD_BYTES: u64 = 16;
 pub const CRC_BYTES: u64 = 4;
 /// The checksum of a block of entries is not xored with anything.
 pub const NO_SALT: u32 = 0;
-/// Maximum number of bytes of entries in one batch.
+/// Maximum total size of the entries in one batch.
 pub const BLOCK_BYTES_MAX: u64 = (1 << 31) - 1;
-/// Highest compression factor of LZ4.
+/// LZ4's maximum compression ratio.
 const LZ4_RATIO_MAX: u64 = 255;
 /// Number of digits in a file name.
 const DIGITS: usize = 16;
 /// Prefix of raft-engine's internal keys.
 const OWN_KEY_PREFIX: &[u8] = b"__";
-/// The key that assigns a batch to a set. A set is only valid if all of its batches exist.
+/// The key that marks a batch as part of an atomic set. A set takes effect only if all of its
+/// batches exist.
 const BATCH_SET_KEY: &[u8] = b"__\x01";
 
 /// The two queues of log files. raft-engine replays them separately.
@@ -56,12 +57,12 @@ pub enum Queue {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FileName {
     pub queue: Queue,
-    /// Its number in the queue, counted from 1.
+    /// The file's sequence number in the queue, counted from 1.
     pub number: u64,
 }
 
 impl FileName {
-    /// Parses a file name. Spare files belong to no queue and give `None`.
+    /// Parses a file name. Returns `None` for spare (recycled) files, which belong to no queue.
     pub fn read(name: &str) -> Option<FileName> {
         let (digits, suffix) = name.split_at_checked(DIGITS)?;
         let queue = match suffix {
@@ -74,7 +75,7 @@ impl FileName {
         Some(FileName { queue, number })
     }
 
-    /// The name as text.
+    /// Formats the file name.
     pub fn text(self) -> String {
         let suffix = match self.queue {
             Queue::Rewrite => "rewrite",
@@ -88,7 +89,8 @@ impl FileName {
 pub struct Header {
     /// 1 or 2.
     pub version: u64,
-    /// If the alignment is not 0, a batch may begin at its next multiple, after zeros as padding.
+    /// If nonzero, a batch may be preceded by zeros that pad its offset to a multiple of this
+    /// value.
     pub alignment: u64,
 }
 
@@ -125,7 +127,7 @@ impl Header {
         MAGIC.len() as u64 + if self.version == 1 { 8 } else { 16 }
     }
 
-    /// The value that is xored into the checksums of footers, in the file with this number.
+    /// The value that is xored into the footer checksums of file `number`.
     pub fn salt(self, number: u64) -> u32 {
         match (self.version, number.to_le_bytes()) {
             (1, _) => NO_SALT,
@@ -145,7 +147,7 @@ pub struct BatchHeader {
 }
 
 impl BatchHeader {
-    /// Parses the header of a batch; `None` if the bytes cannot be one.
+    /// Parses a batch header; `None` if it is invalid.
     pub fn read(bytes: &[u8]) -> Option<BatchHeader> {
         let (word, rest) = bytes.split_first_chunk::<8>()?;
         let word = u64::from_be_bytes(*word);
@@ -172,16 +174,16 @@ impl BatchHeader {
 /// An operation on a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Item<'b> {
-    /// Adds entries: kind 1, their count, the first index, and the end offset of each in the
+    /// Adds entries: kind 1, their count, the first index, and each entry's end offset in the
     /// decompressed block.
     Entries(EntryRanges<'b>),
     /// Removes the group: kind 2, operation 1.
     Forget,
     /// Removes the entries below an index: kind 2, operation 2, the index.
     Compact(u64),
-    /// Sets a key: kind 3, operation 1, the key and the value, each after its length.
+    /// Sets a key: kind 3, operation 1, the key and the value, both length-prefixed.
     Put(&'b [u8], &'b [u8]),
-    /// Removes a key: kind 3, operation 2, the key after its length.
+    /// Removes a key: kind 3, operation 2, the length-prefixed key.
     Delete(&'b [u8]),
 }
 
@@ -192,7 +194,7 @@ pub struct EntryRanges<'b> {
     pub count: u64,
     /// Where the next entry begins.
     start: u64,
-    /// The ends of the next entry and of all later ones, as varints.
+    /// The end offsets of the remaining entries, as varints.
     ends: &'b [u8],
 }
 
@@ -215,7 +217,7 @@ impl Iterator for EntryRanges<'_> {
     }
 }
 
-/// The items of a footer, each with the number of its group.
+/// The items of a footer, each with its group number.
 #[derive(Clone, Copy, Debug)]
 pub struct Items<'b> {
     rest: &'b [u8],
@@ -225,8 +227,8 @@ pub struct Items<'b> {
 }
 
 impl<'b> Items<'b> {
-    /// The items of a footer without its checksum. Iteration ends at the first item that cannot be
-    /// parsed.
+    /// Iterates over the items in `footer`, which must not include the checksum. Iteration ends at
+    /// the first item that cannot be parsed.
     pub fn of(footer: &'b [u8]) -> Items<'b> {
         // If the count is unreadable, pretend that one unparsable item follows, so that
         // `are_complete` fails.
@@ -240,7 +242,7 @@ impl<'b> Items<'b> {
         self.remaining == 0 && self.rest.is_empty()
     }
 
-    /// The set to which the batch belongs, and its part in the set.
+    /// The id of the set that the batch belongs to, and the batch's position in that set.
     pub fn batch_set(mut self) -> Option<(u64, SetPart)> {
         self.find_map(|(group, item)| match item {
             Item::Put(BATCH_SET_KEY, [0]) => Some((group, SetPart::Begin)),
@@ -385,7 +387,7 @@ mod tests {
 
     #[test]
     fn items_are_read_as_raft_engine_writes_them() {
-        // The number of items, and the items. Each item begins with its group.
+        // The item count, then the items. Each item begins with its group.
         let footer = [
             &[5][..],
             &[2, 1, 2, 6, 4, 9],
@@ -420,7 +422,7 @@ mod tests {
         let len = u32::try_from(plain.len()).unwrap().to_le_bytes();
         let packed = [&len[..], &lz4_flex::block::compress(&plain)].concat();
         assert_eq!(unpack(&packed), Ok(plain));
-        // The right length is 39.
+        // The correct length is 39.
         for wrong in [[0, 0, 0, 0x40], [38, 0, 0, 0], [41, 0, 0, 0]] {
             assert!(unpack(&[&wrong[..], &packed[4..]].concat()).is_err(), "{wrong:?}");
         }

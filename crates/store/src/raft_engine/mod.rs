@@ -1,9 +1,9 @@
-//! Reads and writes directories of raft-engine, the library in which TiKV stores its logs since
-//! 6.1. `format` describes the bytes, `replay` applies them as raft-engine does, and `states`
-//! contains the keys of TiKV.
+//! Reads and writes directories of raft-engine, TiKV's log store since 6.1. `format` describes the
+//! file format, `replay` applies the stored operations as raft-engine does, and `states` handles
+//! TiKV's state keys.
 //!
 //! TiKV divides its data into regions, and each region has its own Raft log. raftlog shows a region
-//! as a group whose name is the number of the region.
+//! as a group named after the region number.
 //!
 //! Opening a directory reads every file once and verifies every block of entries, which raft-engine
 //! itself does not do. After that, an entry takes 1 to 8 bytes of memory, and its contents stay in
@@ -62,7 +62,7 @@ pub static PROFILE: Profile = Profile {
     memberships: &[EntryKind::ConfChange, EntryKind::ConfChangeV2],
 };
 
-/// The directory of the log in TiKV's data directory.
+/// Name of the log directory inside TiKV's data directory.
 pub(crate) const DIRECTORY: &str = "raft-engine";
 /// The file that raft-engine locks while a directory is open.
 pub const LOCK_FILE: &str = "LOCK";

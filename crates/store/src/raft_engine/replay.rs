@@ -1,14 +1,14 @@
-//! Builds the regions that raft-engine has in memory after it opened its files. A region is a part
-//! of TiKV's data with its own Raft log.
+//! Rebuilds the regions that raft-engine holds in memory after opening its files. A region is a
+//! shard of TiKV's data with its own Raft log.
 //!
-//! raft-engine appends to the files of one queue, the append queue. When it purges these files, it
-//! moves the data that is still needed to a second queue, the rewrite queue.
+//! raft-engine keeps two queues of files. New data goes to the append queue. When append files are
+//! purged, any data that is still needed moves to the rewrite queue.
 //!
-//! The two queues are replayed separately. When the append queue removes a region, entries or a
-//! key, they are removed from the rewrite queue too. After that, entries and keys of the append
-//! queue replace those of the rewrite queue. A single pass over both queues would lose entries: the
-//! append queue may begin with entries that it replaces later, and until then there seems to be a
-//! hole between the entries of the two queues.
+//! The two queues are replayed separately. Removals in the append queue (of a region, entries or a
+//! key) apply to the rewrite queue too. Finally, the append queue's entries and keys override the
+//! rewrite queue's. A single pass over both queues would lose entries: the append queue may begin
+//! with entries that it replaces later, and until then there seems to be a hole between the entries
+//! of the two queues.
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::ControlFlow;
@@ -21,9 +21,9 @@ use crate::raft_engine::tail;
 use crate::{OpeningStep, OpeningWatch, StoreError};
 use raftlog_model::{FaultKind, IndexRange, LogIndex, SharedBytes};
 
-/// Number of bytes between two reports of the progress.
+/// Number of bytes between progress reports.
 const WATCH_BYTES: u64 = 1 << 20;
-/// Prefix of the keys with which GreptimeDB lists its own logs.
+/// Prefix of the keys that GreptimeDB, another user of raft-engine, uses to list its logs.
 const GREPTIMEDB_KEY: &[u8] = b"__sys_namespace_";
 
 /// A region: consecutive entries, and keys with their values.
@@ -32,9 +32,9 @@ pub struct Region {
     /// The location of each entry.
     pub slots: Slots,
     pub keys: BTreeMap<Vec<u8>, SharedBytes>,
-    /// Uncertainties that damage has caused.
+    /// What damage has made uncertain.
     pub doubts: Doubts,
-    /// Position of its group in the sorted list of groups.
+    /// The region's position in the sorted group list.
     pub rank: u32,
 }
 
@@ -45,8 +45,8 @@ pub struct Doubts {
     /// The value of [`Replay::losses`] when entries were last written to the region. Batches that
     /// were lost after this write may also have changed the region.
     pub losses_before_last_write: u32,
-    /// Missing entries. They include all entries before a hole, because raft-engine cannot store a
-    /// log with holes.
+    /// Missing entries. All entries before a hole count as missing too, because raft-engine cannot
+    /// store a log with holes.
     pub missing: Vec<IndexRange>,
     /// Number of entries that a lost batch may have replaced.
     pub unchecked: u64,
@@ -66,8 +66,7 @@ impl Region {
         self.state().hard.commit.unwrap_or_default().0
     }
 
-    /// Whether the first live entry in `range` is read from the batch at `batch_at` of the file
-    /// `file`.
+    /// Whether the first live entry in `range` is stored in `file`, in the batch at `batch_at`.
     pub fn uses_batch(&self, range: Option<IndexRange>, file: usize, batch_at: u64) -> bool {
         let first = range.and_then(|range| self.slots.within(range).next());
         first.is_some_and(|(_, slot)| {
@@ -101,9 +100,10 @@ impl Region {
         }
     }
 
-    /// Replaces entries and keys by those of `newer`, the same region in the append queue.
+    /// Merges in `newer`, the same region from the append queue, whose entries and keys take
+    /// precedence.
     fn merge_newer(&mut self, mut newer: Region) {
-        // A hole in the append queue also cuts off the entries of the rewrite queue.
+        // A hole in the append queue also disconnects the rewrite queue's entries from the rest.
         if (!newer.doubts.missing.is_empty() || newer.doubts.is_begin_open)
             && let Some((own, later)) = self.slots.bounds().zip(newer.slots.bounds())
             && let Some(before) = later.first().previous().filter(|before| own.last() < *before)
@@ -148,14 +148,14 @@ pub struct Replay {
     /// Number of damaged ranges with lost batches, except at the end of a queue. Only counted if
     /// the replay continues after damage.
     pub losses: u32,
-    /// Whether the files are logs of GreptimeDB, which are not Raft logs.
+    /// Whether GreptimeDB wrote the files. Its logs are not Raft logs.
     pub is_greptimedb: bool,
 }
 
 /// How the replay handles damage in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AfterDamage {
-    /// End the queue there, because it is unknown what the lost batches changed.
+    /// Stop replaying the queue, because the effect of the lost batches is unknown.
     Stop,
     /// Continue with the next undamaged batches. [`Doubts`] records what is uncertain.
     Continue,
@@ -170,16 +170,16 @@ struct Replayer<'f> {
     rewritten: Regions,
     /// The regions of the append queue.
     appended: Regions,
-    /// File and offset of each batch that belongs to an incomplete set, by the number of the set.
-    /// The batches of a set are applied together, after its last batch was read.
+    /// File and offset of each batch in an incomplete set, by set id. A set is a sequence of
+    /// batches that is applied atomically once its last batch has been read.
     sets: HashMap<u64, Vec<(usize, u64)>>,
     replay: Replay,
 }
 
-/// Replays `files`. Those of the rewrite queue must come first.
+/// Replays `files`. The rewrite queue's files must come first.
 ///
 /// # Errors
-/// When a file cannot be read; `Stopped` by `watch`.
+/// When a file cannot be read; `Stopped` if `watch` cancels.
 pub fn replay(
     files: &[LogFile],
     after_damage: AfterDamage,
@@ -205,7 +205,7 @@ pub fn replay(
 }
 
 impl Replayer<'_> {
-    /// Whether a file is the last one of its queue, so that it may end with an interrupted write.
+    /// Whether a file is the last in its queue, and so may end with an interrupted write.
     fn is_newest(&self, file: usize) -> bool {
         let queue = |file: usize| self.files.get(file).map(|file| file.name.queue);
         queue(file) != queue(file + 1)
@@ -272,7 +272,7 @@ impl Replayer<'_> {
         self.after_damage == AfterDamage::Continue
     }
 
-    /// Applies a batch. A batch of a set is only applied when the last batch of the set was read.
+    /// Applies a batch. A batch that belongs to a set is held back until the set is complete.
     fn apply_when_complete(&mut self, file: usize, batch: &Batch) -> Result<(), StoreError> {
         self.replay.counts.batches += 1;
         self.replay.counts.bytes = self.replay.counts.bytes.saturating_add(batch.head.len_bytes);
@@ -300,7 +300,7 @@ impl Replayer<'_> {
         Ok(())
     }
 
-    /// Reads a batch of the rewrite queue again and applies it.
+    /// Rereads a batch from the rewrite queue and applies it.
     fn apply_at(&mut self, number: usize, at: u64) -> Result<(), StoreError> {
         let files = self.files;
         let Some(file) = files.get(number) else { return Ok(()) };
@@ -323,7 +323,7 @@ impl Replayer<'_> {
                 Item::Entries(ranges) => {
                     self.replay.counts.entries += ranges.count;
                     let region = regions.entry(group).or_default();
-                    put(region, self.replay.losses, ranges, (file, batch));
+                    append_entries(region, self.replay.losses, ranges, (file, batch));
                 }
                 Item::Put(key, _) | Item::Delete(key) if is_own_key(key) => {
                     self.replay.is_greptimedb |= key.starts_with(GREPTIMEDB_KEY);
@@ -355,7 +355,12 @@ impl Replayer<'_> {
 }
 
 /// Appends entries to a region of one queue.
-fn put(region: &mut Region, losses: u32, ranges: EntryRanges<'_>, (file, batch): (u32, &Batch)) {
+fn append_entries(
+    region: &mut Region,
+    losses: u32,
+    ranges: EntryRanges<'_>,
+    (file, batch): (u32, &Batch),
+) {
     let mut slots =
         ranges.zip(ranges.first..).map(|(range, index)| Slot::new(file, batch, range, index));
     let Some(first) = slots.next() else { return };

@@ -1,10 +1,10 @@
-//! Recovers the provably correct data from a damaged directory of raft-engine. First, single wrong
-//! bytes are corrected with the help of the checksums. Then all undamaged batches are read,
-//! including those after damage.
+//! Recovers the provably correct data from a damaged raft-engine directory. First, the checksums
+//! are used to correct single wrong bytes. Then all undamaged batches are read, including those
+//! after damage.
 //!
-//! A region is one Raft log of TiKV. raft-engine cannot store a log with missing indexes. So if
-//! indexes are missing in a region, only the consecutive entries around the commit index are kept:
-//! TiKV needs the entry with the commit index when it starts.
+//! Each TiKV region (shard) has its own Raft log, and raft-engine cannot store a log with index
+//! gaps. If a region has gaps, only the consecutive entries around the commit index are kept,
+//! because TiKV needs the entry at that index to start.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -24,26 +24,27 @@ use raftlog_model::bytes::crc32_wrong_byte;
 use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, LogState, Place, Severity};
 use raftlog_vfs::{Fs, Held};
 
-/// Maximum length of a batch whose header is corrected. Without a limit, the search for the wrong
-/// bit would read too much.
+/// Largest batch for which header correction is attempted. Without a limit, the search for the
+/// wrong bit would read too much.
 const BATCH_BYTES_MAX: u64 = 1 << 20;
 
-/// A damaged directory of raft-engine, opened for repair.
+/// A damaged raft-engine directory, opened for repair.
 pub struct RaftEngineSalvage {
     store: RaftEngineStore,
     /// For each group: the entries that are kept, and a description of what is missing.
     groups: BTreeMap<GroupId, (Option<IndexRange>, Salvaged)>,
-    /// Places of wrong bytes that were corrected. The source itself does not change.
+    /// Locations of the corrected bytes. The source itself does not change.
     mended: Vec<Place>,
-    /// Faults for missing files and missing regions. If no region is left, also all other faults.
+    /// Faults for missing files and missing regions. If no region is left, this holds all other
+    /// faults too.
     dropped: Vec<Fault>,
     /// Keeps the server out while the directory is read.
     _lock: Option<Box<dyn Held>>,
 }
 
 impl RaftEngineSalvage {
-    /// Opens the directory `dir`. `lock` is the lock of this directory; `None` if the file system
-    /// has no locks. `db` is TiKV's database, which records how far each region's log had reached.
+    /// Opens the directory `dir`. `lock` is the directory's lock; `None` if the file system has no
+    /// locks. `db` is TiKV's database, which records how far each region's log had reached.
     pub fn open(
         fs: &Arc<dyn Fs>,
         dir: &Path,
@@ -54,7 +55,7 @@ impl RaftEngineSalvage {
         let mut mended = Mended::new(fs);
         let files = RaftEngineStore::log_files(mended.view(), dir)?.0;
         for (number, file) in files.into_iter().enumerate() {
-            mend_file(&mut mended, file, dir, number)?;
+            correct_file(&mut mended, file, dir, number)?;
         }
         let store = RaftEngineStore::open_after_damage(
             mended.fs(),
@@ -69,8 +70,8 @@ impl RaftEngineSalvage {
             let region = store.region(&group)?;
             groups.insert(group, select_entries(region, store.losses()));
         }
-        // R125 reports that the stored state of a region names a wrong last entry. Nothing is lost
-        // by that: the result gets a new state, and missing entries are reported separately.
+        // R125 means that a region's stored state has the wrong last index. That is not a loss in
+        // itself: the repaired log gets a new state, and missing entries are reported separately.
         let is_dropped =
             |fault: &&Fault| fault.severity > Severity::Info && fault.code != Code::R125;
         for fault in store.opening_faults().iter().filter(is_dropped) {
@@ -80,8 +81,8 @@ impl RaftEngineSalvage {
                 None => dropped.push(fault.clone()),
             }
         }
-        // R118 means that TiKV does not start with a region. Such a region has lost entries, even
-        // if no file is damaged.
+        // R118 means that a region would keep TiKV from starting. Such a region has lost entries,
+        // even if no file is damaged.
         let refusals = store.applied_states(mended.fs(), db)?.faults.into_iter();
         for fault in refusals.filter(|fault| fault.code == Code::R118) {
             let group = fault.group.as_ref().and_then(|group| groups.get_mut(group));
@@ -115,8 +116,8 @@ impl RaftEngineSalvage {
     }
 }
 
-/// Selects the entries of a region that are kept, and lists what is missing. `losses` is the number
-/// of damaged ranges with lost batches, in all files.
+/// Selects which of a region's entries to keep, and lists what is missing. `losses` is the number
+/// of damaged ranges with lost batches, across all files.
 fn select_entries(region: &Region, losses: u32) -> (Option<IndexRange>, Salvaged) {
     let Doubts { losses_before_last_write, missing, unchecked, is_begin_open } =
         region.doubts.clone();
@@ -165,9 +166,9 @@ fn sound_runs(region: &Region) -> Vec<IndexRange> {
     runs
 }
 
-/// Corrects single wrong bytes in `file`, at most one in each batch. `number` is the position of
-/// the file in the list of files.
-fn mend_file(
+/// Corrects single wrong bytes in `file`, at most one in each batch. `number` is the file's
+/// position in the file list.
+fn correct_file(
     mended: &mut Mended,
     mut file: LogFile,
     dir: &Path,
@@ -216,7 +217,7 @@ fn mend_file(
 }
 
 /// Finds a single wrong byte in the batch at `at`. Returns its offset and its wrong bits; `None` if
-/// the damage is larger. `salt` is the number with which the checksum of the items is xored.
+/// the damage is larger. `salt` is the value xored into the footer checksum.
 fn find_wrong_byte(
     batches: &mut Batches<'_>,
     at: u64,
@@ -224,7 +225,7 @@ fn find_wrong_byte(
 ) -> Result<Option<(u64, u8)>, StoreError> {
     let bytes = batches.head_bytes(at)?;
     if let Some(head) = BatchHeader::read(&bytes).filter(|head| batches.is_inside(at, *head)) {
-        // The entries and the items have a checksum each.
+        // The entry block and the footer each have their own checksum.
         let parts = [(HEAD_BYTES, head.footer_at, NO_SALT), (head.footer_at, head.len_bytes, salt)];
         let mut wrong = Vec::new();
         for (begin, end, salt) in parts.into_iter().filter(|(begin, end, _)| begin < end) {
@@ -287,8 +288,8 @@ impl Salvage for RaftEngineSalvage {
     fn state(&self, group: &GroupId) -> LogState {
         let mut state = self.store.state(group).unwrap_or_default();
         state.bounds = self.groups.get(group).and_then(|(kept, _)| *kept);
-        // The value of this key names the last entry, which may have changed. The result gets a new
-        // value.
+        // `LOCAL_STATE` records the last index, which may have changed. Remove the key so that the
+        // repaired log gets a fresh value.
         if state.bounds.is_some() {
             state.stable.remove(LOCAL_STATE);
         }

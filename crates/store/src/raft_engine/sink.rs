@@ -1,8 +1,9 @@
-//! Writes a directory that raft-engine can open. It has a single file, which holds the entries and
-//! then the keys of each group. raft-engine creates all other files.
+//! Writes a directory that raft-engine can open. It has a single file, which holds each group's
+//! entries followed by its keys. raft-engine creates all other files.
 //!
-//! The file consists of batches. A batch contains encoded entries, and items, which are operations
-//! on a group: add these entries, or set a key. `format` describes the bytes.
+//! The file consists of batches. A batch contains encoded entries and a list of items. An item is
+//! an operation on a group, such as adding entries or setting a key. The `format` module describes
+//! the layout.
 
 use std::path::PathBuf;
 
@@ -30,7 +31,7 @@ const ADD_ENTRIES: [u8; 1] = [1];
 /// The first bytes of an item that sets a key.
 const PUT_KEY: [u8; 2] = [3, 1];
 
-/// A directory of raft-engine that is being written.
+/// A raft-engine directory that is being written.
 pub struct RaftEngineSink {
     partial: Partial,
     /// The path of the only file.
@@ -40,7 +41,7 @@ pub struct RaftEngineSink {
     at: u64,
     /// The group that is being written.
     group: Option<Group>,
-    /// Whether the group without a name was written. It uses the number 1.
+    /// Whether the unnamed group, which becomes region 1, has been begun.
     has_unnamed: bool,
 }
 
@@ -51,18 +52,18 @@ struct Group {
     state: LogState,
     /// Index of the last entry.
     last: Option<LogIndex>,
-    /// Index of the first entry that is not written yet.
+    /// Index of the first entry in `block`.
     first: u64,
-    /// The encoded entries that are not written yet.
+    /// Encoded entries waiting to be written.
     block: Vec<u8>,
-    /// Where each of these entries ends in `block`, as varints.
+    /// The end offset of each entry in `block`, as varints.
     ends: Vec<u8>,
-    /// Number of these entries.
+    /// Number of entries in `block`.
     count: u64,
 }
 
-/// The number of a group. The group without a name becomes region 1, and the key [`RAFTLOG_STATE`]
-/// records that.
+/// The region number that identifies a group in raft-engine. The unnamed group becomes region 1,
+/// and the key [`RAFTLOG_STATE`] marks it as unnamed.
 fn number_of(group: &GroupId) -> Option<u64> {
     let Some(name) = group.name() else { return Some(1) };
     name.parse().ok().filter(|number: &u64| number.to_string() == name)
@@ -104,7 +105,7 @@ impl RaftEngineSink {
         let mut footer = Vec::with_capacity(items.len() + 14);
         put_varint(&mut footer, count);
         footer.extend_from_slice(items);
-        // In version 2, the checksum of the items also depends on the number of the file.
+        // In version 2, the footer checksum also depends on the file number.
         let [a, b, c, d, ..] = FILE_NUMBER.to_le_bytes();
         let crc = crc32(&footer) ^ u32::from_le_bytes([a, b, c, d]);
         footer.extend_from_slice(&crc.to_le_bytes());
@@ -117,7 +118,7 @@ impl RaftEngineSink {
         self.write(&[&head.bytes(), block, crc, &footer].concat())
     }
 
-    /// Writes the entries of `group` that are not written yet.
+    /// Writes the buffered entries of `group`.
     fn write_entries(&mut self, group: &mut Group) -> Result<(), StoreError> {
         if group.count == 0 {
             return Ok(());
@@ -246,7 +247,7 @@ impl LogSink for RaftEngineSink {
                 return Err(self.partial.refused(what));
             }
             let entry_bytes = entry.payload_bytes().len().saturating_add(entry.extra.note.len());
-            // The block also holds the other fields of the entry, which need far less than 1 MiB.
+            // The block also holds the entry's other fields, which need far less than 1 MiB.
             if entry_bytes as u64 > BLOCK_BYTES_MAX - (1 << 20) {
                 return Err(self.partial.refused(format!("entry {} is too large", entry.index)));
             }

@@ -1,5 +1,6 @@
-//! An index of the entries of a region, which is one Raft log of TiKV. For each entry, a [`Slot`]
-//! holds its location, term, type and size. An entry is stored in a batch, which may be compressed.
+//! An in-memory index of the entries in a region (one of TiKV's Raft groups). For each entry, a
+//! [`Slot`] holds its location, term, type and size. An entry is stored in a batch, which may be
+//! compressed.
 //!
 //! A store may have millions of entries, so [`Slots`] only stores how each slot differs from the
 //! previous one. An entry that follows another one of the same size in the same batch takes 1 byte.
@@ -15,7 +16,7 @@ use crate::raft_engine::format::HEAD_BYTES;
 use raftlog_model::bytes::{put_varint, split_varint};
 use raftlog_model::{EntryKind, IndexRange, LogIndex};
 
-/// Maximum number of entries in a chunk. To find an entry, half a chunk is decoded on average.
+/// Maximum number of entries in a chunk. A lookup decodes half a chunk on average.
 const CHUNK_ENTRIES: u64 = 64;
 /// Initial capacity of a chunk, which is enough if its entries are alike. A full chunk is shrunk to
 /// fit.
@@ -39,13 +40,13 @@ pub struct Slot {
     pub term: u64,
     /// Position of the file in the list of files.
     pub file: u32,
-    /// Where the entry begins in the uncompressed entries of the batch.
+    /// Offset of the entry in the batch's uncompressed block.
     pub at: u32,
     /// Length of the encoded entry.
     pub len: u32,
     /// Length of the payload.
     pub payload_len: u32,
-    /// The number of the entry type.
+    /// The entry's type code.
     pub code: u32,
     pub content: Content,
     /// Whether the batch is compressed.
@@ -53,8 +54,7 @@ pub struct Slot {
 }
 
 impl Slot {
-    /// The slot of the entry `index`, which occupies `range` in the uncompressed entries of
-    /// `batch`.
+    /// The slot of the entry `index`, which occupies `range` in the uncompressed block of `batch`.
     pub fn new(file: u32, batch: &Batch, range: Range<u64>, index: u64) -> Slot {
         let number = |value: u64| u32::try_from(value).unwrap_or(u32::MAX);
         let mut slot = Slot {
@@ -93,7 +93,7 @@ impl Slot {
         self.batch_at.saturating_add(HEAD_BYTES).saturating_add(self.at.into())
     }
 
-    /// The range of the entry in the uncompressed entries of the batch.
+    /// The entry's byte range in the batch's uncompressed block.
     pub fn range(&self) -> Range<usize> {
         let at = usize::try_from(self.at).unwrap_or(usize::MAX);
         at..at.saturating_add(usize::try_from(self.len).unwrap_or(usize::MAX))
@@ -110,32 +110,33 @@ impl Slot {
     }
 
     fn numbers(&self) -> Numbers {
-        let head = self.len.wrapping_sub(self.payload_len);
+        let overhead = self.len.wrapping_sub(self.payload_len);
         let flags = match self.content {
             Content::Data => 0,
             Content::Nothing => 2,
             Content::Unreadable => 4,
         } | u64::from(self.is_compressed);
-        let [at, len, head, file, code] =
-            [self.at, self.len, head, self.file, self.code].map(u64::from);
-        Numbers([self.batch_at, at, len, head, self.term, file, code, flags])
+        let [at, len, overhead, file, code] =
+            [self.at, self.len, overhead, self.file, self.code].map(u64::from);
+        Numbers([self.batch_at, at, len, overhead, self.term, file, code, flags])
     }
 }
 
-/// The fields of a [`Slot`] as numbers. Instead of the length of the payload, the fourth number is
-/// the length of the entry without its payload, because that is the same for most entries.
+/// The fields of a [`Slot`] as numbers. The payload length is replaced by the overhead (entry
+/// length minus payload length), which is the same for most entries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Numbers([u64; 8]);
 
 impl Numbers {
-    /// Moves forward by `entries` entries, if all have the same size and are in the same batch.
+    /// Moves forward by `entries` entries, assuming that all have the same size and are in the same
+    /// batch.
     fn advance(&mut self, entries: u64) {
         let Numbers([_, at, len, ..]) = self;
         *at = at.wrapping_add(len.wrapping_mul(entries));
     }
 
     fn slot(self) -> Slot {
-        let Numbers([batch_at, at, len, head, term, file, code, flags]) = self;
+        let Numbers([batch_at, at, len, overhead, term, file, code, flags]) = self;
         let number = |value: u64| u32::try_from(value).unwrap_or(u32::MAX);
         Slot {
             batch_at,
@@ -143,7 +144,7 @@ impl Numbers {
             file: number(file),
             at: number(at),
             len: number(len),
-            payload_len: number(len).wrapping_sub(number(head)),
+            payload_len: number(len).wrapping_sub(number(overhead)),
             code: number(code),
             content: match flags >> 1 {
                 0 => Content::Data,
@@ -162,13 +163,13 @@ impl Numbers {
 struct Chunk {
     /// Index of the first entry that was not removed.
     first: u64,
-    /// Number of removed entries before it, which are still in `bytes`.
+    /// Number of removed entries before `first` that are still encoded in `bytes`.
     removed: u64,
     bytes: Vec<u8>,
 }
 
 impl Chunk {
-    /// Decodes the slots of the chunk without the first `skipped`.
+    /// Returns a decoder that starts `skipped` slots after `first`.
     fn decoder(&self, skipped: u64) -> Decoder<'_> {
         let mut decoder = Decoder { rest: &self.bytes, last: Numbers::default() };
         for _ in 0..self.removed.saturating_add(skipped) {
@@ -181,7 +182,7 @@ impl Chunk {
 /// Decodes the slots of a chunk.
 #[derive(Clone, Debug, Default)]
 struct Decoder<'s> {
-    /// The bytes of the slots that were not decoded yet.
+    /// The bytes of the slots that have not been decoded yet.
     rest: &'s [u8],
     /// The slot that was decoded last.
     last: Numbers,
@@ -209,7 +210,7 @@ impl Iterator for Decoder<'_> {
     }
 }
 
-/// The slots of all entries of a region. Their indexes are consecutive.
+/// The slots for all of a region's entries, which have consecutive indexes.
 #[derive(Clone, Debug, Default)]
 pub struct Slots {
     chunks: VecDeque<Chunk>,
@@ -276,7 +277,7 @@ impl Slots {
         }
     }
 
-    /// Adds the entry after the last one.
+    /// Appends a slot at the next index.
     pub fn push(&mut self, slot: &Slot) {
         let is_full =
             |chunk: &Chunk| self.end.saturating_sub(chunk.first) + chunk.removed >= CHUNK_ENTRIES;
@@ -307,7 +308,7 @@ impl Slots {
         self.has_unreadable |= slot.content == Content::Unreadable;
     }
 
-    /// Adds the entries of `newer`, which replace those with the same and higher indexes.
+    /// Appends the entries of `newer`, replacing all existing entries from its first index on.
     pub fn append(&mut self, newer: Slots) {
         if let Some(range) = newer.bounds() {
             self.make_room(range.first().0);
@@ -349,8 +350,8 @@ pub struct Within<'s> {
 }
 
 impl<'s> Within<'s> {
-    /// Joins neighbours in one batch that differ only in their position. Returns the indexes of
-    /// each such run, and the slot of its first entry. An unreadable entry is a run of its own.
+    /// Groups adjacent entries in a batch into runs if they differ only in offset. Yields each
+    /// run's index range and first slot. An unreadable entry is a run of its own.
     pub fn runs(mut self) -> impl Iterator<Item = (IndexRange, Slot)> + use<'s> {
         from_fn(move || {
             let (first, slot) = self.next()?;
@@ -363,8 +364,8 @@ impl<'s> Within<'s> {
         })
     }
 
-    /// Skips the entries that differ from the previous one only in their position. Returns their
-    /// number.
+    /// Skips the entries that differ from the previous one only in offset. Returns how many were
+    /// skipped.
     fn skip_alike(&mut self) -> u64 {
         let Decoder { rest, last } = &mut self.decoder;
         let equal = rest.iter().take_while(|changed| **changed == 0).count();
@@ -408,8 +409,8 @@ mod tests {
         Put(u64, Vec<Slot>),
         /// Removes the entries below this index.
         Compact(u64),
-        /// Appends other [`Slots`]: their first index, the slots, and how many of them were removed
-        /// at the beginning.
+        /// Appends another [`Slots`]. The fields are its first index, its slots, and how many of
+        /// those are compacted away beforehand.
         Append(u64, Vec<Slot>, u64),
     }
 
@@ -444,7 +445,7 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig { failure_persistence: None, ..Default::default() })]
 
-        /// After any operations, `Slots` returns the same as a plain list.
+        /// After any sequence of operations, `Slots` agrees with a plain list.
         #[test]
         fn slots_behave_like_a_list(operations in operations()) {
             let (mut slots, mut plain) = (Slots::default(), Vec::<(u64, Slot)>::new());
@@ -498,7 +499,7 @@ mod tests {
     }
 
     #[test]
-    fn alike_entries_take_one_byte_each() {
+    fn similar_entries_take_one_byte_each() {
         let first = Slot {
             batch_at: 69,
             term: 5,

@@ -1,7 +1,7 @@
-//! Opens a directory of raft-engine, the log of TiKV, and implements [`Store`] for it.
+//! Opens a directory of raft-engine, TiKV's log store, and implements [`Store`] for it.
 //!
-//! A region is one Raft log of TiKV. The files form two queues: new entries go to append files, and
-//! old entries that are still needed are moved to rewrite files.
+//! Each TiKV region (shard) has its own Raft log. The files form two queues: new entries go to
+//! append files, and old entries that are still needed are moved to rewrite files.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -32,19 +32,19 @@ use raftlog_model::{
 };
 use raftlog_vfs::{Fs, Held, parent_of};
 
-/// When a store is opened, unreadable entries are reported up to this number of faults. Reading the
-/// entries reports all of them.
+/// Opening a store stops reporting unreadable entries once it has this many faults. Iterating over
+/// the entries still reports every one.
 const FAULTS_MAX: usize = 1_000;
-/// Suffix of spare files. raft-engine recycles old files, so they contain old batches.
+/// Suffix of spare files: old files that raft-engine keeps for reuse. They contain stale batches.
 const SPARE_SUFFIX: &str = ".raftlog.reserved";
 
-/// A directory of raft-engine, opened read-only.
+/// A raft-engine directory, opened read-only.
 pub struct RaftEngineStore {
     dir: PathBuf,
     log: Log,
     /// The region number of each group.
     groups: BTreeMap<GroupId, u64>,
-    /// Ids of the cluster and the store, if known.
+    /// The cluster id and store id, if known.
     ident: Option<(u64, u64)>,
     /// TiKV's apply state and members, by region number.
     applied: BTreeMap<u64, Applied>,
@@ -54,11 +54,11 @@ pub struct RaftEngineStore {
     _lock: Option<Box<dyn Held>>,
 }
 
-/// The valid files, faults for missing numbers, and all files of the directory.
+/// The valid files, faults for gaps in the file numbers, and all files in the directory.
 type ListedFiles = (Vec<LogFile>, Vec<Fault>, Vec<StoreFile>);
 
-/// Selects the valid files, those of the rewrite queue first, and reports missing numbers. If a
-/// number is missing in a queue, raft-engine ignores all files of this queue with lower numbers.
+/// Selects the valid files, rewrite queue first, and reports gaps in the file numbers. raft-engine
+/// ignores all files in a queue that come before a gap.
 fn select_valid(all_files: &[StoreFile]) -> (Vec<(FileName, PathBuf)>, Vec<Fault>) {
     let name = |file: &StoreFile| {
         FileName::read(file.path.file_name()?.to_str()?).map(|name| (name, file.path.clone()))
@@ -67,8 +67,8 @@ fn select_valid(all_files: &[StoreFile]) -> (Vec<(FileName, PathBuf)>, Vec<Fault
     files.sort();
     let mut faults = Vec::new();
     for queue in [Queue::Rewrite, Queue::Append] {
-        let of_queue = files.iter().filter(|(name, _)| name.queue == queue);
-        let numbers: Vec<u64> = of_queue.map(|(name, _)| name.number).collect();
+        let in_queue = files.iter().filter(|(name, _)| name.queue == queue);
+        let numbers: Vec<u64> = in_queue.map(|(name, _)| name.number).collect();
         let mut neighbours = numbers.iter().zip(numbers.iter().skip(1));
         let Some((before, after)) = neighbours.rfind(|(a, b)| a.checked_add(1) != Some(**b)) else {
             continue;
@@ -97,12 +97,12 @@ fn select_valid(all_files: &[StoreFile]) -> (Vec<(FileName, PathBuf)>, Vec<Fault
 }
 
 impl RaftEngineStore {
-    /// Opens the directory `dir` and reads all of it. `watch` is called with the progress.
+    /// Opens the directory `dir` and reads all of it. Progress is reported to `watch`.
     ///
     /// # Errors
-    /// `NotFound` if the directory contains no file of a queue; `Unsupported` if TiKV encrypted the
-    /// files, or if they are not a Raft log; `Stopped` by `watch`; `Io`. Damage is not an error:
-    /// [`Store::opening_faults`] returns it.
+    /// `NotFound` if the directory contains no log files; `Unsupported` if TiKV encrypted the
+    /// files, or if they are not a Raft log; `Stopped` if `watch` cancels; `Io`. Damage is not an
+    /// error: [`Store::opening_faults`] returns it.
     pub fn open(
         fs: &Arc<dyn Fs>,
         dir: &Path,
@@ -112,8 +112,8 @@ impl RaftEngineStore {
         RaftEngineStore::open_beside(fs, dir, None, lock, watch)
     }
 
-    /// As [`RaftEngineStore::open`]. Also reads TiKV's database `db`, and reports every region with
-    /// which TiKV would not start (R118).
+    /// Like [`RaftEngineStore::open`], but also reads TiKV's database `db` and reports every region
+    /// that would keep TiKV from starting (R118).
     pub fn open_beside(
         fs: &Arc<dyn Fs>,
         dir: &Path,
@@ -130,8 +130,8 @@ impl RaftEngineStore {
         Ok(store)
     }
 
-    /// Reads TiKV's apply states from the log and from its database `db`. The faults name every
-    /// region with which TiKV would not start (R118).
+    /// Reads TiKV's apply states from the log and from its database `db`. The result includes a
+    /// fault for every region that would keep TiKV from starting (R118).
     pub(super) fn applied_states(
         &self,
         fs: &Arc<dyn Fs>,
@@ -183,7 +183,8 @@ impl RaftEngineStore {
         Ok((files.collect::<Result<_, _>>()?, faults, all_files))
     }
 
-    /// As [`RaftEngineStore::open`]. `after_damage` decides whether reading continues after damage.
+    /// Like [`RaftEngineStore::open`], but `after_damage` decides whether reading continues after
+    /// damage.
     pub(super) fn open_after_damage(
         fs: &Arc<dyn Fs>,
         dir: &Path,
@@ -203,15 +204,15 @@ impl RaftEngineStore {
             ));
         }
         let has_state = |region: &Region| region.keys.contains_key(LOCAL_STATE);
-        let is_of_tikv = is_in_tikv(fs.as_ref(), dir) || log.replay.regions.values().any(has_state);
+        let is_tikv = is_in_tikv(fs.as_ref(), dir) || log.replay.regions.values().any(has_state);
         for stop in &log.replay.stops {
             let Some(file) = log.files.get(stop.file) else { continue };
             let next_queue = log.files.get(stop.file + 1).map(|next| next.name.queue);
             let end = end_fault(file, stop, next_queue != Some(file.name.queue))?;
-            faults.extend(lost_moved_entries(&log.files, file, &end, is_of_tikv));
+            faults.extend(lost_moved_entries(&log.files, file, &end, is_tikv));
             faults.push(end);
         }
-        faults.extend(missing_rewrite_files(&log.files, is_of_tikv));
+        faults.extend(missing_rewrite_files(&log.files, is_tikv));
         let mut groups = BTreeMap::new();
         for (number, region) in &log.replay.regions {
             let extra = region.keys.get(RAFTLOG_STATE).and_then(|extra| ExtraState::read(extra));
@@ -309,7 +310,7 @@ fn last_index(region: &Region) -> Option<u64> {
     region.slots.bounds().map(|own| own.last().0)
 }
 
-/// Whether a file or directory of this name exists beside `dir`.
+/// Whether a file or directory of this name exists next to `dir`.
 fn is_beside(fs: &dyn Fs, dir: &Path, name: &str) -> bool {
     fs.symlink_metadata(&parent_of(dir).join(name)).is_ok()
 }
@@ -319,18 +320,18 @@ fn is_in_tikv(fs: &dyn Fs, dir: &Path) -> bool {
     dir.ends_with(DIRECTORY) && is_beside(fs, dir, "last_tikv.toml")
 }
 
-/// Whether TiKV's database exists beside its log.
+/// Whether TiKV's database exists next to its log.
 fn has_data(fs: &dyn Fs, dir: &Path) -> bool {
     is_beside(fs, dir, "db") || is_beside(fs, dir, "tablets")
 }
 
-/// Whether a TiKV with data expects its log in `dir`. Then `dir` should not be empty. A TiKV that
-/// stores its log in RocksDB has it in `raft`.
+/// Whether a TiKV node with data expects its log in `dir`, in which case `dir` should not be empty.
+/// A node that stores its log in RocksDB uses the `raft` directory instead.
 pub(super) fn is_log_of_tikv(fs: &dyn Fs, dir: &Path) -> bool {
     is_in_tikv(fs, dir) && has_data(fs, dir) && !is_beside(fs, dir, "raft")
 }
 
-/// The fault for a TiKV that has a log in `dir`, but no data (R118).
+/// The fault for a TiKV node that has a log in `dir`, but no data (R118).
 pub(super) fn missing_data(fs: &dyn Fs, dir: &Path) -> Option<Fault> {
     let message = "the data of this TiKV, db, is not here, and TiKV does not start without it \
                    (\"Found raft data set when it should not exist\"). If it is on a disk of its \
@@ -340,7 +341,7 @@ pub(super) fn missing_data(fs: &dyn Fs, dir: &Path) -> Option<Fault> {
     (is_in_tikv(fs, dir) && !has_data(fs, dir)).then(fault)
 }
 
-/// The fault for a TiKV whose log is missing from `dir` (R118).
+/// The fault for a TiKV node whose log is missing from `dir` (R118).
 pub(crate) fn missing_log(dir: &Path) -> Fault {
     let message = "the log of this TiKV is not here, and TiKV does not start without it (\"Cannot \
                    find raft data set\"). If the log is on a disk of its own, mount it. Also look \
@@ -350,8 +351,8 @@ pub(crate) fn missing_log(dir: &Path) -> Fault {
     broken(Code::R118, message, "files of raft-engine", None).at(place)
 }
 
-/// The version of the files if raftlog is too old to read it. At least two files must exist, and
-/// all must have this version. Otherwise the version field is treated as damaged.
+/// The files' format version, if it is newer than raftlog supports. The version field is trusted
+/// only if there are at least two files and all of them agree; otherwise it is treated as damaged.
 fn newer_version(files: &[LogFile]) -> Option<&str> {
     fn newer(file: &LogFile) -> Option<&str> {
         match &file.header {
@@ -369,8 +370,8 @@ fn unsupported(path: &Path, what: &str, way_out: &str) -> StoreError {
 }
 
 /// Refuses a directory without log files, with files of a newer version, or with encrypted files.
-/// Encrypted files have no readable header, and TiKV keeps `file.dict` and `key.dict` in its data
-/// directory.
+/// The files count as encrypted if none has a readable header and TiKV's `file.dict` and `key.dict`
+/// exist.
 fn refuse_unsupported_files(fs: &dyn Fs, dir: &Path, files: &[LogFile]) -> Result<(), StoreError> {
     if files.is_empty() {
         return Err(match is_log_of_tikv(fs, dir) {
@@ -445,7 +446,8 @@ impl LogSource for RaftEngineStore {
 }
 
 impl RecordScan for RaftEngineStore {
-    /// Returns a record for each item of each batch, with the place of the batch.
+    /// Visits one record per batch item (operation). Each record has the byte range of the whole
+    /// batch.
     fn scan(&self, visit: &mut dyn FnMut(Record) -> ControlFlow<()>) -> Result<(), StoreError> {
         for (number, file) in self.log.files.iter().enumerate() {
             let Ok(header) = &file.header else { continue };

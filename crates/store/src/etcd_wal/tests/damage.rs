@@ -1,13 +1,13 @@
 //! Damage within and between the segments of etcd's log: what raftlog reports, and what it can
 //! recover.
 //!
-//! `WalBuilder` builds the segments. `marker` writes the record of a snapshot into the log, and
-//! `snap` the file with the snapshot itself.
+//! `WalBuilder` builds the segments. Its `marker` method appends a snapshot record to the log, and
+//! `snap` writes the snapshot file.
 
 use super::*;
 
 #[test]
-fn segments_follow_one_another_by_number_and_checksum() {
+fn segments_must_be_chained_by_sequence_number_and_checksum() {
     let build = || {
         let mut wal = WalBuilder::new();
         wal.entries(1..=3, 1);
@@ -46,7 +46,7 @@ fn segments_follow_one_another_by_number_and_checksum() {
 
 #[test]
 fn a_segment_name_with_a_wrong_index_is_reported() {
-    // The second segment begins with entry 7, and its name says `index`.
+    // The second segment begins with entry 7, but is named after `index`.
     let build = |index: u64| {
         let mut wal = WalBuilder::new();
         wal.entries(1..=6, 1);
@@ -67,7 +67,7 @@ fn a_segment_name_with_a_wrong_index_is_reported() {
         "{text}"
     );
     assert_eq!(faults(&build(255).open()), [misnamed]);
-    // Rewritten entries before a segment change the index that its name must have.
+    // Overwriting entries changes the index expected in the next segment's name.
     let mut rewritten = WalBuilder::new();
     rewritten.entries(1..=6, 1);
     rewritten.entries(4..=4, 2);
@@ -75,8 +75,8 @@ fn a_segment_name_with_a_wrong_index_is_reported() {
     rewritten.begin_segment(1, 5);
     rewritten.entries(5..=5, 2);
     assert_eq!(faults(&rewritten.open()), []);
-    // A snapshot from the leader, here through 90, changes this index too. If etcd was restarted
-    // after the snapshot, the name follows the last entry instead, which is 6.
+    // A snapshot from the leader also changes the expected index, here to 91. If etcd was restarted
+    // after the snapshot, the index is 7 instead, one past the last entry.
     for name in [91, 7] {
         let mut sent = WalBuilder::new();
         sent.entries(1..=6, 1);
@@ -107,15 +107,15 @@ fn different_metadata_in_two_segments_is_damage() {
         wal.state(1, 6);
         faults(&wal.open())
     };
-    // etcd stores the ids of the member and of the cluster.
-    let of_etcd = message(&[(1, 17), (2, 34)]);
-    assert_eq!(build(&of_etcd, &of_etcd), []);
+    // etcd stores the member id and the cluster id.
+    let etcd_ids = message(&[(1, 17), (2, 34)]);
+    assert_eq!(build(&etcd_ids, &etcd_ids), []);
     assert_eq!(build(b"hello", b"hello"), [], "other programs store any metadata");
     assert_eq!(build(b"", b"hello"), [], "etcd treats empty metadata as missing");
-    assert_eq!(build(&of_etcd, b"hello"), [DAMAGE]);
-    assert_eq!(build(b"hello", &of_etcd), [DAMAGE]);
-    assert_eq!(build(&of_etcd, b""), [DAMAGE]);
-    assert_eq!(build(&of_etcd, &message(&[(2, 34), (1, 17)])), [DAMAGE], "etcd compares bytes");
+    assert_eq!(build(&etcd_ids, b"hello"), [DAMAGE]);
+    assert_eq!(build(b"hello", &etcd_ids), [DAMAGE]);
+    assert_eq!(build(&etcd_ids, b""), [DAMAGE]);
+    assert_eq!(build(&etcd_ids, &message(&[(2, 34), (1, 17)])), [DAMAGE], "etcd compares bytes");
 }
 
 #[test]
@@ -138,20 +138,20 @@ fn two_votes_in_a_term_and_a_falling_commit_index_are_reported() {
 
 #[test]
 fn an_empty_newest_segment_is_reported_as_a_loss() {
-    // How many bytes of the segment are kept, and the length to which it is padded with zeros. The
-    // first 16 bytes are a checksum.
-    for (left, len) in [(0, 0), (0, 64 << 10), (16, 16), (16, 64 << 10)] {
+    // Each case truncates the segment to `kept` bytes, then pads it with zeros to `len`. The first
+    // 16 bytes are a checksum record.
+    for (kept, len) in [(0, 0), (0, 64 << 10), (16, 16), (16, 64 << 10)] {
         let mut wal = WalBuilder::new();
         wal.entries(1..=3, 1);
         wal.state(1, 3);
         wal.begin_segment(1, 4);
-        wal.bytes().truncate(left);
+        wal.bytes().truncate(kept);
         wal.bytes().resize(len, 0);
         let store = wal.open();
         let lost_records = (Code::R116, Severity::Warning);
         assert_eq!((faults(&store), log(&store).len()), (vec![lost_records], 3));
         let salvage = EtcdWalSalvage::open(&os(), &wal.dir(), None, &mut unwatched).unwrap();
-        // The empty segment once held at least a state, perhaps with another vote.
+        // The empty segment once held at least a hard state, possibly with a different vote.
         let salvaged = salvage.salvaged(&GroupId::Unnamed);
         assert_eq!(salvaged.open_end, Some(Some(LogIndex(3))));
         assert_eq!(salvaged.state, crate::salvage::StateTaken::CommitBefore);
@@ -184,8 +184,8 @@ fn a_repair_reports_missing_entries_at_the_beginning() {
     );
 }
 
-/// Five segments of 20 entries, with two snapshots: one through 25, whose marker is in the second
-/// segment, and one through 45, whose marker is in the third.
+/// Five segments of 20 entries each. The second segment holds the marker for a snapshot through 25,
+/// and the third holds the marker for a snapshot through 45.
 fn five_segments() -> WalBuilder {
     let mut wal = WalBuilder::new();
     for at in 0..5u64 {
@@ -224,23 +224,22 @@ fn a_repair_starts_after_a_snapshot_and_ends_at_the_next_damage() {
         let bounds = (indexes.first().copied(), indexes.last().copied());
         (bounds, result.open_begin, result.open_end.map(|at| at.map(|at| at.0)), messages)
     };
-    let (bounds, begin, end, words) = salvaged(&[(0, 3)]);
-    assert_eq!((bounds, begin, end), ((Some(46), Some(100)), false, None), "{words}");
+    let (bounds, begin, end, messages) = salvaged(&[(0, 3)]);
+    assert_eq!((bounds, begin, end), ((Some(46), Some(100)), false, None), "{messages}");
     // Entry 91 is damaged too, so the copy ends with entry 90.
-    let (bounds, begin, end, words) = salvaged(&[(0, 3), (4, 10)]);
-    assert_eq!((bounds, begin, end), ((Some(46), Some(90)), false, Some(Some(90))), "{words}");
-    assert!(words.contains("snapshot up to 45 covers all"), "{words}");
-    assert!(!words.contains("does not help"), "{words}");
-    // The segment of the newest snapshot is damaged before its marker, so the older snapshot is
-    // used.
-    let (bounds, begin, end, words) = salvaged(&[(0, 3), (2, 10)]);
-    assert_eq!((bounds, begin, end), ((Some(26), Some(50)), false, Some(Some(50))), "{words}");
-    assert!(words.contains("snapshot up to 25 covers all"), "{words}");
-    assert!(words.contains("a segment after the damage"), "{words}");
+    let (bounds, begin, end, messages) = salvaged(&[(0, 3), (4, 10)]);
+    assert_eq!((bounds, begin, end), ((Some(46), Some(90)), false, Some(Some(90))), "{messages}");
+    assert!(messages.contains("snapshot up to 45 covers all"), "{messages}");
+    assert!(!messages.contains("does not help"), "{messages}");
+    // The third segment is damaged before the newer snapshot's marker, so the older one is used.
+    let (bounds, begin, end, messages) = salvaged(&[(0, 3), (2, 10)]);
+    assert_eq!((bounds, begin, end), ((Some(26), Some(50)), false, Some(Some(50))), "{messages}");
+    assert!(messages.contains("snapshot up to 25 covers all"), "{messages}");
+    assert!(messages.contains("a segment after the damage"), "{messages}");
     // No snapshot is usable, so the sound beginning of the log is copied.
-    let (bounds, begin, end, words) = salvaged(&[(1, 0), (2, 0)]);
-    assert_eq!((bounds, begin, end), ((Some(1), Some(20)), false, Some(Some(20))), "{words}");
-    assert!(words.contains("snapshot up to 45 does not help"), "{words}");
+    let (bounds, begin, end, messages) = salvaged(&[(1, 0), (2, 0)]);
+    assert_eq!((bounds, begin, end), ((Some(1), Some(20)), false, Some(Some(20))), "{messages}");
+    assert!(messages.contains("snapshot up to 45 does not help"), "{messages}");
 }
 
 #[test]
@@ -309,8 +308,8 @@ fn sectors_of_zeros_distinguish_torn_writes_from_damage() {
         })
         .unwrap();
     assert_eq!((records.pop(), last), (Some(RecordStatus::Torn), Some(at as u64)));
-    // Again a sector has only zeros, but another record follows and continues the checksum. etcd
-    // would cut off both records.
+    // A zeroed sector again, but this time a later record continues the checksum chain. etcd would
+    // truncate both records.
     let (mut followed, _) = build();
     followed.bytes()[2048..2560].fill(0);
     followed.state(1, 4);
@@ -335,17 +334,17 @@ fn a_zero_length_is_damage_only_if_records_follow() {
     wal.entries(1..=3, 1);
     let at = wal.bytes().len();
     wal.entries(4..=8, 1);
-    let whole = wal.bytes().clone();
+    let intact = wal.bytes().clone();
     wal.bytes()[at..at + 8].fill(0);
     let store = wal.open();
     assert_eq!((faults(&store), log(&store).len()), (vec![DAMAGE], 3));
-    *wal.bytes() = whole[..at].to_vec();
+    *wal.bytes() = intact[..at].to_vec();
     wal.bytes().resize(at + 4096, 0);
     assert_eq!(faults(&wal.open()), [], "reserved space");
     wal.bytes()[at + 1000..at + 1064].fill(0xa5);
     assert_eq!(faults(&wal.open()), [TORN]);
     // A length that extends past the end of the file, although records follow.
-    *wal.bytes() = whole.clone();
+    *wal.bytes() = intact.clone();
     wal.bytes()[at + 3] = 0x7f;
     assert_eq!(faults(&wal.open()), [DAMAGE]);
 }
@@ -367,7 +366,7 @@ fn a_damaged_entry_is_reported_at_its_index_and_the_others_are_read() {
 }
 
 #[test]
-fn impossible_records_are_damage_even_with_a_right_checksum() {
+fn impossible_records_are_damage_even_with_a_valid_checksum() {
     let build = |kind: u64, data: &[u8]| {
         let mut wal = WalBuilder::new();
         wal.entries(1..=2, 1);
