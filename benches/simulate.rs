@@ -1,4 +1,4 @@
-//! Measures how many disk images `simulate` checks in a second: `cargo bench --bench simulate`.
+//! Measures how many disk images `simulate` checks per second: `cargo bench --bench simulate`.
 //!
 //! `simulate` writes a log to a simulated disk and cuts the power. An image is what the disk may
 //! hold afterwards. `simulate` recovers the log from each image and checks the result.
@@ -31,8 +31,7 @@ fn images_per_second(options: &Options) -> u64 {
     let outcome = simulate(options, &OsClock, &mut Unobserved, &mut |_| {});
     let took = OsClock.monotonic().saturating_sub(start);
     let modes = outcome.result.modes.iter();
-    // `nested` counts the images of a second power cut, which follows the recovery from the first
-    // one or interrupts it.
+    // `nested` counts the images from a second power cut, during or after recovery from the first.
     let images: u64 = modes.map(|mode| mode.images_distinct + mode.nested).sum();
     images * 1_000_000 / (took.as_micros() as u64).max(1)
 }

@@ -3,7 +3,7 @@
 //! A mutant is a small mistake: it leaves out a statement, reports success instead of syncing,
 //! moves a bound by one, or swaps "and" and "or". `mutants FILE... > LIST` rewrites the files so
 //! that they contain all their mutants, and prints a numbered list of them. When the rewritten
-//! program runs, the environment variable `MUTANT` turns on the mutant with this number. `.ci/deep`
+//! program runs, the environment variable `MUTANT` selects one mutant by its number. `.ci/deep`
 //! does all this in a copy of the repository.
 
 use std::collections::HashSet;
@@ -25,14 +25,14 @@ struct Mutants {
     file: String,
     lines: Vec<String>,
     next_number: usize,
-    /// Variables without a value, because they were declared without one or were moved. A mutant
-    /// that leaves out an assignment to them does not compile.
+    /// Variables that may be uninitialized or moved. Leaving out an assignment to such a variable
+    /// would not compile.
     unset: HashSet<String>,
 }
 
 impl Mutants {
-    /// Adds a mutant of `code` to the list. Returns the condition under which the mutant is turned
-    /// on. `.ci/deep` defines the function in this condition.
+    /// Adds a mutant of `code` to the list. Returns the condition that enables it: a call to
+    /// `raftlog_vfs::mutant`, which `.ci/deep` defines.
     fn add(&mut self, at: Span, kind: &str, code: &dyn ToTokens) -> Expr {
         let number = self.next_number;
         self.next_number += 1;
@@ -51,7 +51,7 @@ fn is_test(attributes: &[Attribute]) -> bool {
     attributes.iter().any(|attribute| attribute.to_token_stream().to_string().contains("test"))
 }
 
-/// A `const fn` cannot read the environment variable `MUTANT`.
+/// Excludes tests, and any `const fn`, which cannot read the environment variable `MUTANT`.
 fn can_contain_mutants(signature: &Signature, attributes: &[Attribute]) -> bool {
     signature.constness.is_none() && !is_test(attributes)
 }

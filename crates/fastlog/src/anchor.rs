@@ -1,5 +1,5 @@
 //! The anchor file of a log. It records what a reader must know before it opens the segments: which
-//! of them belong to the log, and up to where the log was synced.
+//! of them belong to the log, and how far the log was synced.
 //!
 //! The file has two slots. Each write replaces the older one, so if a power cut interrupts the
 //! write, the newer slot is still valid.
@@ -54,7 +54,8 @@ impl AnchorSlots {
         self.valid().max_by_key(|anchor| anchor.counter)
     }
 
-    /// A fault for each slot with invalid content. A blank slot is no fault: it was never written.
+    /// A fault for each slot with invalid content. A blank slot is not a fault: it was never
+    /// written.
     pub(super) fn faults(&self) -> Vec<Fault> {
         let fault = |(offset, slot): (u64, &Result<Anchor, SectorError>)| {
             let error = slot.as_ref().err().filter(|error| **error != SectorError::Blank)?;
@@ -129,7 +130,7 @@ impl AnchorFile {
     ///
     /// # Errors
     /// When the file at this path was removed or replaced. Other I/O errors are ignored, because
-    /// they prove neither.
+    /// they do not prove that the file is gone.
     pub(super) fn check_path(&self, files: &Files) -> Result<(), IoError> {
         let file = match files.open(&files.anchor_path(), OpenMode::Read) {
             Ok(file) => file,

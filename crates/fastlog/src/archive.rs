@@ -1,7 +1,8 @@
 //! An archive keeps copies of the segments that a purge removes from a log.
 //!
 //! A purge hands each segment to an [`Archive`] before it removes the segment. The log itself never
-//! reads its archive. Only a [`LogView`](crate::LogView) does, with which `raftlog` reads a log.
+//! reads its archive. Only [`LogView`](crate::LogView), the read-only view that `raftlog` uses,
+//! reads it.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -23,12 +24,12 @@ use raftlog_vfs::{
 #[cfg(feature = "lz4")]
 mod lz4;
 
-/// The file in the directory of a log that contains the path of its archive.
+/// The file in the log directory that holds the archive's path.
 const PATH_FILE: &str = "archive.path";
 /// Maximum length of the path in [`PATH_FILE`].
 const PATH_BYTES_MAX: usize = 4096;
-/// When `raftlog` restores a log from a backup, it puts the archive into this directory inside the
-/// directory of the log.
+/// The subdirectory of the log directory where `raftlog` puts the archive when it restores a
+/// backup.
 const RESTORED_DIR: &str = "archive";
 /// Number of bytes that are copied at once.
 const BLOCK_BYTES: usize = 256 << 10;
@@ -37,7 +38,7 @@ const LZ4_SUFFIX: &str = ".lz4";
 /// The suffixes of all copies that this build can read. A plain copy has none.
 const SUFFIXES: &[&str] = if cfg!(feature = "lz4") { &["", LZ4_SUFFIX] } else { &[""] };
 
-/// Where purged segments go: an [`ArchiveDir`], or a storage of your own.
+/// Where purged segments go: an [`ArchiveDir`], or your own storage.
 pub trait Archive: Send + Sync {
     /// Keeps a copy of a segment. As soon as this has returned, the log may remove the segment, so
     /// the copy must be complete and safe from a power cut. After a crash or an error, the log
@@ -54,21 +55,21 @@ pub trait Archive: Send + Sync {
     }
 }
 
-/// A full segment that the log no longer needs. Nobody writes to it any more.
+/// A full segment that the log no longer needs. It will not be written to again.
 #[non_exhaustive]
 pub struct PurgedSegment<'s> {
-    /// The log that it belongs to.
+    /// The log that the segment belongs to.
     pub uid: LogUid,
-    /// Its number in this log.
+    /// The segment number.
     pub number: SegmentNo,
-    /// Its path.
+    /// The path of the segment file.
     pub path: &'s Path,
     /// The file, opened for reading.
     pub file: &'s dyn VfsFile,
 }
 
 /// An archive in a directory, usually on another disk. Several logs can share it, because each has
-/// a directory of its own in it.
+/// its own subdirectory.
 #[derive(Clone)]
 pub struct ArchiveDir {
     vfs: Arc<dyn Vfs>,
@@ -88,14 +89,15 @@ const PLAIN: CopyFormat =
     CopyFormat { suffix: "", header: &[], encode_block: <[u8]>::to_vec, trailer: &[] };
 
 impl ArchiveDir {
-    /// The directory `path` of this machine. A purge fails if it does not exist. If the archive is
-    /// on a separate disk, use a directory inside the mount point, not the mount point itself: then
-    /// a purge fails while the disk is not mounted, and does not write to the wrong disk.
+    /// An archive in the local directory `path`. A purge fails if the directory does not exist. If
+    /// the archive is on a separate disk, use a directory inside the mount point, not the mount
+    /// point itself: then a purge fails while the disk is not mounted, instead of writing to the
+    /// wrong disk.
     pub fn new(path: impl AsRef<Path>) -> ArchiveDir {
         ArchiveDir::on(Arc::new(OsFs), path)
     }
 
-    /// A directory of another file system.
+    /// Like [`ArchiveDir::new`], but on the file system `vfs`.
     pub fn on(vfs: Arc<dyn Vfs>, path: impl AsRef<Path>) -> ArchiveDir {
         let path = path.as_ref();
         let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
@@ -109,7 +111,7 @@ impl ArchiveDir {
         ArchiveDir { format: &lz4::FORMAT, ..self }
     }
 
-    /// Creates `dir`, the directory of one log in the archive, and locks it. The lock keeps out a
+    /// Creates `dir`, one log's subdirectory of the archive, and locks it. The lock keeps out a
     /// process that has a copy of the same log. `None` if the file system has no locks.
     fn lock_log(&self, dir: &Path) -> Result<Option<Box<dyn Held>>, IoError> {
         let exists = |error: &io::Error| error.kind() == ErrorKind::AlreadyExists;
@@ -244,7 +246,7 @@ fn directory_of(archive: &Path, uid: LogUid) -> PathBuf {
     archive.join(format!("{:032x}", u128::from_be_bytes(uid.0)))
 }
 
-/// Opens a segment or a copy of one for reading. A compressed copy reads as if it were plain.
+/// Opens a segment or a copy of one for reading. A compressed copy is decompressed on the fly.
 pub(super) fn open(vfs: &dyn Vfs, path: &Path) -> io::Result<Box<dyn VfsFile>> {
     let file = vfs.open(path, OpenMode::Read)?;
     #[cfg(feature = "lz4")]
@@ -270,7 +272,7 @@ fn write_atomically(
     let written = write(file.as_ref()).and_then(|()| file.sync_data().map_err(failed("sync")));
     if written.is_err() {
         // This frees the space. If the removal fails too, the next purge removes the file.
-        let _stays = vfs.remove(partial);
+        let _ignored = vfs.remove(partial);
         return written;
     }
     vfs.rename(partial, path).map_err(failed("rename"))?;
@@ -281,7 +283,7 @@ fn sync_dir(vfs: &dyn Vfs, dir: &Path) -> Result<(), IoError> {
     vfs.sync_dir(dir).map_err(|error| IoError::new("sync", dir, error))
 }
 
-/// Records in the directory of a log where its archive is.
+/// Records the archive's path in the log directory.
 pub(super) fn record_path(files: &Files, archive: &Path) -> Result<(), IoError> {
     if recorded_path(files).as_deref() == Some(archive) {
         return Ok(());
@@ -302,9 +304,8 @@ fn recorded_path(files: &Files) -> Option<PathBuf> {
     Some(files.dir.join(OsString::from_vec(path.to_vec())))
 }
 
-/// The archived segments just before `oldest`, which is the first segment in the directory of the
-/// log. If a segment is missing in the archive, all earlier ones are left out, and a warning says
-/// so.
+/// The archived segments just before `oldest`, the first segment in the log directory. If a segment
+/// is missing from the archive, all earlier ones are left out, with a warning.
 pub(super) fn segments_before(
     files: &Files,
     uid: LogUid,
@@ -317,7 +318,7 @@ pub(super) fn segments_before(
         Some(Err(error)) => (Vec::new(), Some(error)),
         None => (Vec::new(), None),
     };
-    // The log and its archive may have been moved together. Then the archive is beside the log.
+    // The log and its archive may have been moved together. Then the archive is next to the log.
     if let Some(name) = recorded.as_deref().and_then(Path::file_name) {
         paths.extend(list(&parent_of(&files.dir).join(name)).unwrap_or_default());
     }

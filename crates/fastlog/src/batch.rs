@@ -23,7 +23,7 @@ impl AppliedAndSynced {
         AppliedAndSynced(index)
     }
 
-    /// The index.
+    /// The last index confirmed.
     pub fn index(self) -> LogIndex {
         self.0
     }
@@ -38,8 +38,7 @@ pub(super) struct Effect {
 /// What an operation changes in its group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Change {
-    /// Removes all existing entries from the first of these indexes on, and adds entries with these
-    /// indexes.
+    /// Adds the entries in this range, first removing all existing entries from its start onwards.
     Append(IndexRange),
     /// Removes all entries from this index on.
     Truncate(LogIndex),
@@ -48,7 +47,7 @@ pub(super) enum Change {
         through: LogId,
         /// The state machine has applied and synced all entries up to and including this index.
         applied: LogIndex,
-        /// Whether `through` may be beyond the last entry. Only a snapshot may be.
+        /// Whether `through` may be beyond the last entry. True only for a snapshot.
         may_pass_end: bool,
     },
     /// Makes an empty group start after this entry.
@@ -63,7 +62,8 @@ pub(super) enum Change {
     Remove,
 }
 
-/// Effects in the order of their operations. Most batches have only one, which needs no allocation.
+/// Effects in the order of their operations. Most batches have a single effect, which needs no
+/// allocation.
 #[derive(Clone, Debug, Default)]
 pub(super) enum Effects {
     #[default]
@@ -99,7 +99,7 @@ pub struct Batch {
     pub(super) effects: Effects,
     /// Number of entries that the batch appends.
     pub(super) entries: u32,
-    /// Length of the longest payload or extensions among all entries, in bytes.
+    /// Length of the longest payload or extensions field of any entry, in bytes.
     pub(super) largest_bytes: usize,
 }
 
@@ -114,19 +114,19 @@ impl Batch {
         self.effects.as_slice().is_empty()
     }
 
-    /// Whether the batch contains a truncation, a compaction or the removal of a group.
+    /// Whether the batch contains a truncation, a compaction or a group removal.
     pub(super) fn removes_entries(&self) -> bool {
         self.effects.as_slice().iter().any(|effect| {
             matches!(effect.change, Change::Truncate(_) | Change::Compact { .. } | Change::Remove)
         })
     }
 
-    /// Appends entries with consecutive indexes. Existing entries from the first of these indexes
-    /// on are removed, because in Raft a leader overwrites conflicting entries.
+    /// Appends entries with consecutive indexes. Existing entries at or after the first new index
+    /// are removed, because in Raft a leader overwrites conflicting entries.
     ///
     /// # Errors
-    /// `NotConsecutive`, or `TooLarge` for an entry that the format cannot hold; the batch is
-    /// unchanged then.
+    /// `NotConsecutive`, or `TooLarge` for an entry that the format cannot hold. The batch is left
+    /// unchanged.
     pub fn append(&mut self, group: GroupNo, entries: &[Entry]) -> Result<(), Refusal> {
         let (Some(first), Some(last)) = (entries.first(), entries.last()) else { return Ok(()) };
         for pair in entries.windows(2) {
@@ -148,7 +148,7 @@ impl Batch {
         Ok(())
     }
 
-    /// Removes all entries from `first_removed` on. It is no error if there are none.
+    /// Removes all entries from `first_removed` on. It is not an error if there are none.
     pub fn truncate(&mut self, group: GroupNo, first_removed: LogIndex) {
         self.payload.truncation(group, first_removed);
         self.effects.push(group, Change::Truncate(first_removed));
@@ -163,8 +163,8 @@ impl Batch {
     }
 
     /// Records a snapshot that replaces all entries up to and including its index. The index may be
-    /// beyond the end of the log. Entries after it stay. So if the entry at that index has another
-    /// term, a follower must truncate its log first.
+    /// beyond the end of the log. Entries after it stay. So if the entry at that index has a
+    /// different term, a follower must truncate its log first.
     ///
     /// # Errors
     /// `TooLarge`.
@@ -264,15 +264,15 @@ impl Batch {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Ends {
     pub(super) exists: bool,
-    /// The indexes of its entries; `None` if it has no entries.
+    /// The index range of the group's entries; `None` if there are none.
     pub(super) bounds: Option<IndexRange>,
     /// The last compacted index; the log starts after it.
     pub(super) compacted: Option<LogIndex>,
 }
 
 impl Ends {
-    /// The ends after `effect`, or why it is refused. `term_at` returns the term of the entry at an
-    /// index, if readers can see an entry there.
+    /// Applies an effect and returns the new ends, or why the effect is refused. `term_at` returns
+    /// the term of the entry at an index, if readers can see an entry there.
     pub(super) fn after(
         self,
         Effect { group, change }: &Effect,

@@ -19,7 +19,7 @@ use raftlog_vfs::{Clock, Held, Vfs};
 /// Writes a new store. The store is complete once [`BulkWriter::seal`] has returned.
 pub struct BulkWriter {
     writer: Writer,
-    /// The last batch, whose memory is used again unless it is very large.
+    /// The last batch, kept to reuse its buffer unless the buffer is very large.
     written: Option<Accepted>,
     /// The current group; 0 before the first one.
     group: GroupNo,
@@ -35,7 +35,7 @@ pub struct BulkWriter {
 pub struct BulkReport {
     /// Number of files.
     pub files: u64,
-    /// Their size, in bytes.
+    /// Total size of the files, in bytes.
     pub bytes: u64,
 }
 
@@ -56,7 +56,7 @@ impl Clock for FixedClock {
 
 impl BulkWriter {
     /// Begins a store in `dir`, which must be missing or empty. The store records `options` as its
-    /// defaults. `created` is the time since 1970.
+    /// defaults. `created` is the creation time, measured from the Unix epoch.
     ///
     /// # Errors
     /// `NotEmpty`, `Io`.

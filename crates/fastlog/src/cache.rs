@@ -1,6 +1,6 @@
 //! The frame cache. A frame is a batch as it is stored in the file, or a part of a large batch.
 //!
-//! With memory first, frames stay in the cache at least until they are written. With
+//! With the memory-first strategy, frames stay in the cache at least until they are written. With
 //! [`Memory::Eager`] and [`Memory::Lazy`], frames that were written or read are kept, too. Above
 //! the budget, blocks that were not read recently are evicted (second-chance policy).
 
@@ -15,12 +15,12 @@ use crate::segment::{Files, FramePlace, SegmentReader};
 use crate::tables::Tables;
 use raftlog_model::SharedBytes;
 
-/// Written batches are joined into blocks of this size, because each block needs some additional
-/// memory.
+/// Written batches are joined into blocks of this size, because each block has some memory
+/// overhead.
 const JOIN_BYTES: usize = 64 << 10;
 /// When a log is opened, its segments are loaded in blocks of this size.
 const LOAD_BYTES: u64 = 256 << 10;
-/// Maximum number of frames that wait to be loaded because a reader did not find them in memory.
+/// Maximum number of cache misses queued for loading.
 /// Further requests are ignored.
 const MISSES_MAX: usize = 64;
 /// Maximum number of threads that load segments when a log is opened.
@@ -54,7 +54,7 @@ impl Block {
 
 pub(super) struct FrameCache {
     memory: Memory,
-    /// The newest batches, in the order of the log. The first `written` of them are already in the
+    /// The newest batches, in log order. The first `written` of them are already in the
     /// file and will be joined into `blocks`. The others are not written yet.
     recent: VecDeque<Block>,
     written: usize,
@@ -65,16 +65,16 @@ pub(super) struct FrameCache {
     blocks: BTreeMap<FramePlace, (Block, bool)>,
     /// The keys of `blocks`, in the order in which eviction visits them.
     order: VecDeque<FramePlace>,
-    /// Memory that `blocks` need, in bytes.
+    /// Memory used by `blocks`, in bytes.
     held_bytes: u64,
-    /// Frames that readers did not find in memory, and that will be loaded.
+    /// Cache misses that are queued for loading.
     misses: VecDeque<FramePlace>,
     /// The end of the written part of the log.
     end: FramePlace,
 }
 
 impl FrameCache {
-    /// An empty cache of a log that ends at `end`.
+    /// An empty cache for a log that ends at `end`.
     pub(super) fn new(memory: Memory, end: FramePlace) -> FrameCache {
         FrameCache {
             memory,
@@ -198,8 +198,8 @@ impl FrameCache {
         self.recent.front().is_some_and(|first| first.place <= place)
     }
 
-    /// Requests that the frame at `place`, which a reader did not find in memory, is loaded with
-    /// the frames after it. Returns whether this is a new request.
+    /// After a cache miss, queues the frame at `place` to be loaded along with the frames after it.
+    /// Returns whether this is a new request.
     pub(super) fn request_load(&mut self, place: FramePlace) -> bool {
         let is_new = matches!(self.memory, Memory::Lazy { .. })
             && self.misses.len() < MISSES_MAX
@@ -241,8 +241,8 @@ fn end_of(place: FramePlace, len: usize) -> FramePlace {
     FramePlace { offset: place.offset.saturating_add(len), ..place }
 }
 
-/// Loads the frames with entries that are not compacted, with several threads. If they exceed
-/// `budget_bytes`, only the newest ones are loaded. Returns them in the order of the log.
+/// Loads the frames that hold uncompacted entries, using several threads. If the frames exceed
+/// `budget_bytes`, only the newest are loaded. Returns them in log order.
 pub(super) fn load_uncompacted(
     files: &Files,
     uid: LogUid,
@@ -272,7 +272,7 @@ pub(super) fn load_uncompacted(
     thread::scope(|scope| {
         for _ in 1..threads {
             // If a thread cannot be started, the others do its work.
-            let _fewer = thread::Builder::new().spawn_scoped(scope, load_pieces);
+            let _ignored = thread::Builder::new().spawn_scoped(scope, load_pieces);
         }
         load_pieces();
     });
@@ -291,8 +291,7 @@ pub(super) fn load_uncompacted(
 }
 
 /// Divides each segment into pieces of [`LOAD_BYTES`]. For each piece with needed frames, returns
-/// where the first and the last of them begin. The keys are the segment and the number of the
-/// piece.
+/// where the first and the last of them begin. The key is the segment and the piece number.
 fn uncompacted_pieces(tables: &Tables) -> BTreeMap<(SegmentNo, u64), (u64, u64)> {
     let mut needed = BTreeMap::new();
     for group in tables.groups.values() {

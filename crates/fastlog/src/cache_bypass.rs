@@ -1,8 +1,8 @@
-//! Decides whether a flush bypasses the page cache. This is faster on some disks and slower on
-//! others. So the log measures both ways while it is used, and then bypasses the cache for some
-//! time, unless that was clearly slower.
+//! Decides whether a flush bypasses the page cache. Bypassing is faster on some disks and slower on
+//! others, so the log times both ways as it runs. It then bypasses the cache until the next
+//! measurement, unless bypassing was clearly slower.
 //!
-//! The choice holds for small and large flushes alike, because each change is expensive: after a
+//! The choice applies to small and large flushes alike, because switching is expensive: after a
 //! write has bypassed the cache, a cached write must first read its page from the disk.
 
 use std::time::Duration;
@@ -18,23 +18,23 @@ const FLUSHES_MEASURED_MIN: usize = 3;
 /// Number of flushes after which both ways are measured again.
 const MEASURE_AGAIN_AFTER: u32 = 4096;
 /// Both ways are also measured again if this many flushes in a row are more than [`SIZE_FACTOR`]
-/// times as large or as small as the flush with which the last measurement began.
+/// times larger or smaller than the first flush of the last measurement.
 const OTHER_SIZES_MAX: u32 = 8;
 const SIZE_FACTOR: u64 = 3;
 
 pub(super) struct CacheBypass {
     option: PastCache,
     trial: Trial,
-    /// Whether the current flush bypasses the cache, if it had the choice.
+    /// Whether the current flush bypasses the cache; `None` if it had no choice.
     current: Option<bool>,
 }
 
 /// One measurement of both ways.
 #[derive(Default)]
 struct Trial {
-    /// Size of the flush with which the measurement began, in pages; 0 in the first measurement.
+    /// Size of the measurement's first flush, in pages; 0 in the first measurement.
     pages: u64,
-    /// Number of the latest flushes that all had a very different size.
+    /// Number of consecutive flushes whose size was very different from `pages`.
     other_sizes: u32,
     /// Times of flushes through the cache.
     cached: Vec<Duration>,
@@ -56,7 +56,7 @@ impl Trial {
         if self.cached.len() < FLUSHES_MEASURED {
             return;
         }
-        // The first flushes that bypass the cache must also remove old pages from it. So they may
+        // The first flushes that bypass the cache must also evict old pages from it, so they may
         // be a little slower.
         let limit = median(&mut self.cached).saturating_mul(9) / 8;
         let fastest_bypassed = self.bypassed.iter().min().copied();
@@ -122,7 +122,7 @@ mod tests {
     use super::*;
 
     /// Simulates `count` flushes of `bytes` bytes. One flush takes `cached_us` microseconds through
-    /// the cache, and `bypassed_us` if it bypasses the cache. Returns how many flushes did that.
+    /// the cache, and `bypassed_us` if it bypasses the cache. Returns how many bypassed it.
     fn flush(
         bypass: &mut CacheBypass,
         bytes: u64,
@@ -143,10 +143,10 @@ mod tests {
     fn both_ways_are_measured_and_the_faster_one_is_kept_for_a_while() {
         let mut bypass = CacheBypass::new(PastCache::Measured);
         assert_eq!(flush(&mut bypass, 100, 16, [200, 100]), 0);
-        // 16 flushes bypass the cache to be measured, and 1000 because this was faster.
+        // 16 flushes bypass the cache for the measurement, then 1000 because bypassing was faster.
         assert_eq!(flush(&mut bypass, 100, 16 + 1000, [200, 100]), 1016);
-        // Now the cache is faster. This is noticed in the next measurement, which begins
-        // `MEASURE_AGAIN_AFTER` flushes after the choice. 1000 of these flushes are over.
+        // Now the cache is faster. The next measurement notices that. It begins
+        // `MEASURE_AGAIN_AFTER` flushes after the choice, and 1000 of those are already done.
         let bypassed = flush(&mut bypass, 100, MEASURE_AGAIN_AFTER, [100, 200]);
         assert_eq!(bypassed, MEASURE_AGAIN_AFTER - 1000 + 3, "three measured flushes are enough");
         assert_eq!(flush(&mut bypass, 100, 1000, [100, 200]), 0);
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn a_few_flushes_of_another_size_go_the_same_way() {
+    fn a_few_flushes_of_another_size_do_not_change_the_choice() {
         for (usual, other) in [(100, 1 << 20), (1 << 20, 100)] {
             let mut bypass = CacheBypass::new(PastCache::Measured);
             flush(&mut bypass, usual, 100, [200, 100]);
@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn flushes_that_could_not_bypass_the_cache_are_not_remembered() {
+    fn flushes_that_could_not_bypass_the_cache_are_not_measured() {
         let mut bypass = CacheBypass::new(PastCache::Measured);
         flush(&mut bypass, 100, 16, [200, 100]);
         (0..1000).for_each(|_| bypass.record_time(Duration::from_micros(900)));

@@ -3,7 +3,8 @@
 //!
 //! An operation is a batch that a caller submits. It is accepted, then written, then durable. Each
 //! of these stages is called a mark ([`Ack`]). The thread that takes the [`Writer`] out of the
-//! state writes the batches of all waiting threads; this is a flush.
+//! state writes the batches of all waiting threads; this is a flush. A watcher is a callback that
+//! runs when an operation reaches a mark, and a chore is background work.
 //!
 //! The functions on the append path are inlined and rare cases are marked as cold, because the
 //! processor often mispredicts jumps and returns after a system call.
@@ -41,12 +42,12 @@ use raftlog_vfs::Clock;
 
 pub(super) use crate::core::chores::{Chore, Threads};
 
-/// A loop over all groups releases the lock for other threads after this number of groups.
+/// How many groups [`Core::each_group`] visits before it releases the lock for other threads.
 const GROUPS_AT_ONCE: usize = 1000;
 
 pub(super) struct Core {
     state: Mutex<State>,
-    /// Wakes the threads that wait for the progress of operations.
+    /// Wakes the threads that wait for operations to make progress.
     progress: Condvar,
     /// Incremented on progress while a thread waits for its own batch. Polling threads watch it
     /// without the lock.
@@ -88,7 +89,7 @@ impl Drop for WriterGuard<'_> {
 }
 
 impl Core {
-    /// Also returns how many bytes were loaded into the frame cache, and how long that took.
+    /// Returns the core, how many bytes were loaded into the frame cache, and how long that took.
     pub(super) fn new(
         opened: Opened,
         clock: Arc<dyn Clock>,
@@ -186,7 +187,7 @@ impl Core {
         Ok((group, self.submit(batch)?))
     }
 
-    /// Accepts a batch. If too much data waits to be written, this data is flushed first.
+    /// Accepts a batch. If too much data is already queued, flushes the queue first.
     #[inline(always)]
     fn accept(&self, batch: &mut Batch) -> Result<(Locked<'_>, Receipt), Error> {
         let mut state = self.state();
@@ -199,7 +200,7 @@ impl Core {
             receipt
         };
         if self.promise.visible == Ack::Accepted {
-            // The caller does not wait for the flush, so a thread of the log has to do it.
+            // The caller does not wait for the flush, so a background thread has to do it.
             self.wake_thread(&mut state, Chore::Flush);
         }
         Ok((state, receipt))
@@ -267,7 +268,7 @@ impl Core {
     }
 
     /// Waits until `op` has reached `mark` or has failed; returns `None` if `deadline` comes first.
-    /// If no other thread is flushing, this thread flushes for all that wait, and syncs if `mark`
+    /// If no other thread is flushing, this thread flushes for all waiters, and syncs if `mark`
     /// requires it. `locked` is the state lock, if the caller holds it.
     #[inline(always)]
     pub(super) fn wait<'c>(
@@ -296,8 +297,8 @@ impl Core {
             // A caller without a ticket may wait for an operation that nobody has submitted yet.
             let has_batch = op <= state.marks.accepted;
             if delegates {
-                // The log's threads decide from the watchers what to flush or sync. The callback is
-                // empty, because this thread is woken by the progress.
+                // The watcher tells the log's threads what to flush or sync. Its callback is empty,
+                // because any progress wakes this thread anyway.
                 if !state.watchers.iter().any(|known| known.op == op && known.mark == mark) {
                     let (failure, callback) = (Arc::clone(failure), Box::new(|_| {}));
                     self.add_watcher(&mut state, Watcher { op, mark, failure, callback });
@@ -338,7 +339,7 @@ impl Core {
                     let left = until.saturating_sub(state.clock.now());
                     drop(state);
                     self.clock.sleep(left);
-                    let _reported_to_those_concerned = self.step();
+                    let _reported_to_waiters = self.step();
                     None
                 }
                 until => Some(self.sleep(state, until, has_batch)),
@@ -424,7 +425,7 @@ impl Core {
         known
     }
 
-    /// Lets a thread of the log write the operation `op`, whose ticket is gone. Unless the ticket
+    /// Leaves `op`, whose ticket was dropped, for a background thread to write. Unless the ticket
     /// has reported an error, the log keeps the error of `op` for the next `sync` or `close`.
     pub(super) fn abandon(&self, op: OpNo, failure: &Failure, is_reported: bool) {
         let mut state = self.state();
@@ -501,8 +502,8 @@ impl Core {
     }
 
     /// Writes all accepted batches, and syncs them if the mode or one of the batches requires it.
-    /// `waiting` is 1 if the calling thread waits for one of these batches, and otherwise 0:
-    /// `State::waiting_submitters` does not count this thread.
+    /// `waiting` is 1 if the calling thread waits for one of these batches, otherwise 0. It is
+    /// needed because `State::waiting_submitters` does not count this thread.
     #[inline(always)]
     fn flush(&self, mut state: Locked<'_>, waiting: usize) -> Result<(), Error> {
         let Some(mut guard) = self.take_writer(&mut state) else { return Ok(()) };
@@ -529,8 +530,7 @@ impl Core {
         let (done, mut flushed) = writer.write(begun, &taken, durably);
         let needs_spare = writer.request_spare();
         if let (Err(Error::Io(cause)), Ack::Accepted) = (&flushed, self.promise.visible) {
-            // These batches were acknowledged before this write, so the log cannot go on without
-            // them.
+            // These batches were already acknowledged, so the log cannot continue without them.
             flushed = Err(self.syncs.poison(Arc::clone(cause)));
         }
         let mut state = self.state();
@@ -570,8 +570,8 @@ impl Core {
         drop(state);
         let mut synced = self.syncs.sync(now);
         if self.level == Durability::Low {
-            // The sync point records for recovery how far the log is synced. The other levels write
-            // it when the log is idle.
+            // Recovery learns from the sync point how far the log is synced. The other levels write
+            // the sync point when the log is idle.
             synced = synced.and_then(|()| self.syncs.write_sync_point());
         }
         synced.map_err(|error| self.notify_failure(error))?;
@@ -589,7 +589,7 @@ impl Core {
         self.sync_written()
     }
 
-    /// Writes all accepted batches if that is possible, and accepts no more. If `seals` is set,
+    /// Writes all accepted batches if possible, and accepts no more. If `seals` is set,
     /// also syncs them at every level and records that the log ends here.
     pub(super) fn close(&self, seals: bool) -> Result<(), Error> {
         let (mut state, mut guard) = self.wait_for_writer();

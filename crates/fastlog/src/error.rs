@@ -21,7 +21,7 @@ pub enum Error {
     Locked {
         /// The locked file.
         path: PathBuf,
-        /// The process that uses it, if the system reports it.
+        /// The process that holds the lock, if the system reports it.
         holder: Holder,
     },
     /// There is no store at this path.
@@ -32,7 +32,7 @@ pub enum Error {
         /// What is missing.
         reason: &'static str,
     },
-    /// There is something at this path already.
+    /// Something already exists at this path.
     #[error("{} is not empty", path.display())]
     NotEmpty {
         /// The directory.
@@ -54,7 +54,7 @@ pub enum Error {
     /// successful sync are durable. The log can only be read; opening the store again recovers it.
     #[error("the log takes no more writes after this error: {cause}")]
     Poisoned {
-        /// The highest sequence that is known to be durable.
+        /// The highest frame sequence number that is known to be durable.
         durable: Sequence,
         /// The operation that failed.
         cause: Arc<IoError>,
@@ -62,13 +62,13 @@ pub enum Error {
     /// The entry was removed while it was being read.
     #[error("entry {index} was removed while it was read")]
     Gone {
-        /// Its index.
+        /// The index of the entry.
         index: LogIndex,
     },
     /// The log was closed.
     #[error("the log is closed")]
     Closed,
-    /// The caller's [`OpeningWatch`](crate::OpeningWatch) stopped the opening.
+    /// The caller's [`OpeningWatch`](crate::OpeningWatch) cancelled the attempt to open the log.
     #[error("opening the log was stopped")]
     Stopped,
 }
@@ -88,27 +88,27 @@ impl From<Fault> for Error {
 /// Why an operation was not accepted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    /// The group's number is not known.
+    /// No group has this number.
     #[error("there is no group with number {}", group.0)]
     UnknownGroup {
-        /// The number.
+        /// The group number.
         group: GroupNo,
     },
-    /// A group of this name exists already.
+    /// A group with this name already exists.
     #[error("the group exists already, with number {}", group.0)]
     GroupExists {
-        /// Its number.
+        /// The number of the existing group.
         group: GroupNo,
     },
-    /// The entries do not follow each other.
+    /// The entries do not have consecutive indexes.
     #[error("entry {found} cannot follow entry {before}")]
     NotConsecutive {
-        /// Index of an entry.
+        /// Index of the earlier entry.
         before: LogIndex,
-        /// Index of the entry after it. It is not the next index.
+        /// Index of the entry after it, which should have been `before + 1`.
         found: LogIndex,
     },
-    /// The first entry would leave a hole after the last entry of the log, or its index was already
+    /// The first new entry would leave a gap after the end of the log, or its index was already
     /// compacted.
     #[error(
         "entry {found} does not continue the log: the next index must be from {lowest} to {next}"
@@ -145,7 +145,7 @@ pub enum Refusal {
         /// The last index of the log.
         last: LogIndex,
     },
-    /// The entry at this index has another term.
+    /// The entry at this index has a different term.
     #[error("entry {} has term {found}, not {}", expected.index, expected.term)]
     OtherTerm {
         /// Index and term that the caller gave.

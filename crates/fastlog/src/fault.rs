@@ -1,4 +1,4 @@
-//! Converts the errors of decoding and replaying FastLog files into [`Fault`]s, the form in which
+//! Converts errors from decoding and replaying FastLog files into [`Fault`]s, the form in which
 //! `raftlog` reports damage in every format.
 
 use std::path::Path;
@@ -67,7 +67,7 @@ pub(super) fn frame_fault(found: &Found, next: Sequence, previous: Masked) -> Fa
 /// The error for a record that cannot be applied, although its frame has a valid checksum. The
 /// frame is at `place`, and the record begins at byte `at` of its payload.
 pub(super) fn apply_error(place: &Place, at: usize, error: ApplyError) -> Error {
-    // The bytes of the frame from byte `offset` of the record on.
+    // The rest of the frame, starting `offset` bytes into the record.
     let from = |offset: usize| {
         let skip = (FRAME_HEADER_BYTES + at + offset) as u64;
         Place {

@@ -1,9 +1,9 @@
-//! Follows a log while another process writes it. The caller polls with [`Follower::look`], which
-//! reads the new entries.
+//! Follows a log while another process writes it. The caller polls with [`Follower::look`]; each
+//! call, a "look", reads the new entries.
 //!
 //! Each frame contains the checksum of the previous frame, so a new frame proves that it continues
-//! what was read before. Frames never change. So if the last bytes that were read differ at the
-//! next look, the file belongs to another log, or a recovery has cut the frame off.
+//! what was read before. Frames never change. So if the last bytes read have changed by the next
+//! look, either the file belongs to another log, or a recovery has cut the frame off.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -21,8 +21,8 @@ use crate::walk::{Head, Point};
 use raftlog_model::{GroupId, IoError, LogIndex, Place};
 use raftlog_vfs::OpenMode;
 
-/// If the next segment does not continue the log in this number of successive looks, a recovery
-/// must have cut off the frame that was read most recently.
+/// If the next segment fails to continue the log for this many looks in a row, a recovery must have
+/// cut off the last frame read.
 const MISMATCHES_MAX: u32 = 25;
 
 /// The result of [`Follower::look`].
@@ -32,9 +32,9 @@ pub enum Followed {
     Nothing,
     /// New batches were read.
     New,
-    /// The frame that was read most recently is gone: purged, or cut off by a recovery.
+    /// The last frame read is gone: purged, or cut off by a recovery.
     Lost,
-    /// The callback stopped the reading.
+    /// The callback asked to stop.
     Ended,
 }
 
@@ -58,7 +58,7 @@ pub struct Follower {
 }
 
 impl LogView {
-    /// Follows the log from the end of this view on; `None` if the view has no segment.
+    /// Follows the log from the end of this view; `None` if the view has no segment.
     pub fn follower(&self) -> Option<Follower> {
         let (segment, offset) = self.ends.last_key_value()?;
         let names = self.tables.groups.iter().map(|(number, group)| (*number, group.id.clone()));
@@ -82,8 +82,8 @@ impl Follower {
     /// After [`Followed::Ended`] or an error, further looks may return [`Followed::Lost`].
     ///
     /// # Errors
-    /// `Io` when a file cannot be read, `Unsupported` when a newer version writes, `Fault` for
-    /// records that cannot be decoded although their checksum is valid.
+    /// `Io` when a file cannot be read, `Unsupported` when the writer is a newer version, `Fault`
+    /// for records that cannot be decoded although their checksum is valid.
     pub fn look(&mut self, visit: &mut Visit<'_>) -> Result<Followed, Error> {
         let mut found = Followed::Nothing;
         loop {
@@ -93,7 +93,8 @@ impl Follower {
                 end @ (Followed::Lost | Followed::Ended) => return Ok(end),
             }
             let number = self.next.place.segment.next();
-            // As long as the writer creates the next segment, its header is invalid.
+            // While the writer is still creating the next segment, that segment's header is
+            // invalid.
             let header = match self.open_segment(number)? {
                 Some(file) => match file.header()? {
                     Ok(header) => Some(header),
@@ -109,8 +110,8 @@ impl Follower {
                 continue;
             }
             // The writer may have finished the previous segment and begun this one after
-            // `read_segment`. Then the next look succeeds. If the mismatch lasts, the log continues
-            // from another frame.
+            // `read_segment`. Then the next look succeeds. If the mismatch persists, the log
+            // continues from a different frame.
             let is_mismatch = found == Followed::Nothing && head.is_some();
             self.mismatches = if is_mismatch { self.mismatches.saturating_add(1) } else { 0 };
             return Ok(if self.mismatches >= MISMATCHES_MAX { Followed::Lost } else { found });
@@ -131,7 +132,7 @@ impl Follower {
         }
     }
 
-    /// Reads the complete batches from the current place to the end of the segment.
+    /// Reads the complete batches from the current position to the end of the segment.
     fn read_segment(&mut self, visit: &mut Visit<'_>) -> Result<Followed, Error> {
         let FramePlace { segment: number, offset } = self.next.place;
         let Some(file) = self.open_segment(number)? else { return Ok(Followed::Lost) };
@@ -140,8 +141,8 @@ impl Follower {
         if is_other_log || *self.bytes_before.get_or_insert(bytes_before) != bytes_before {
             return Ok(Followed::Lost);
         }
-        // Most looks end here, because nothing new was written. Then zeros follow or, in a file
-        // that is used again, old frames.
+        // Most looks end here, because nothing new was written. What follows is then zeros, or old
+        // frames in a reused file.
         self.unfinished = self.next_frame(&file)?;
         if self.unfinished.is_none() {
             return Ok(Followed::Nothing);
@@ -167,7 +168,7 @@ impl Follower {
         Ok(found)
     }
 
-    /// The place of the next frame, if the writer has begun it.
+    /// The location of the next frame, if the writer has begun it.
     fn next_frame(&self, file: &NamedFile) -> Result<Option<Place>, IoError> {
         let Point { place, head } = self.next;
         let is_begun = file.has_frame_header(place.offset, head.next)?;
@@ -185,7 +186,7 @@ impl Follower {
                 let (files, lookup) = (Arc::clone(&self.files), Arc::new(index));
                 let source = Source { files, lookup, uid: self.uid, live: true };
                 let mut reader = RangeReader::new(source, group, range);
-                // Only the frames of these entries are new, so it would be useless to read further.
+                // Only the frames of these entries are new, so reading ahead is useless.
                 reader.read_bytes = 0;
                 while let Some(entry) = reader.next_entry() {
                     if visit(name, entry?).is_break() {

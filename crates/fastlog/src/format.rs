@@ -1,6 +1,6 @@
-//! The file format of FastLog, version 1. Only this module knows at which offset a field is stored.
+//! The file format of FastLog, version 1. Field offsets are known only to this module.
 //!
-//! `FORMAT.md` beside this file explains the format and its terms, such as anchor, sync slot and
+//! `FORMAT.md`, included below, explains the format and its terms, such as anchor, sync slot and
 //! filler. If a constant here or the layout changes, existing logs can no longer be read, and
 //! `tests/layout.rs` fails.
 #![doc = include_str!("FORMAT.md")]
@@ -28,15 +28,16 @@ pub const FORMAT_VERSION: u32 = 1;
 
 /// Size of a disk sector. Segment headers, sync slots and anchor slots fill one sector each.
 pub const SECTOR_BYTES: usize = 512;
-/// Size of a page. A power cut may damage a whole page that is being written. So data that must
-/// survive this is on another page.
+/// Size of a page. A power cut may damage a whole page that is being written, so data that must
+/// survive such a write is kept on a different page.
 pub const PAGE_BYTES: u64 = 4096;
 
 /// Name of the anchor file.
 pub const ANCHOR_FILE: &str = "anchor.fastlog";
-/// The end of a segment's file name, after its number in at least eight decimal digits.
+/// Suffix of a segment's file name. The segment number precedes it, padded to at least eight
+/// decimal digits.
 pub const SEGMENT_SUFFIX: &str = ".seg";
-/// Size of the anchor file.
+/// Size of the anchor file, in bytes.
 pub const ANCHOR_FILE_BYTES: u64 = 2 * PAGE_BYTES;
 /// First bytes of an anchor slot.
 pub const ANCHOR_MAGIC: [u8; 8] = *b"FLOGANCH";
@@ -50,7 +51,7 @@ pub const SYNC_PAGE_OFFSET: u64 = PAGE_BYTES;
 /// Offset of the first frame of a segment.
 pub const FRAMES_OFFSET: u64 = 2 * PAGE_BYTES;
 
-/// Bytes of a frame before its payload.
+/// Size of a frame header.
 pub const FRAME_HEADER_BYTES: usize = 32;
 /// Highest offset in a segment at which a frame begins.
 pub const FRAME_OFFSET_MAX: u64 = u32::MAX as u64;
@@ -60,13 +61,13 @@ pub const FILLER_PAYLOAD_MAX: usize = 1 << 20;
 pub const FRAME_PAYLOAD_MAX: usize = 1 << 30;
 /// Payload size at which a writer ends a frame and continues the batch in the next one.
 pub const FRAME_PAYLOAD_TARGET: usize = 256 << 10;
-/// Largest sum of payload, extensions and note of one entry.
+/// Largest combined size of the payload, extensions and note of one entry.
 pub const ENTRY_CONTENT_MAX: usize = (1 << 29) - 1;
 /// Largest name, schema, key, id or candidate.
 pub const TEXT_MAX: usize = 1 << 16;
 /// Largest batch with its frame headers.
 pub const BATCH_BYTES_MAX: u64 = 1 << 30;
-/// Largest number of a segment.
+/// Largest segment number.
 pub const SEGMENT_NO_MAX: u64 = u32::MAX as u64;
 /// Smallest segment size that can be configured.
 pub const SEGMENT_BYTES_MIN: u64 = 16 << 10;
@@ -77,7 +78,7 @@ pub const SEGMENT_BYTES_MAX: u64 = 1 << 30;
 const MASK_ROTATE: u32 = 15;
 const MASK_DELTA: u32 = 0xa282_ead8;
 
-/// A random number that identifies a log. It is a part of every checksum, so that blocks of another
+/// A random number that identifies a log. It is part of every checksum, so that blocks of another
 /// log are detected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct LogUid(pub [u8; 16]);
@@ -92,7 +93,7 @@ impl SegmentNo {
         SegmentNo(self.0.saturating_add(1))
     }
 
-    /// The name of its file.
+    /// The segment's file name.
     pub fn file_name(self) -> String {
         format!("{:08}{SEGMENT_SUFFIX}", self.0)
     }
@@ -108,7 +109,7 @@ impl SegmentNo {
     }
 }
 
-/// Number of a frame. Frames are counted over all segments, from 1. 0 means no frame.
+/// Number of a frame. Frames are counted across segments, from 1. 0 means no frame.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Sequence(pub u64);
 
@@ -137,8 +138,8 @@ impl Masked {
     }
 }
 
-/// The start value of all checksums in one segment, or in the anchor file. For the salt, the anchor
-/// file has the segment number 0.
+/// The start value of all checksums in one segment, or in the anchor file. The anchor file counts
+/// as segment 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Salt(u32);
 

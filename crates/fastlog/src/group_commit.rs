@@ -4,22 +4,23 @@
 
 use std::time::Duration;
 
-/// If a flush is not longer than this, it would cost a large part of its time to put the waiting
-/// threads to sleep and to wake them. So they poll, yielding the processor in a loop.
+/// For flushes up to this duration, sleeping and waking would cost a large part of the flush time.
+/// The waiting threads poll instead, yielding the processor in a loop.
 const POLLED_FLUSH_MAX: Duration = Duration::from_micros(500);
-/// Threads poll only if there are at least this many for each processor. With fewer, polling would
+/// Threads poll only if there are at least this many per processor. With fewer, polling would
 /// keep many processors busy and save little.
 const THREADS_PER_PROCESSOR: usize = 4;
 /// If a polling thread gets the processor back this late, other work needs the processor. Sleeping
-/// is better then, because the system prefers a thread that wakes up to one that has yielded.
+/// is better then, because the scheduler favours a woken thread over one that has yielded.
 const LATE: Duration = Duration::from_millis(1);
-/// Threads stop polling for a while if such delays take more than `1 / TIME_PER_DELAY` of the time.
+/// Threads stop polling for a while if delays of at least [`LATE`] take more than
+/// `1 / TIME_PER_DELAY` of the time.
 const TIME_PER_DELAY: u32 = 50;
 /// The share of delays is measured over this period, so a single short delay causes no pause. A
 /// pause is never longer than this period.
 const DELAY_PERIOD: Duration = Duration::from_secs(1);
 
-/// Decides from the previous synced flush how long to wait for batches, and whether to poll.
+/// Uses the previous synced flush to decide how long to wait for batches, and whether to poll.
 #[derive(Default)]
 pub(super) struct GroupCommit {
     /// Minimum number of waiting threads for polling; `None` disables it.
@@ -49,15 +50,15 @@ impl GroupCommit {
         (self.threads, self.ended, self.took) = (threads, ended, took);
     }
 
-    /// Until when the next flush should wait if it has `batches` batches: at most as long as the
-    /// previous flush took. `None` if all expected batches are here. So a single thread never
-    /// waits.
+    /// The time until which a flush that has `batches` batches waits for more. It waits at most as
+    /// long as the previous flush took. `None` if all expected batches have arrived, so a single
+    /// thread never waits.
     pub(super) fn collects_until(&self, batches: usize) -> Option<Duration> {
         (batches < self.threads).then(|| self.ended.saturating_add(self.took))
     }
 
-    /// Until when a waiting thread should poll before it sleeps: long enough to collect and write
-    /// the next flush.
+    /// The time until which a waiting thread polls before it sleeps: long enough to collect and
+    /// write the next flush.
     pub(super) fn polls_until(&self) -> Option<Duration> {
         let are_many = self.polls_from.is_some_and(|from| self.threads >= from);
         let polls = are_many && self.took <= POLLED_FLUSH_MAX && self.ended >= self.paused_until;
@@ -67,7 +68,7 @@ impl GroupCommit {
     /// Records a poll that began at `begun`, should have ended by `until`, and ended at `now`.
     pub(super) fn record_poll(&mut self, begun: Duration, until: Duration, now: Duration) {
         // A slow flush may also keep the thread from running. But the thread has to wait for the
-        // flush anyway, so the time of the flush does not count as a delay.
+        // flush anyway, so the flush time does not count as a delay.
         let delay = now.saturating_sub(until).saturating_sub(self.took);
         if delay >= LATE && self.ended > begun && begun >= self.delayed_until {
             let from = self.paused_until.max(now.saturating_sub(DELAY_PERIOD));
@@ -122,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn polling_goes_on_soon_after_the_process_was_stopped_for_a_minute() {
+    fn polling_resumes_soon_after_the_process_was_stopped_for_a_minute() {
         let mut group_commit = GroupCommit::new(Some(2));
         group_commit.record_flush(16, us(200), us(100));
         group_commit.record_poll(us(100), us(400), us(60_000_000));

@@ -1,9 +1,9 @@
-//! The in-memory index from the entries of a Raft group to their positions in the files.
+//! The in-memory index that maps a Raft group's entries to their positions in the files.
 //!
-//! It consists of chunks, and a chunk of spans. A span is a range of entries in one record that
-//! differ only in their lengths. (A record holds the entries that were appended to a group at
-//! once.) So the index takes about 20 bytes for each entry of a log that was written entry by
-//! entry, and almost nothing for a log that was written in large batches.
+//! The index is a list of chunks, and each chunk is a list of spans. A span is a range of entries
+//! in one record that differ only in their lengths. (A record holds the entries that were appended
+//! to a group at once.) So the index takes about 20 bytes per entry for a log that was written
+//! entry by entry, and almost nothing for a log that was written in large batches.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -24,7 +24,8 @@ pub(super) struct Shape {
     pub(super) term: Term,
     pub(super) kind: EntryKind,
     pub(super) kind_code: Option<u32>,
-    /// Whether an entry has a payload and no other optional field. Then the payload is at its end.
+    /// Whether an entry has a payload and no other optional field. If so, the encoded entry ends
+    /// with the payload.
     pub(super) is_plain: bool,
 }
 
@@ -52,8 +53,8 @@ pub(super) struct Span {
     /// Where the first entry begins in the frame's payload, in bytes.
     pub(super) at: u32,
     pub(super) shape: Shape,
-    /// `None` if some entries of the span were removed, because the lengths of the others are then
-    /// unknown.
+    /// `None` if some entries of the span were removed, because the lengths of the remaining
+    /// entries are then unknown.
     pub(super) lengths: Option<Lengths>,
 }
 
@@ -81,8 +82,8 @@ impl Span {
         }
     }
 
-    /// Where the payload of a single entry is in the frame's payload, if the span has exactly one
-    /// plain entry and its lengths are known.
+    /// The byte range of the entry's payload within the frame's payload. `None` unless the span is
+    /// a single plain entry with known lengths.
     pub(super) fn payload(&self) -> Option<Range<usize>> {
         let lengths = self.lengths.filter(|_| self.shape.is_plain && self.range.count() == 1)?;
         let end = usize::try_from(self.at.checked_add(lengths.encoded)?).ok()?;
@@ -265,9 +266,9 @@ impl Chunk {
         (0..self.slots.len()).filter_map(|number| self.span_at(number))
     }
 
-    /// Summarizes entries from the beginning of `range` on, as long as they have the same term and
-    /// kind. It only includes spans that are completely in `range` and whose lengths are known.
-    /// `None` if that excludes the first span.
+    /// Summarizes the leading entries of `range` that have the same term and kind. A span counts
+    /// only if it is completely in `range` and its lengths are known. `None` if the first span does
+    /// not count.
     pub(super) fn summary(&self, range: IndexRange) -> Option<HeadRun> {
         let is_inside =
             |span: &Span| range.contains(span.range.first()) && range.contains(span.range.last());
@@ -279,7 +280,7 @@ impl Chunk {
         Some(summary)
     }
 
-    /// Removes all entries from `first_removed` on. This must not be the first entry of the chunk.
+    /// Removes all entries from `first_removed` on, which must not be the chunk's first index.
     fn truncate(&mut self, first_removed: LogIndex) {
         let Some(last) = first_removed.previous() else { return };
         let Some(number) = self.slot_of(last) else { return };
@@ -297,7 +298,7 @@ impl Chunk {
 pub(super) struct EntryIndex(VecDeque<(LogIndex, Arc<Chunk>)>);
 
 impl EntryIndex {
-    /// Adds entries whose indexes are higher than all others.
+    /// Adds entries whose indexes are higher than all existing ones.
     pub(super) fn push(&mut self, span: &Span) {
         match self.0.back_mut() {
             Some((_, chunk)) if chunk.has_room(span) => Arc::make_mut(chunk).push(span),
@@ -408,7 +409,7 @@ mod tests {
     }
 
     #[test]
-    fn every_field_of_a_span_comes_back() {
+    fn every_field_of_a_span_round_trips() {
         let mut spans = single_spans(250, 1030);
         spans.extend([
             span(1031, 200_000, 5),
@@ -441,7 +442,7 @@ mod tests {
     }
 
     #[test]
-    fn a_truncation_does_not_affect_readers_and_forgets_wrong_lengths() {
+    fn a_truncation_does_not_affect_readers_and_drops_stale_lengths() {
         let mut index = index_of(&[span(1, 10, 1), span(11, 30, 2)]);
         let old_chunk = Arc::clone(index.chunk(LogIndex(20)).expect("exists"));
         index.truncate(LogIndex(16));

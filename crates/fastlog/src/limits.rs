@@ -1,4 +1,5 @@
-//! The default, the range and the reason of each numeric field of [`Options`](crate::Options).
+//! The default and range of each numeric field of [`Options`](crate::Options), and why it is
+//! limited.
 //!
 //! Some reasons depend on the [`Strategy`](crate::policy::Strategy). With memory first, an entry is
 //! acknowledged before it is written; with disk first, afterwards.
@@ -18,7 +19,7 @@ pub struct Limit {
     pub least: u64,
     /// The largest possible value.
     pub most: u64,
-    /// Why there is this limit, in one line.
+    /// Why this limit exists, in one line.
     pub reason: &'static str,
 }
 
@@ -83,7 +84,7 @@ pub const QUEUE_ENTRIES_LIMIT: Limit = Limit {
     reason: "with memory first, it limits how many entries are lost when the process ends",
 };
 
-/// Number of waiting entries that starts a flush. A flush writes all waiting entries.
+/// Number of queued entries that triggers a flush, which writes all of them.
 pub const BATCH_ENTRIES_LIMIT: Limit = Limit {
     option: "flush, threshold_entries",
     default: BATCH_ENTRIES as u64,
@@ -92,7 +93,7 @@ pub const BATCH_ENTRIES_LIMIT: Limit = Limit {
     reason: "with memory first, up to twice as many entries are lost when the process ends",
 };
 
-/// Milliseconds after which the oldest waiting entry starts a flush.
+/// How long the oldest queued entry waits before it triggers a flush, in milliseconds.
 pub const BATCH_MS: Limit = Limit {
     option: "flush, interval in ms",
     default: 100,
@@ -163,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_recorded_in_a_log_are_limited_as_well() {
+    fn settings_recorded_in_a_log_are_clamped() {
         let (threshold_entries, interval) = (u32::MAX, Duration::from_millis(u64::from(u32::MAX)));
         let default = Options::default().settings(None);
         let recorded = Settings { flush: Flush::Batch { threshold_entries, interval }, ..default };
@@ -177,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn options_are_limited_and_their_defaults_are_possible_values() {
+    fn options_are_clamped_and_their_defaults_are_in_range() {
         let options_with = |value: u64| Options {
             segment_bytes: Some(value),
             fill: Fill::Ahead { step_bytes: value },

@@ -10,7 +10,7 @@ use raftlog_vfs::{VfsFile, read_exact_at};
 /// The header of an LZ4 frame: magic number, independent blocks of up to 256 KiB, no checksums,
 /// because segments have their own.
 const HEADER: [u8; 7] = [0x04, 0x22, 0x4d, 0x18, 0x60, 0x50, 0xfb];
-/// This bit of a block's length says that the block is not compressed.
+/// Set in a block's length field if the block is not compressed.
 const UNCOMPRESSED: u32 = 1 << 31;
 /// Maximum number of blocks in a copy. The largest segment has fewer.
 const BLOCKS_MAX: usize = 1 << 15;
@@ -19,7 +19,7 @@ const BLOCKS_MAX: usize = 1 << 15;
 pub(super) const FORMAT: CopyFormat =
     CopyFormat { suffix: LZ4_SUFFIX, header: &HEADER, encode_block: pack, trailer: &[0; 4] };
 
-/// Compresses a block if that makes it smaller, and puts its length before it.
+/// Compresses a block if that makes it smaller, and prefixes it with its length.
 fn pack(bytes: &[u8]) -> Vec<u8> {
     let packed = lz4_flex::block::compress(bytes);
     let is_smaller = packed.len() < bytes.len();
@@ -66,7 +66,7 @@ impl Unpacked {
         Ok(unpacked)
     }
 
-    /// Unpacks a block. There is nothing in blocks after the last one.
+    /// Unpacks a block. A block number past the end yields no bytes.
     fn unpack(&self, number: usize) -> io::Result<Vec<u8>> {
         let Some((at, len)) = self.blocks.get(number).copied() else { return Ok(Vec::new()) };
         let mut bytes = vec![0; (len & !UNCOMPRESSED) as usize];

@@ -12,7 +12,7 @@ use crate::threads::Condvar;
 use crate::{Error, Memory, Options, Stepping};
 use raftlog_model::IoError;
 
-/// Longest time for which a thread sleeps before it looks for work again.
+/// The longest that a thread sleeps before it looks for work again.
 const SLEEP_MAX: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,7 +21,7 @@ pub(crate) enum Chore {
     Flush,
     /// Syncs what is written. This is a separate chore, so that a slow sync does not delay a flush.
     Sync,
-    /// Creates the next segment in advance.
+    /// Creates the next segment in advance; that file is called a spare.
     Spare,
     /// Loads frames that readers did not find in memory.
     Load,
@@ -66,8 +66,8 @@ impl Core {
         Ok(due.map(|due| due.max(now)))
     }
 
-    /// Runs a chore if it is due. Returns when the next sync point is due, which [`Core::due`] does
-    /// not cover.
+    /// Runs a chore if it is due. Returns the time at which the next sync point is due, which
+    /// [`Core::due`] does not cover.
     fn work(&self, chore: Chore) -> Result<Option<Duration>, Error> {
         let mut state = self.state();
         let now = state.clock.now();
@@ -105,8 +105,8 @@ impl Core {
         }
     }
 
-    /// When a chore is due: zero means now, and `None` means that there is no work until something
-    /// changes.
+    /// The time at which a chore is due: zero means now, and `None` means that there is no work
+    /// until something changes.
     pub(super) fn due(&self, state: &State, chore: Chore) -> Option<Duration> {
         let now_if = |has_work: bool| has_work.then_some(Duration::ZERO);
         match chore {
@@ -117,7 +117,7 @@ impl Core {
         }
     }
 
-    /// Wakes the thread of a chore if the chore is due before the thread would wake up.
+    /// Wakes a chore's thread if the chore is due before the thread's sleep would end.
     pub(super) fn wake_thread(&self, state: &mut State, chore: Chore) {
         let number = chore as usize;
         let Some(Some(until)) = state.sleeping_until.get(number).copied() else { return };
@@ -188,8 +188,8 @@ impl Drop for Threads {
         self.core.stop();
         let here = std::thread::current().id();
         for thread in self.running.drain(..) {
-            // If a callback drops the log, this is one of its threads. It cannot join itself, and
-            // ends when the callback returns.
+            // If a callback drops the log, this runs on a log thread. That thread cannot join
+            // itself, and ends when the callback returns.
             if thread.thread().id() != here {
                 let _ended = thread.join();
             }

@@ -16,8 +16,8 @@ impl Core {
         // until the sync has ended.
         let has_archive = lock(&self.archive).is_some();
         // A node may call `purge` after each group's snapshot, and most of these calls can remove
-        // nothing. They return here, without pausing the log. A log with an archive goes on,
-        // because it may still have to record the archive's path.
+        // nothing. They return here, without pausing the log. A log with an archive runs the full
+        // purge, because it may still have to record the archive's path.
         if !has_archive && let Some(nothing) = self.noop_purge() {
             return self.check_open(&self.state()).map(|()| nothing);
         }
@@ -85,8 +85,8 @@ impl Core {
         Ok(())
     }
 
-    /// The oldest segment with an entry, and the group of this entry. Also returns the number of
-    /// groups.
+    /// The oldest segment that holds a live entry, and that entry's group. Also returns the number
+    /// of groups.
     fn oldest_needed(&self) -> (Option<(SegmentNo, GroupNo)>, u32) {
         let (mut needed, mut count) = (None, 0);
         let Ok(()) = self.each_group(|number, group| {
@@ -127,7 +127,7 @@ impl Core {
         let highest = state.tables.highest_group;
         if last < highest {
             // The group with the highest number was removed. This record keeps its number from
-            // being used again.
+            // being reused.
             base.group_removal(highest);
         }
         state.accept_base(base)?;

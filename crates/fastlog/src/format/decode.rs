@@ -18,7 +18,7 @@ use raftlog_model::{
 /// What a record does to its group.
 #[derive(Clone, Debug)]
 pub enum Op<'a> {
-    /// Entries. They replace all entries of the group from their first index on.
+    /// New entries, which replace all of the group's entries from the first new index on.
     Entries(EntriesRecord<'a>),
     /// Removes everything from this index on.
     Truncation(LogIndex),
@@ -44,16 +44,16 @@ pub enum Op<'a> {
     },
     /// Defines the group with this number.
     Group {
-        /// Its name.
+        /// The group's name.
         id: GroupId,
-        /// Name of the schema of the store from which the group was copied.
+        /// Schema name of the source store, if the group was copied from one.
         schema: Option<&'a str>,
-        /// Data of that store. FastLog only keeps it.
+        /// Opaque data from the source store.
         note: &'a [u8],
     },
     /// Removes the group.
     GroupRemoval,
-    /// The beginning of a base. The rest of the batch is the state of every group.
+    /// Begins a base: a batch that repeats the state of every group.
     Base {
         /// Oldest segment that is needed in addition to this state.
         oldest_needed: SegmentNo,
@@ -69,7 +69,7 @@ pub enum Op<'a> {
 pub struct EntriesRecord<'a> {
     /// Number of entries, at least 1.
     pub count: u64,
-    /// Their indexes.
+    /// The index range of the entries.
     pub range: IndexRange,
     reader: PayloadReader<'a>,
 }
@@ -81,19 +81,19 @@ impl<'a> EntriesRecord<'a> {
     }
 }
 
-/// A snapshot whose strings are still in the payload of the frame.
+/// A snapshot whose strings are borrowed from the frame payload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SnapshotFields<'a> {
     /// The last entry that the snapshot covers.
     pub last: LogId,
     /// The name of the snapshot.
     pub id: Option<&'a str>,
-    /// Data of the store from which the group was copied. FastLog only keeps it.
+    /// Opaque data from the store that the group was copied from.
     pub note: &'a [u8],
 }
 
 impl SnapshotFields<'_> {
-    /// Copies the fields into a value.
+    /// Copies the fields into an owned [`SnapshotNote`].
     pub fn to_note(self) -> SnapshotNote {
         SnapshotNote {
             index: self.last.index,
@@ -109,14 +109,14 @@ impl SnapshotFields<'_> {
 pub struct Record<'a> {
     /// The group; 0 for a base.
     pub group: GroupNo,
-    /// The bytes of the record in the payload of the frame, with the record's header.
+    /// The record's byte range in the frame payload, including its header.
     pub span: Range<usize>,
-    /// What it does.
+    /// What the record does.
     pub op: Op<'a>,
 }
 
 impl Op<'_> {
-    /// What the record is, in the words of FORMAT.md.
+    /// The name of the record type, as in FORMAT.md.
     pub fn name(&self) -> &'static str {
         match self {
             Op::Entries(_) => "entries",
@@ -151,7 +151,7 @@ impl<'a> Records<'a> {
     /// The next record, or `None` after the last one.
     ///
     /// # Errors
-    /// The first invalid field. Do not call this again then.
+    /// The first invalid field. Do not call this again after an error.
     #[inline(always)]
     pub fn next_record(&mut self) -> Result<Option<Record<'a>>, Malformed> {
         if self.at >= self.payload.len() {
@@ -178,7 +178,7 @@ impl<'a> Records<'a> {
     }
 }
 
-/// Decodes the body of a record without entries; `None` if the type is unknown.
+/// Decodes the body of any record other than an entries record; `None` if the type is unknown.
 fn take_op(record_type: u8, mut body: PayloadReader<'_>) -> Result<Option<Op<'_>>, Malformed> {
     let reader = &mut body;
     let op = match record_type {

@@ -16,7 +16,7 @@ use raftlog_model::{
     SnapshotNote, StableMap, StableValue,
 };
 
-// Types of records. `Op` in `decode.rs` describes them.
+// Record types. `Op` in `decode.rs` describes them.
 pub(super) const ENTRIES: u8 = 1;
 pub(super) const TRUNCATION: u8 = 2;
 pub(super) const COMPACTION: u8 = 3;
@@ -30,7 +30,7 @@ pub(super) const GROUP_REMOVAL: u8 = 10;
 pub(super) const BASE: u8 = 11;
 pub(super) const BOUNDS: u8 = 12;
 
-/// Bytes of a record before its body.
+/// Size of a record header: the type and the body length.
 pub(super) const RECORD_HEADER_BYTES: usize = 5;
 
 // Flags of a hard state record.
@@ -54,7 +54,7 @@ pub struct TooLarge {
     pub what: &'static str,
     /// Its length in bytes, or the number of nanoseconds if `what` is [`TooLarge::NANOSECONDS`].
     pub len: usize,
-    /// The highest value that is possible for `len`.
+    /// The largest allowed value of `len`.
     pub limit: usize,
 }
 
@@ -75,10 +75,10 @@ impl fmt::Display for TooLarge {
     }
 }
 
-/// Approximate encoded size of an entry without its contents. This estimate and the next one are
-/// used to allocate the memory for a batch at once.
+/// Approximate encoded size of an entry without its contents. Used with [`RECORD_HEAD_BYTES`] to
+/// size a batch's buffer in one allocation.
 const ENTRY_HEAD_BYTES: usize = 16;
-/// Approximate size of the headers of a frame and of the record in it.
+/// Approximate size of a frame header plus one record header.
 const RECORD_HEAD_BYTES: usize = FRAME_HEADER_BYTES + 32;
 
 /// The header fields that chain a frame to the log before it.
@@ -93,13 +93,14 @@ pub struct Chain {
 }
 
 thread_local! {
-    /// The memory of a written batch. The next batch of this thread uses it again. That is faster
-    /// than new memory, because the system clears every page of new memory.
+    /// The buffer of a written batch, kept for this thread's next batch. Reuse is faster than
+    /// allocating, because the kernel zeroes every new page.
     static REUSABLE: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
 }
-/// Maximum size of the memory that a thread keeps for its next batch.
+/// Maximum size of the buffer that a thread keeps for its next batch.
 pub(crate) const REUSABLE_BYTES_MAX: usize = 8 << 20;
-/// A buffer is reused only if it is at most twice as large as the new batch, or as this size.
+/// A buffer is reused only if it is at most twice the size of the new batch. Smaller batches count
+/// as this size.
 const REUSABLE_BYTES_MIN: usize = 512;
 
 /// Keeps the buffer of a written batch for the next batch of this thread, unless the thread already
@@ -107,7 +108,7 @@ const REUSABLE_BYTES_MIN: usize = 512;
 pub(crate) fn keep_for_reuse(mut bytes: Vec<u8>) {
     if bytes.capacity() <= REUSABLE_BYTES_MAX {
         bytes.clear();
-        // This fails only while the thread ends. Then the memory is freed.
+        // This fails only while the thread is exiting, and then the buffer is simply freed.
         let _kept = REUSABLE.try_with(|reusable| {
             let kept = reusable.take();
             reusable.set(if kept.capacity() > bytes.capacity() { kept } else { bytes });
@@ -115,7 +116,7 @@ pub(crate) fn keep_for_reuse(mut bytes: Vec<u8>) {
     }
 }
 
-/// An encoded batch as it will be in the file: frames one after the other, each with room for its
+/// An encoded batch as it will be in the file: frames back to back, each with room for its
 /// header. [`Payload::seal`] completes the headers once the position of the batch in the log is
 /// known.
 #[derive(Clone, Debug, Default)]
@@ -186,11 +187,11 @@ impl Payload {
         chain
     }
 
-    /// Adds entries with consecutive indexes. On replay they replace all entries of the group from
-    /// their first index on.
+    /// Adds entries with consecutive indexes. On replay they replace all of the group's entries
+    /// from the first new index on.
     ///
     /// # Errors
-    /// When the format cannot store one of them; none is added then.
+    /// When the format cannot store one of the entries. Nothing is added in that case.
     pub fn entries(&mut self, group: GroupNo, entries: &[Entry]) -> Result<(), TooLarge> {
         let content_bytes = self.reserve(entries)?;
         let mut rest = entries;
@@ -225,7 +226,7 @@ impl Payload {
         let needed = content_bytes.saturating_add(head_bytes);
         if self.bytes.capacity() == 0 {
             let reusable = REUSABLE.try_with(Cell::take).unwrap_or_default();
-            // A small batch that waits to be written must not occupy much memory.
+            // A small batch must not tie up a large buffer while it is queued.
             if reusable.capacity() / 2 <= needed.max(REUSABLE_BYTES_MIN) {
                 self.bytes = reusable;
             }
@@ -235,12 +236,13 @@ impl Payload {
         Ok(content_bytes)
     }
 
-    /// Adds the removal of everything from `first_removed` on.
+    /// Adds a record that removes all entries from `first_removed` on.
     pub fn truncation(&mut self, group: GroupNo, first_removed: LogIndex) {
         self.record(TRUNCATION, group, |out| put_varint(out, first_removed.0));
     }
 
-    /// Adds the removal of everything up to and including `through`; the log then starts after it.
+    /// Adds a record that removes all entries up to and including `through`. The log then starts
+    /// after it.
     pub fn compaction(&mut self, group: GroupNo, through: LogId) {
         self.record(COMPACTION, group, |out| put_id(out, through));
     }
@@ -369,7 +371,7 @@ impl Payload {
         self.record(GROUP_REMOVAL, group, |_| {});
     }
 
-    /// Adds everything of a group except its entries. The stable keys are taken from `stable`, not
+    /// Adds a group's whole state except its entries. The stable keys are taken from `stable`, not
     /// from `state`.
     pub(crate) fn state(
         &mut self,
@@ -400,7 +402,7 @@ impl Payload {
         });
     }
 
-    /// Adds the indexes of a group's entries to a base; `None` if the group has no entries.
+    /// Adds a group's index range to a base; `None` if the group has no entries.
     pub fn bounds(&mut self, group: GroupNo, bounds: Option<IndexRange>) {
         self.record(BOUNDS, group, |out| {
             out.push(u8::from(bounds.is_some()));

@@ -32,7 +32,7 @@ const ZONE_EAST: u8 = 2;
 
 const NANOSECONDS_MAX: u32 = 999_999_999;
 
-/// Every kind of entry. The number of a kind in the file is its position here.
+/// Every entry kind. The file stores a kind as its position in this array.
 const KINDS: [EntryKind; 9] = [
     EntryKind::Unknown,
     EntryKind::Command,
@@ -53,7 +53,7 @@ fn content_len(entry: &Entry) -> usize {
         .saturating_add(extra.note.len())
 }
 
-/// Length of a payload or of extensions; 0 if they are nil.
+/// Length of a payload or extensions field; 0 if it is nil.
 pub(crate) fn len_of(bytes: &Option<SharedBytes>) -> usize {
     bytes.as_ref().map_or(0, SharedBytes::len)
 }
@@ -163,18 +163,18 @@ fn take_time(reader: &mut PayloadReader<'_>) -> Result<AppendInstant, Malformed>
     Ok(AppendInstant { unix_seconds, nanoseconds, form, zone })
 }
 
-/// A decoded entry whose byte strings are still in the frame's payload.
+/// A decoded entry whose byte strings are ranges in the frame's payload.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EntryView {
     /// Index of the entry.
     pub index: LogIndex,
     /// Term of the entry.
     pub term: Term,
-    /// Its kind.
+    /// Kind of the entry.
     pub kind: EntryKind,
-    /// The number of the kind in the format from which the entry was copied, if it was recorded.
+    /// The number that the source format used for this kind, if it was recorded.
     pub kind_code: Option<u32>,
-    /// When it was appended.
+    /// When the entry was appended.
     pub appended_at: AppendTime,
     /// Where the encoded entry is in the frame's payload.
     pub span: Range<usize>,
@@ -187,8 +187,8 @@ pub struct EntryView {
 }
 
 impl EntryView {
-    /// Makes an entry that shares the bytes of `frame_payload`, from which it was decoded. `None`
-    /// if `frame_payload` is too short.
+    /// Makes an entry that shares the bytes of `frame_payload`, the buffer this view was decoded
+    /// from. `None` if `frame_payload` is too short.
     pub fn to_entry(&self, frame_payload: &SharedBytes) -> Option<Entry> {
         let slice = |range: &Option<Range<usize>>| match range {
             None => Some(None),
@@ -214,8 +214,8 @@ impl EntryView {
     }
 
     /// Decodes the entry `index`, which begins at byte `at` of a frame's payload. `previous` is the
-    /// term of the previous entry in the record. It is needed if both have the same term, because
-    /// then the term is not stored again.
+    /// term of the previous entry in the record. It is needed because an entry does not store its
+    /// term if the term is unchanged.
     ///
     /// # Errors
     /// The first invalid field.
@@ -248,17 +248,17 @@ impl EntryView {
     }
 }
 
-/// The fields of an entry that are needed to find and count entries. The other fields are checked,
-/// too, as for an [`EntryView`].
+/// The fields of an entry that are needed to find and count entries. Decoding still validates the
+/// other fields, as it does for an [`EntryView`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EntrySizes {
     /// Index of the entry.
     pub index: LogIndex,
     /// Term of the entry.
     pub term: Term,
-    /// Its kind.
+    /// Kind of the entry.
     pub kind: EntryKind,
-    /// The number of the kind in the format from which the entry was copied, if it was recorded.
+    /// The number that the source format used for this kind, if it was recorded.
     pub kind_code: Option<u32>,
     /// Where the encoded entry begins in the frame's payload.
     pub at: usize,
@@ -289,7 +289,7 @@ impl<'a> EntryWalk<'a> {
     /// The next entry, or `None` after the last one.
     ///
     /// # Errors
-    /// The first invalid field. Do not call this again then.
+    /// The first invalid field. Do not call this again after an error.
     #[inline]
     pub fn next_entry(&mut self) -> Result<Option<EntryView>, Malformed> {
         if self.entries_left == 0 {

@@ -1,5 +1,5 @@
-//! Writes and verifies frames. A frame is a header of 32 bytes, with its type, its checksum and the
-//! checksum of the previous frame, followed by a payload.
+//! Writes and verifies frames. A frame is a 32-byte header followed by a payload. The header
+//! includes the frame's type, its checksum and the previous frame's checksum.
 
 use crate::format::{
     FILLER_PAYLOAD_MAX, FRAME_HEADER_BYTES, FRAME_PAYLOAD_MAX, Masked, Salt, Sequence,
@@ -29,7 +29,7 @@ impl FrameType {
     /// Every type, ascending by number.
     pub const ALL: [FrameType; 3] = [FrameType::Batch, FrameType::Part, FrameType::Filler];
 
-    /// The number in the file.
+    /// The type number stored in the file.
     pub fn number(self) -> u8 {
         self as u8
     }
@@ -42,20 +42,20 @@ impl FrameType {
 /// The fields of a frame's header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Frame {
-    /// Its type.
+    /// The frame type.
     pub kind: FrameType,
-    /// Which frame of its batch it is, from 1.
+    /// Position of the frame in its batch, from 1.
     pub part: u16,
-    /// Its number.
+    /// The frame's sequence number in the log.
     pub sequence: Sequence,
     /// Checksum of the previous frame, which may be in the previous segment; 0 in the first frame
     /// of the log.
     pub previous: Masked,
     /// Highest sequence that was durable when the frame was written.
     pub sync_point: Sequence,
-    /// Its own checksum.
+    /// Checksum of this frame.
     pub checksum: Masked,
-    /// Length of its payload, in bytes.
+    /// Length of the payload, in bytes.
     pub payload_len: usize,
 }
 
@@ -66,14 +66,14 @@ impl Frame {
     }
 }
 
-/// The result of checking the bytes at which a frame may begin.
+/// The result of checking whether a frame begins at some offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Found {
     /// A valid frame.
     Frame(Frame),
-    /// To check the frame, `at_start` needs this number of bytes from the beginning of the frame.
+    /// `at_start` needs this many bytes, counted from the start of the frame, to check it.
     NeedBytes(usize),
-    /// No frame: the type or the sequence is 0.
+    /// No frame: the type or the sequence is 0, or the file ends within the header.
     Nothing,
     /// No frame: the header has an impossible field.
     Field {
@@ -95,7 +95,7 @@ pub enum Found {
     Short {
         /// Length that the frame would have, in bytes.
         len: usize,
-        /// Bytes that are left.
+        /// Bytes left in the file.
         remaining: u64,
     },
     /// A frame with a valid checksum and a type or flag that format version 1 does not define.
@@ -165,7 +165,7 @@ impl Found {
     }
 
     /// Whether the header at the start of `bytes` may belong to a frame with a sequence in
-    /// `from..=to`. This checks no checksum.
+    /// `from..=to`. Does not verify the checksum.
     pub fn plausible(bytes: &[u8], from: Sequence, to: Sequence) -> bool {
         let Some(header) = bytes.first_chunk::<FRAME_HEADER_BYTES>() else { return false };
         let sequence = u64_at(header, SEQUENCE_AT);
@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn a_frame_comes_back_and_says_how_many_bytes_it_needs() {
+    fn a_frame_round_trips_and_a_partial_one_reports_the_bytes_needed() {
         let (bytes, checksum) = sealed(b"payload");
         let expected = Frame { checksum, payload_len: 7, ..frame() };
         assert_eq!(found(&bytes), Found::Frame(expected));
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn zeros_are_nothing_and_a_length_beyond_the_file_is_impossible() {
+    fn zeros_truncated_frames_and_impossible_lengths_are_told_apart() {
         assert_eq!(found(&[0; 64]), Found::Nothing);
         let (mut bytes, _) = sealed(b"payload");
         assert_eq!(found(&bytes[..38]), Found::Short { len: 39, remaining: 38 });

@@ -1,7 +1,7 @@
-//! Encodes and decodes the three structures that fill one sector of the disk each:
+//! Encodes and decodes the three structures that each fill one disk sector:
 //!
 //! - a segment header, at the start of each segment (segments are the files with the entries),
-//! - a sync slot, which records up to where a segment was synced,
+//! - a sync slot, which records how far a segment was synced,
 //! - an anchor slot, which records the segments and the settings of the log.
 //!
 //! Sync slots and anchor slots exist in pairs. Each write goes to the older slot of the pair, so if
@@ -35,7 +35,7 @@ const CREATED_BY_BYTES: usize = 64;
 pub enum SectorError {
     /// Nothing but zeros: never written.
     Blank,
-    /// It does not begin with its magic number; these are its first eight bytes.
+    /// The magic number is wrong; these are the sector's first eight bytes.
     Magic([u8; 8]),
     /// The checksum does not match.
     Checksum {
@@ -105,8 +105,8 @@ pub struct SyncSlot {
     pub sync_point: Sequence,
 }
 
-/// The options that the anchor of a log records. They apply if the caller gives no others when it
-/// opens the log.
+/// The options that the anchor of a log records. They apply unless the caller overrides them when
+/// opening the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Settings {
     /// Durability level.
@@ -122,7 +122,7 @@ pub struct Settings {
 /// The content of an anchor slot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Anchor {
-    /// The log.
+    /// The log to which the anchor belongs.
     pub uid: LogUid,
     /// Number of this write to the anchor, from 1. Its lowest bit selects the slot.
     pub counter: u64,
@@ -138,7 +138,7 @@ pub struct Anchor {
     pub settings: Settings,
     /// When the store was created, in milliseconds since 1970.
     pub created_unix_ms: u64,
-    /// Program and version that created it.
+    /// Program and version that created the store.
     pub created_by: String,
 }
 
@@ -416,7 +416,7 @@ mod tests {
     }
 
     #[test]
-    fn every_sector_comes_back_as_it_was() {
+    fn every_sector_round_trips() {
         assert_eq!(SegmentHeader::decode(&header().encode()), Ok(header()));
         assert_eq!(Anchor::decode(&anchor().encode(), 1), Ok(anchor()));
         let slot = SyncSlot {
@@ -441,8 +441,8 @@ mod tests {
     }
 
     #[test]
-    fn a_slot_in_the_place_of_the_other_is_refused() {
-        // The counter is 9, so this slot has the number 1.
+    fn a_slot_at_the_wrong_offset_is_refused() {
+        // The counter is 9, so this anchor belongs in slot 1.
         let misplaced = Anchor::decode(&anchor().encode(), 0);
         assert_eq!(misplaced, Err(SectorError::Field { what: "slot counter", value: 9 }));
     }

@@ -7,11 +7,11 @@ use crate::format::ENTRY_CONTENT_MAX;
 pub(super) use raftlog_model::bytes::put_varint;
 use raftlog_model::bytes::{split_varint, u32_at};
 
-/// The first field that cannot be decoded, although the checksum of the payload is valid. It was
-/// written by a newer version, or by a bug.
+/// A field that cannot be decoded even though the frame's checksum is valid. The cause is a newer
+/// version or a bug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Malformed {
-    /// The field.
+    /// The name of the field.
     pub what: &'static str,
     /// Offset of the field from the start of the payload, in bytes.
     pub at: usize,
@@ -117,15 +117,15 @@ impl<'a> PayloadReader<'a> {
         }
     }
 
-    /// The length of a part of an entry, at most [`ENTRY_CONTENT_MAX`]; `None` unless `is_there` is
-    /// set.
+    /// The length of an optional entry field, at most [`ENTRY_CONTENT_MAX`]; `None` if it is
+    /// absent.
     #[inline(always)]
     pub(super) fn optional_len(
         &mut self,
-        is_there: bool,
+        is_present: bool,
         what: &'static str,
     ) -> Result<Option<usize>, Malformed> {
-        if is_there { self.len(ENTRY_CONTENT_MAX, what).map(Some) } else { Ok(None) }
+        if is_present { self.len(ENTRY_CONTENT_MAX, what).map(Some) } else { Ok(None) }
     }
 
     #[inline]
@@ -136,7 +136,7 @@ impl<'a> PayloadReader<'a> {
         Ok(taken)
     }
 
-    /// A byte string with its length before it.
+    /// A length-prefixed byte string.
     pub(super) fn string(
         &mut self,
         limit: usize,
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn varints_come_back_at_every_size() {
+    fn varints_round_trip_at_every_size() {
         let mut values = vec![0, 1, 127, 128, 300, u64::MAX, u64::MAX - 1];
         values.extend((0..64).map(|bit| 1u64 << bit));
         for value in values {
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn signed_numbers_come_back() {
+    fn signed_numbers_round_trip() {
         let year_1 = raftlog_model::AppendInstant::ZERO_UNIX_SECONDS;
         for value in [0, 1, -1, i64::MIN, i64::MAX, year_1] {
             let mut out = Vec::new();

@@ -20,7 +20,7 @@ fn entry(index: u64, term: u64, payload: Option<&[u8]>) -> Entry {
     }
 }
 
-/// Entries with every kind, and with every combination of optional fields.
+/// Entries of every kind, with every combination of optional fields.
 fn entries_of_all_shapes() -> Vec<Entry> {
     let at = |form, zone| {
         AppendTime::At(AppendInstant {
@@ -105,7 +105,7 @@ fn decoded_entries(payload: &[u8]) -> Vec<Entry> {
 }
 
 #[test]
-fn entries_of_every_shape_come_back_bit_for_bit() {
+fn entries_of_every_shape_round_trip() {
     let entries = entries_of_all_shapes();
     let mut batch = Payload::default();
     batch.entries(GROUP_NO, &entries).expect("fits");
@@ -142,7 +142,7 @@ fn encoded_and_decoded(put: impl FnOnce(&mut Payload)) -> String {
 }
 
 #[test]
-fn every_hard_state_comes_back() {
+fn every_hard_state_round_trips() {
     let candidates =
         [None, Some(Candidate::Id(u64::MAX)), Some(Candidate::Bytes(SharedBytes::from(vec![1])))];
     let mut votes = vec![None];
@@ -164,7 +164,7 @@ fn every_hard_state_comes_back() {
 }
 
 #[test]
-fn every_other_record_comes_back() {
+fn all_other_record_types_round_trip() {
     let id = LogId { index: LogIndex(0), term: Term(u64::MAX) };
     let snapshot = |name: Option<&str>| SnapshotNote {
         index: id.index,
@@ -232,7 +232,7 @@ fn every_other_record_comes_back() {
 }
 
 #[test]
-fn too_large_fields_are_refused_before_they_are_written() {
+fn oversized_fields_are_refused_before_they_are_written() {
     let mut batch = Payload::default();
     let key = vec![0; crate::format::TEXT_MAX + 1];
     assert!(batch.stable_put(GROUP_NO, &key, &StableValue::bytes(b"")).is_err());
@@ -242,8 +242,8 @@ fn too_large_fields_are_refused_before_they_are_written() {
 
 #[test]
 fn an_unknown_record_type_counts_as_newer_but_an_impossible_length_does_not() {
-    // A record has its type, the length of its body in four bytes, and a body that begins with the
-    // number of the group.
+    // A record is a type byte, a four-byte body length, and a body that starts with the group
+    // number.
     let unknown_type = [200, 1, 0, 0, 0, 7];
     assert!(Records::new(&unknown_type).next_record().expect_err("unknown").newer);
     let huge_count = [1, 6, 0, 0, 0, 1, 0xff, 0xff, 0xff, 0x7f, 0];
