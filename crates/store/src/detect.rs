@@ -1,8 +1,9 @@
 //! Recognises stores by their content.
 //!
-//! Names only decide which of several stores a server would open, and to which server a directory
-//! belongs. `content` recognises a file, and `directory` the log in a directory. `missing` explains
-//! why a server finds no log, and `beside` reports other files and logs beside a store.
+//! File names are only used to decide which of several stores a server would open, and which server
+//! owns a directory. `content` recognises a file, and `directory` finds the log in a directory.
+//! `missing` explains why a server finds no log, and `neighbours` reports other files and logs next
+//! to a store.
 
 mod content;
 mod directory;
@@ -36,15 +37,15 @@ pub(crate) use layout::{usual_data_dir, usual_layout};
 pub(crate) use product::product_by_content;
 pub use product::{product_of_commands, product_of_requests};
 
-/// How many files of a directory are checked to recognise its format. The first ones may be
-/// damaged.
+/// How many files are probed to recognise a directory's format. One is not enough, because the
+/// first files may be damaged.
 pub(crate) const SEGMENTS_PROBED: usize = 8;
 /// The message for a path that does not exist.
 pub const NO_SUCH_PATH: &str = "no such file or directory";
-/// The message for renamed segments of etcd.
+/// The message for renamed etcd segments.
 pub const RENAMED: &str = "these are segments of etcd's WAL under other names; rename each to the \
                            name after its arrow";
-/// The message for renamed segments of etcd whose names raftlog does not work out.
+/// The message for renamed etcd segments when raftlog cannot reconstruct their original names.
 pub const NAMES_LOST: &str = "these are segments of etcd's WAL, and their names are lost";
 
 /// The program that owns the data directory of a store.
@@ -66,9 +67,9 @@ pub enum Product {
     Tikv,
     /// Nacos.
     Nacos,
-    /// A data server of Dgraph.
+    /// A Dgraph data server.
     DgraphAlpha,
-    /// A coordinator of Dgraph.
+    /// A Dgraph coordinator.
     DgraphZero,
     /// FastLog, the engine of this project.
     Raftlog,
@@ -101,7 +102,7 @@ impl Product {
 pub struct Layout {
     /// The server.
     pub product: Product,
-    /// The name of the node, if the directory contains it.
+    /// The node name, if the directory records it.
     pub node: Option<String>,
 }
 
@@ -122,8 +123,8 @@ impl Layout {
         }
     }
 
-    /// The usual format of the log that the server opens at `store`; `None` if the server does not
-    /// look there, or if it is not certain which server this is.
+    /// The format that the server expects at `store`; `None` if the server does not look there, or
+    /// if it is not certain which server this is.
     fn format_needed_at(&self, store: &Path) -> Option<Format> {
         // A directory named `server` alone does not prove that the program is Nomad.
         let is_certain = self.product != Product::Nomad || self.node.is_some();
@@ -139,30 +140,31 @@ pub struct Description {
     pub path: PathBuf,
     /// The store itself: `path`, or a file or directory below it.
     pub store: PathBuf,
-    /// Its format.
+    /// The store's format.
     pub format: Format,
-    /// The reasons for this format, one line each.
+    /// How the format was recognised, one reason per line.
     pub evidence: Vec<String>,
     /// The server that owns the data directory of the store, if raftlog recognises one.
     pub layout: Option<Layout>,
-    /// The data directory, if `path` is one or lies in one.
+    /// The data directory, if `path` is one or is inside one.
     pub data_dir: Option<PathBuf>,
     /// The files that belong to the store, sorted by name.
     pub files: Vec<StoreFile>,
-    /// Leftover files beside the store (R117). Empty with [`OpenOptions::alone`].
+    /// Leftover files next to the store (R117). Empty with [`OpenOptions::alone`].
     pub faults: Vec<Fault>,
     /// Other logs in the same data directory, which the server may use instead.
     pub other_logs: Vec<PathBuf>,
-    /// Where the server looks for its log, if this log lies elsewhere.
+    /// Where the server looks for its log, if this log is somewhere else.
     pub server_place: Option<PathBuf>,
-    /// The command that moves the log to [`Description::server_place`]. `None` if the log is there,
-    /// or if it is a copy from an earlier time.
+    /// The command that moves the log to [`Description::server_place`]. `None` if the log is
+    /// already there, or if it is an old copy.
     pub move_back: Option<String>,
 }
 
 impl Description {
-    /// Why `other` is a log of the same node, judging by the paths: its folder has the name of a
-    /// copy, or both logs lie in one data directory, where a server uses only one log.
+    /// If the paths suggest that `other` belongs to the same node, returns the reason: either its
+    /// directory is named like a copy, or the two logs share a data directory (a server uses only
+    /// one log).
     pub fn is_doubled_by(&self, other: &Description) -> Option<&'static str> {
         let (own, path) = (&self.store, &other.store);
         if own.parent() == path.parent() && self.data_dir.is_some() {
@@ -171,13 +173,13 @@ impl Description {
         is_in_copied_folder(own, path).then_some("one directory has the name of a copy")
     }
 
-    /// The files of the store whose locks keep its server out.
+    /// The files to lock in order to keep the server from opening the store.
     pub fn lock_files(&self) -> Vec<PathBuf> {
         let files = self.files.iter().map(|file| file.path.as_path()).collect();
         self.format.driver().lock_files(files).into_iter().map(Path::to_owned).collect()
     }
 
-    /// A store of which only the path and the format are known.
+    /// Describes a store when only its path and format are known.
     pub fn of(store: &Path, format: Format) -> Description {
         Description {
             path: store.to_owned(),
@@ -256,7 +258,7 @@ pub enum Detected {
     Store(Box<Description>),
     /// An archive made by `raftlog backup`. It can be verified and restored.
     Archive {
-        /// The reasons, one line each.
+        /// How the archive was recognised, one reason per line.
         evidence: Vec<String>,
     },
 }
@@ -265,8 +267,8 @@ pub enum Detected {
 ///
 /// # Errors
 /// `NotFound` if the path holds no known format (the error lists what it holds), `Ambiguous` if
-/// there are several stores, `Unsupported` for a kind of store that cannot be read, `Io` if a
-/// system call fails.
+/// there are several stores, `Unsupported` for a store that raftlog cannot read, `Io` if a system
+/// call fails.
 pub fn detect(
     fs: &Arc<dyn Fs>,
     path: &Path,
@@ -340,7 +342,7 @@ fn detect_file(
     Ok(Detected::Store(Box::new(store)))
 }
 
-/// The error for content in another format than the operator named.
+/// The error for a store whose format differs from the one that the operator requested.
 fn another_format(path: &Path, candidate: &Candidate, requested: Format) -> StoreError {
     let reason = format!("its content is {}, not {requested}", candidate.format);
     not_found(path, &reason, candidate.evidence.clone())
@@ -351,7 +353,7 @@ fn other_file(fs: &dyn Fs, path: &Path, found: Content) -> Result<Detected, Stor
     match found {
         Content::Archive(evidence) => Ok(Detected::Archive { evidence: vec![evidence] }),
         Content::Part(format, _) => {
-            // Some formats have their files one level below the directory of the store.
+            // Some formats have their files one level below the store directory.
             let is_store = |dir: &&Path| matches!(directory_store(fs, dir), Ok(Some(_)));
             let store = path.ancestors().skip(1).take(2).find(is_store);
             let dir = store.or(path.parent()).unwrap_or(path);
@@ -372,7 +374,7 @@ fn is_named_like_log(path: &Path) -> bool {
     formats.any(|driver| !driver.is_directory() && driver.has_usual_name(path))
 }
 
-/// Describes a recognised store: the server that uses it, and other logs beside it. `path` is the
+/// Describes a recognised store: the server that uses it, and other logs next to it. `path` is the
 /// path that the operator named. Faults found here are appended to `faults`.
 fn describe(
     fs: &dyn Fs,
@@ -432,11 +434,11 @@ fn path_with_data_dir(fs: &dyn Fs, driver: &dyn Driver, store: &Path) -> PathBuf
     }
 }
 
-/// The program that wrote a log, according to its stable keys. They survive a conversion to another
-/// format.
+/// The program that wrote a log, according to its stable keys, which survive a conversion to
+/// another format.
 pub fn product_of(state: &LogState) -> Option<Product> {
-    let is_of_etcd = state.stable.contains_key(CLUSTER_ID_KEY);
-    is_of_etcd.then_some(Product::Etcd).or_else(|| dgraph::product_of(state))
+    let is_etcd = state.stable.contains_key(CLUSTER_ID_KEY);
+    is_etcd.then_some(Product::Etcd).or_else(|| dgraph::product_of(state))
 }
 
 #[cfg(test)]

@@ -14,13 +14,13 @@ fn too_short(error: BytesError) -> FaultKind {
     FaultKind::field("encoded entry", "more bytes", error.to_string())
 }
 
-/// First byte of the envelope that nodedb writes before an entry. A version (u16) and the length
-/// (u32) of the entry follow, big-endian.
+/// First byte of the envelope that nodedb writes before an entry. The version (u16) and the entry
+/// length (u32) follow, both big-endian.
 const ENVELOPE: u8 = 0xc1;
 const ENVELOPE_BYTES: usize = 7;
 
-/// Reads an entry of nodedb: an envelope, then a msgpack array of term, index and data. The first
-/// entry of a new leader has no data.
+/// Reads a nodedb entry: an envelope, then a msgpack array of term, index and data. A new leader's
+/// first entry has no data.
 pub(super) fn nodedb(value: &[u8]) -> Result<ParsedEntry, FaultKind> {
     let mut cursor = Cursor::new(value, 0);
     let magic = cursor.u8("envelope").map_err(too_short)?;
@@ -48,8 +48,8 @@ pub(super) fn nodedb(value: &[u8]) -> Result<ParsedEntry, FaultKind> {
     Ok(ParsedEntry { index, term, kind, kind_code: None, payload, end })
 }
 
-/// Reads nodedb's hard state: a msgpack array of the term and the node that got the vote. Node 0
-/// means that there was no vote.
+/// Reads nodedb's hard state: a msgpack array of the term and the node voted for. Node 0 means no
+/// vote.
 pub(super) fn nodedb_hard_state(value: &[u8]) -> Option<HardState> {
     let mut reader = Reader::new(value);
     let mut take = || reader.token().ok();
@@ -61,7 +61,7 @@ pub(super) fn nodedb_hard_state(value: &[u8]) -> Option<HardState> {
     }
 }
 
-/// A msgpack value that is a single number.
+/// Reads a msgpack value that consists of a single unsigned integer.
 pub(super) fn msgpack_number(value: &[u8]) -> Option<u64> {
     let mut reader = Reader::new(value);
     match reader.token().ok()? {
@@ -70,8 +70,8 @@ pub(super) fn msgpack_number(value: &[u8]) -> Option<u64> {
     }
 }
 
-/// Reads an entry of sorock in bincode: previous term, index, term, length and command. The first
-/// number of the command is its type: a barrier, a membership, a snapshot with a membership, a
+/// Reads a bincode-encoded sorock entry: previous term, index, term, length and command. The
+/// command starts with a type tag: a barrier, a membership, a snapshot with a membership, a
 /// request, or the completion of a request.
 pub(super) fn sorock(value: &[u8]) -> Result<ParsedEntry, FaultKind> {
     let mut cursor = Cursor::new(value, 0);
@@ -93,8 +93,8 @@ pub(super) fn sorock(value: &[u8]) -> Result<ParsedEntry, FaultKind> {
     Ok(ParsedEntry { index, term, kind, kind_code: Some(code), payload, end: value.len() })
 }
 
-/// Reads sorock's ballot: the term, and the address of the node that got the vote, if there was
-/// one. sorock does not store a commit index.
+/// Reads sorock's ballot: the term and, optionally, the address of the node voted for. sorock does
+/// not store a commit index.
 pub(super) fn sorock_ballot(value: &[u8]) -> Option<HardState> {
     let mut cursor = Cursor::new(value, 0);
     let term = Some(Term(cursor.u64_le("term").ok()?));
@@ -110,8 +110,8 @@ pub(super) fn sorock_ballot(value: &[u8]) -> Option<HardState> {
     cursor.is_empty().then_some(HardState { term, vote, commit: None })
 }
 
-/// Reads an entry of blixard: index, term, type, length and data, length and context,
-/// and a sync flag of one byte.
+/// Reads a blixard entry: index, term, type, length-prefixed data, length-prefixed context, and a
+/// one-byte sync flag.
 pub(super) fn blixard(value: &[u8]) -> Result<ParsedEntry, FaultKind> {
     let mut cursor = Cursor::new(value, 0);
     let index = cursor.u64_le("index").map_err(too_short)?;
@@ -137,7 +137,7 @@ pub(super) fn blixard_hard_state(value: &[u8]) -> Option<HardState> {
     cursor.is_empty().then(|| hard_state_of(term, vote, Some(commit)))
 }
 
-/// Reads an entry of d-engine, which has the same form in d-engine's files and in RocksDB.
+/// Reads a d-engine entry. d-engine's file store and RocksDB store use the same encoding.
 pub(super) fn d_engine(value: &[u8]) -> Result<ParsedEntry, FaultKind> {
     let found = Head::read(value, value.len() as u64);
     let Head { index, term, kind, payload_bytes } = found.ok_or_else(|| {
@@ -154,8 +154,8 @@ pub(super) fn d_engine_hard_state(value: &[u8]) -> Option<HardState> {
     Some(hard_state_of(saved.term, saved.vote_in(saved.term), None))
 }
 
-/// Reads a protobuf message with the last entry that d-engine purged: field 1 is its term, field 2
-/// its index.
+/// Reads the id of the last entry that d-engine purged: a protobuf message with the term in field 1
+/// and the index in field 2.
 pub(super) fn d_engine_log_id(value: &[u8]) -> Option<LogId> {
     let (mut term, mut index) = (0, 0);
     for field in fields(value) {
@@ -185,9 +185,9 @@ mod tests {
     }
 
     #[test]
-    fn a_vote_of_an_older_term_does_not_count() {
+    fn a_vote_from_an_older_term_is_ignored() {
         let state = |voted: u64| {
-            // 1 for a vote, the node that got it, its term, and 1 because this node became leader.
+            // 1 (vote present), the candidate, the vote's term, and 1 (the node became leader).
             let vote = [&[1][..], &7u32.to_le_bytes(), &voted.to_le_bytes(), &[1]].concat();
             [&3u64.to_le_bytes()[..], &vote].concat()
         };

@@ -1,9 +1,8 @@
-//! Reads raft.Log, an entry of hashicorp/raft, as raft-boltdb stores it: a msgpack map with the
-//! names of the fields as keys.
+//! Decodes raft.Log, the hashicorp/raft entry type, as raft-boltdb stores it: a msgpack map keyed
+//! by field name.
 //!
-//! It accepts what Go's decoders accept: any order of keys, unknown and missing fields, longer
-//! codes than necessary for a number or a length, arrays with the fields in the order of their
-//! declaration, and bytes after the entry.
+//! The decoder accepts what Go's decoders accept: keys in any order, unknown and missing fields,
+//! overlong integers and lengths, arrays of the fields in declaration order, and trailing bytes.
 
 use std::ops::Range;
 
@@ -18,8 +17,8 @@ use raftlog_model::{
 /// Lowest index that hashicorp/raft ever writes.
 pub const INDEX_USUAL_MIN: u64 = 1;
 
-/// Kinds of entries in a log of hashicorp/raft. `Unknown` preserves type numbers that it does not
-/// define.
+/// The entry kinds in a hashicorp/raft log. `Unknown` preserves type codes that hashicorp/raft does
+/// not define.
 pub const HASHICORP_KINDS: [EntryKind; 7] = [
     EntryKind::Command,
     EntryKind::Noop,
@@ -30,7 +29,7 @@ pub const HASHICORP_KINDS: [EntryKind; 7] = [
     EntryKind::Unknown,
 ];
 
-/// The kinds in the order of their numbers in raft.Log.
+/// Entry kinds, indexed by their raft.Log type code.
 pub(super) const KINDS: [EntryKind; 6] = [
     EntryKind::Command,
     EntryKind::Noop,
@@ -40,7 +39,7 @@ pub(super) const KINDS: [EntryKind; 6] = [
     EntryKind::Configuration,
 ];
 
-/// The kind for a number in raft.Log's Type.
+/// The entry kind for a raft.Log type code.
 pub fn kind_of(code: u8) -> EntryKind {
     KINDS.get(usize::from(code)).copied().unwrap_or(EntryKind::Unknown)
 }
@@ -48,7 +47,7 @@ pub fn kind_of(code: u8) -> EntryKind {
 /// The extension type that msgpack defines for timestamps.
 const TIMESTAMP_EXTENSION: i8 = -1;
 
-/// Fields in the order of their declaration, for values that are arrays.
+/// The fields in declaration order, for values encoded as arrays.
 const DECLARED: [Fields; 6] = [
     Fields::INDEX,
     Fields::TERM,
@@ -58,7 +57,7 @@ const DECLARED: [Fields; 6] = [
     Fields::APPENDED_AT,
 ];
 
-/// The fields of a value. Ranges refer to the value.
+/// The decoded fields of a value. Ranges are relative to the start of the value.
 #[derive(Default)]
 struct Parts<'a> {
     index: u64,
@@ -76,14 +75,14 @@ struct Parts<'a> {
 /// Decodes the value stored under `key`.
 ///
 /// # Errors
-/// If the value is not a raft.Log: it is truncated, is neither a map nor an array, has a field of a
-/// wrong type, a negative number, or a type above 255.
+/// If the value is not a raft.Log: it is truncated, is neither a map nor an array, or contains a
+/// mistyped field, a negative number, or a Type above 255.
 pub fn decode(value: &SharedBytes, key: LogIndex) -> Result<DecodedLog, FaultKind> {
     decode_in(value, 0..value.len(), key)
 }
 
-/// Like [`decode`], but the value is a part of `buffer`, for example of a page. Payload and
-/// extensions are not copied: they refer to the buffer.
+/// Like [`decode`], but for a range within a larger `buffer`, such as a page. The payload and
+/// extensions share the buffer instead of being copied.
 ///
 /// # Errors
 /// Like [`decode`]. A range outside the buffer is treated as an empty value.
@@ -98,11 +97,11 @@ pub fn decode_in(
     }
 }
 
-/// A fast path for values as raft-boltdb writes them: with all fields in the order of their names,
-/// or without AppendedAt, which older versions do not write. `None` means that [`decode_any`] has
-/// to read the value. This also happens if the index in the value differs from `key`.
+/// A fast path for values as raft-boltdb writes them: all fields, sorted by name (older versions
+/// omit AppendedAt). Returns `None` for any other layout, or if the stored index differs from
+/// `key`; the caller then falls back to [`decode_any`].
 fn decode_usual(value: &[u8], key: LogIndex) -> Option<Parts<'_>> {
-    /// The header of a msgpack text of 15 bytes. raft-boltdb writes a time as such a text.
+    /// The header of a 15-byte msgpack string, which is how raft-boltdb stores a time.
     const TIME_HEADER: &[u8] = b"\xaf";
     const NIL: &[u8] = b"\xc0";
     let mut reader = Reader::new(value);
@@ -122,8 +121,8 @@ fn decode_usual(value: &[u8], key: LogIndex) -> Option<Parts<'_>> {
     let index = reader.skip_exact(b"\xa5Index")?.unsigned()?;
     let term = reader.skip_exact(b"\xa4Term")?.unsigned()?;
     let kind = u8::try_from(reader.skip_exact(b"\xa4Type")?.unsigned()?).ok()?;
-    let is_whole = index == key.0 && reader.consumed() == value.len();
-    is_whole.then_some(Parts { index, term, kind, data, extensions, time, ..Parts::default() })
+    let is_exact = index == key.0 && reader.consumed() == value.len();
+    is_exact.then_some(Parts { index, term, kind, data, extensions, time, ..Parts::default() })
 }
 
 #[cfg(test)]
@@ -157,7 +156,7 @@ pub(super) fn decode_any(
 }
 
 impl<'a> Parts<'a> {
-    /// The entry of a value that begins at `start` in `buffer`.
+    /// Builds the entry. `start` is the offset of the value in `buffer`.
     fn decoded(
         self,
         buffer: &SharedBytes,
@@ -208,7 +207,7 @@ impl<'a> Parts<'a> {
                 None => reader.skip_value().map(|_| ())?,
             }
         }
-        // When raftlog writes this entry again, it writes a map with all fields.
+        // raftlog re-encodes such an entry as a map with all fields.
         Ok(Fields::usual(self.time))
     }
 
@@ -243,7 +242,7 @@ impl<'a> Parts<'a> {
         Ok(())
     }
 
-    /// The note of the entry: everything that would be lost if raftlog wrote the entry without it.
+    /// Builds the entry's note, which holds the details that re-encoding would otherwise lose.
     fn note(&self, fields: Fields, key: LogIndex, trailing: &'a [u8]) -> SharedBytes {
         let note = Note {
             fields: (fields != Fields::usual(self.time)).then_some(fields),
@@ -255,7 +254,7 @@ impl<'a> Parts<'a> {
         note.write()
     }
 
-    /// The bytes of the time, if raftlog would write them in another way.
+    /// The original bytes of the time, if raftlog would encode it differently.
     fn unusual_time(&self) -> Option<&'a [u8]> {
         let (AppendTime::At(instant), Some(bytes)) = (&self.time, self.time_bytes) else {
             return None;
@@ -270,7 +269,7 @@ impl<'a> Parts<'a> {
 fn unsigned(reader: &mut Reader<'_>, what: &'static str) -> Result<u64, FaultKind> {
     match reader.token()? {
         Token::Unsigned(number) => Ok(number),
-        // For Go, nil in place of a number is zero.
+        // Go decodes nil as zero.
         Token::Nil => Ok(0),
         other => Err(FaultKind::field(what, "a number that is not negative", other.describe())),
     }
@@ -284,8 +283,8 @@ fn bytes(reader: &mut Reader<'_>, what: &'static str) -> Result<Option<Range<usi
     }
 }
 
-/// The addresses in a list of voters, which old versions of hashicorp/raft wrote instead of a
-/// configuration: a msgpack array of texts, or nil. `None` for any other bytes.
+/// Decodes the list of voter addresses that old versions of hashicorp/raft wrote instead of a
+/// configuration. Returns `None` unless `bytes` is a msgpack array of strings, or nil.
 pub fn peer_list(bytes: &[u8]) -> Option<Vec<String>> {
     let mut reader = Reader::new(bytes);
     let count = match reader.token().ok()? {

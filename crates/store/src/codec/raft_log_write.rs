@@ -1,5 +1,5 @@
-//! Writes raft.Log, an entry of hashicorp/raft, with the same bytes as raft-boltdb: a msgpack map
-//! with sorted keys, in the old msgpack specification.
+//! Encodes raft.Log, the hashicorp/raft entry type, byte for byte as raft-boltdb does: as a map
+//! with sorted keys, following the old msgpack specification.
 
 use crate::codec::append_time;
 use crate::codec::msgpack::{Reader, Token, write_bytes, write_map, write_nil, write_unsigned};
@@ -7,13 +7,13 @@ use crate::codec::note::{Fields, Note};
 use crate::codec::raft_log::KINDS;
 use raftlog_model::{AppendTime, Entry, EntryKind, FaultKind};
 
-/// Appends the encoded `entry`. An entry that raft-boltdb wrote gets its exact bytes back; its note
-/// supplies whatever `Entry` has no field for. Without a note, all fields are written, except
-/// AppendedAt if the entry has no append time.
+/// Appends the encoded `entry`. An entry that raft-boltdb wrote is reproduced exactly, using its
+/// note (`extra.note`), which holds whatever `Entry` has no field for. Without a note, all fields
+/// are written, except AppendedAt if the entry has no append time.
 ///
 /// # Errors
-/// If the entry cannot be written: its note is damaged, or hashicorp/raft has no number for its
-/// kind or no form for the zone of its time. `out` is then unchanged.
+/// If the entry cannot be written: its note is damaged, or hashicorp/raft cannot represent its kind
+/// or its time zone. `out` is then unchanged.
 pub fn encode(entry: &Entry, out: &mut Vec<u8>) -> Result<(), FaultKind> {
     let start = out.len();
     let written = write(entry, out);
@@ -34,7 +34,7 @@ fn write(entry: &Entry, out: &mut Vec<u8>) -> Result<(), FaultKind> {
     let known = || Fields::ALL.into_iter().filter(|(field, _)| fields.has(*field));
     write_map(out, known().count() + note.unknown.len());
     for (field, name) in Fields::ALL {
-        // Go sorts all keys, so unknown fields may lie between the known ones.
+        // Go sorts all keys, so unknown fields may come between the known ones.
         while let Some((_, pair)) = unknown.next_if(|(other, _)| *other < name) {
             out.extend_from_slice(pair);
         }
@@ -48,7 +48,7 @@ fn write(entry: &Entry, out: &mut Vec<u8>) -> Result<(), FaultKind> {
     Ok(())
 }
 
-/// The name of an unknown field. `pair` is its key and value.
+/// Extracts the name from the encoded key-value pair of an unknown field.
 fn name_of(pair: &[u8]) -> Result<&[u8], FaultKind> {
     let mut reader = Reader::new(pair);
     match reader.token()? {
@@ -89,8 +89,7 @@ fn write_field(
     Ok(())
 }
 
-/// The number of the entry's kind in hashicorp/raft. For an unknown kind it is the number that was
-/// read.
+/// The hashicorp/raft type code for the entry's kind. An unknown kind keeps its original code.
 pub fn kind_code(entry: &Entry) -> Result<u8, FaultKind> {
     let known = KINDS.iter().position(|kind| *kind == entry.kind);
     let code = match entry.kind {

@@ -1,10 +1,10 @@
-//! Reads raftpb.Entry of etcd, eraftpb.Entry of raft-rs, and their HardState.
+//! Reads etcd's raftpb.Entry, raft-rs's eraftpb.Entry, and the HardState of both libraries.
 //!
-//! Both use the same field numbers: 1 type, 2 term, 3 index, 4 data. raft-rs adds 5 sync_log, which
-//! is deprecated, and 6 context.
+//! The two entry types use the same field numbers: 1 type, 2 term, 3 index, 4 data. raft-rs adds 5
+//! sync_log, which is deprecated, and 6 context.
 //!
-//! etcd writes type, term and index even if they are zero. raft-rs leaves out fields that are zero.
-//! So the fields of an entry show which of the two wrote it.
+//! etcd writes type, term and index even if they are zero, while raft-rs omits zero fields. The
+//! fields present therefore show which library wrote an entry.
 
 use crate::codec::framed::{ParsedEntry, range_in};
 use raftlog_model::bytes::{Field, fields};
@@ -13,9 +13,9 @@ use raftlog_model::{Candidate, EntryKind, FaultKind, HardState, LogId, LogIndex,
 /// The library that wrote an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Flavor {
-    /// etcd, which writes zeros.
+    /// etcd, which writes zero-valued fields.
     Raftpb,
-    /// raft-rs, which leaves zeros out.
+    /// raft-rs, which omits zero-valued fields.
     Eraftpb,
 }
 
@@ -26,7 +26,7 @@ const DATA: u64 = 4;
 const SYNC_LOG: u64 = 5;
 const CONTEXT: u64 = 6;
 
-/// The kind for the number of an entry's type.
+/// The entry kind for a type code.
 pub fn kind_of(code: u64) -> EntryKind {
     match code {
         0 => EntryKind::Command,
@@ -87,8 +87,8 @@ pub(super) fn hard_state(value: &[u8]) -> Option<HardState> {
 }
 
 /// Reads a Snapshot (1 data, 2 metadata) or its metadata alone (1 ConfState, 2 index, 3 term).
-/// Returns index and term of the last entry in the snapshot, and the bytes of its ConfState, which
-/// lists the members. Missing fields are zero.
+/// Returns the id of the snapshot's last entry, and the encoded ConfState, which lists the members.
+/// Missing fields are zero.
 pub(super) fn snapshot(value: &[u8]) -> Option<(LogId, Vec<u8>)> {
     snapshot_metadata(value).or_else(|| {
         let mut metadata = None;
@@ -117,7 +117,7 @@ fn snapshot_metadata(value: &[u8]) -> Option<(LogId, Vec<u8>)> {
     (!value.is_empty() && index > 0).then_some((id, members))
 }
 
-/// A HardState of these numbers. A vote of zero means none.
+/// Builds a HardState from plain numbers. A vote of zero means none.
 pub fn hard_state_of(term: u64, vote: u64, commit: Option<u64>) -> HardState {
     let voted = Vote { term: Some(Term(term)), candidate: Some(Candidate::Id(vote)) };
     HardState {
@@ -139,8 +139,8 @@ mod tests {
         for value in [&metadata, &whole] {
             assert_eq!(snapshot(value), Some((id, vec![10, 1, 7])), "{value:?}");
         }
-        for none in [&[][..], b"\x0a\x00", b"\x10\x00\x18\x04", b"hello", &[16, 60, 32, 1]] {
-            assert_eq!(snapshot(none), None, "{none:?}");
+        for invalid in [&[][..], b"\x0a\x00", b"\x10\x00\x18\x04", b"hello", &[16, 60, 32, 1]] {
+            assert_eq!(snapshot(invalid), None, "{invalid:?}");
         }
     }
 }

@@ -1,9 +1,10 @@
-//! Reads entries of SOFAJRaft, and the file `raft_meta` with term and vote beside its log.
+//! Reads SOFAJRaft entries, and the `raft_meta` file that stores the term and vote next to the log.
 //!
 //! An entry is two magic bytes, a version, three zero bytes, and a protobuf message PBLogEntry: 1
 //! type, 2 term, 3 index, 4 peers, 5 old peers, 6 data, 7 checksum, 8 learners, 9 old learners.
-//! Peers and learners are text, `ip:port`. The checksum is optional. It is the exclusive-or of the
-//! type and of several CRC-64 values: of index and term, of each peer and learner, and of the data.
+//! Peers and learners are `ip:port` strings. The checksum is optional. It is the XOR of the type
+//! and several CRC-64 values: one over the index and term, one per peer or learner, and one over
+//! the data.
 
 use std::ops::Range;
 use std::sync::LazyLock;
@@ -14,14 +15,13 @@ use raftlog_model::{Candidate, EntryKind, FaultKind, HardState, SharedBytes, Ter
 
 const MAGIC: [u8; 2] = [0xbb, 0xd2];
 const HEADER_BYTES: usize = 6;
-/// First bytes of a value that does not contain the entry, but points to the segment file that
-/// does.
+/// Prefix of a value that holds a pointer into a segment file instead of the entry itself.
 const POINTER_MAGIC: [u8; 2] = [0x57, 0x8a];
 const POINTER_BYTES: usize = 16;
 /// Name of the message in `raft_meta`.
 const META: &[u8] = b"jraft.StablePBMeta";
 
-/// Table for the CRC-64 of ECMA-182 with the highest bit first and the initial value 0.
+/// Lookup table for CRC-64/ECMA-182 (most significant bit first, initial value 0).
 static CRC64: LazyLock<[u64; 256]> = LazyLock::new(|| {
     let one_step = |crc: u64, _| (crc << 1) ^ ((crc >> 63) * 0x42f0_e1eb_a9ea_3693);
     std::array::from_fn(|byte| (0..8).fold((byte as u64) << 56, one_step))
@@ -34,7 +34,7 @@ fn crc64(bytes: &[u8]) -> u64 {
     })
 }
 
-/// Reads an entry and checks its checksum.
+/// Reads an entry and verifies its checksum.
 pub(super) fn entry(value: &[u8]) -> Result<ParsedEntry, FaultKind> {
     let expected = "an entry of SOFAJRaft";
     if value.len() == POINTER_BYTES && value.starts_with(&POINTER_MAGIC) {
@@ -103,8 +103,8 @@ pub(super) fn entry(value: &[u8]) -> Result<ParsedEntry, FaultKind> {
     Ok(ParsedEntry { index, term, kind, kind_code, payload, end: value.len() })
 }
 
-/// Reads term and vote from a file `raft_meta`. It contains the name of a protobuf message and the
-/// message, each after its length.
+/// Reads the term and vote from a `raft_meta` file, which holds a protobuf message name followed by
+/// the message. Both are length-prefixed.
 pub fn raft_meta(bytes: &[u8]) -> Result<HardState, FaultKind> {
     let mut cursor = Cursor::new(bytes, 0);
     let len = cursor.u32_be("length of a name")?;
@@ -134,8 +134,7 @@ pub fn raft_meta(bytes: &[u8]) -> Result<HardState, FaultKind> {
         let found = found.escape_ascii().to_string();
         return Err(FaultKind::field("vote in raft_meta", "an address", found));
     }
-    // If there was no vote, the address is empty, or 0.0.0.0:0, which SOFAJRaft writes for an empty
-    // one.
+    // An empty address means no vote. SOFAJRaft also writes an empty address as 0.0.0.0:0.
     let candidate = candidate.filter(|found| !found.is_empty() && !found.starts_with(b"0.0.0.0:0"));
     let vote = candidate.map(|found| Vote {
         term: Some(Term(term)),
@@ -163,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn term_and_vote_are_read_and_an_empty_address_is_no_candidate() {
+    fn term_and_vote_are_read_and_an_empty_address_means_no_vote() {
         let file = |vote: &[u8]| {
             let message = [&[8, 2, 18, vote.len() as u8][..], vote].concat();
             let len = |bytes: &[u8]| (bytes.len() as u32).to_be_bytes();

@@ -1,34 +1,34 @@
-//! Reads and writes the stable keys of hashicorp/raft: the term, the vote and other values beside
-//! the entries. Integers have eight bytes in the byte order of the library that stores them:
-//! raft-boltdb big-endian, raft-fastlog little-endian.
+//! Reads and writes the keys in hashicorp/raft's stable store: the term, the vote and other values
+//! kept apart from the entries. Integers take eight bytes. They are big-endian in raft-boltdb and
+//! little-endian in raft-fastlog.
 
 use raftlog_model::{
     ByteOrder, Candidate, Code, Fault, FaultKind, HardState, Place, SharedBytes, StableMap,
     StableValue, Term, Vote,
 };
 
-/// Current term.
 const CURRENT_TERM: &[u8] = b"CurrentTerm";
 /// Term of the last vote.
 const LAST_VOTE_TERM: &[u8] = b"LastVoteTerm";
 /// Candidate of the last vote.
 const LAST_VOTE_CANDIDATE: &[u8] = b"LastVoteCand";
 
-/// Real terms stay far below this number. If a stored term is larger, but smaller in the other byte
-/// order, it was written in the wrong byte order.
+/// Real terms stay far below this number. If a stored term exceeds it but the byte-swapped value
+/// does not, the term was written in the wrong byte order.
 const PLAUSIBLE_TERM_END: u64 = 1 << 32;
 
 fn is_integer(key: &[u8]) -> bool {
     [CURRENT_TERM, LAST_VOTE_TERM].contains(&key)
 }
 
-/// The value `bytes` of `key`. `order` is the byte order of the store.
+/// Wraps the `bytes` stored under `key`. If the key holds an integer, the value is tagged with the
+/// store's byte order.
 pub fn stable_value(key: &[u8], bytes: SharedBytes, order: ByteOrder) -> StableValue {
     StableValue { bytes, integer: is_integer(key).then_some(order) }
 }
 
-/// Returns R125 if a stored term has the wrong length or byte order. Values of other keys are not
-/// checked.
+/// Returns fault R125 if a stored term has the wrong length or byte order. Values of other keys are
+/// not checked.
 pub fn integer_fault(key: &[u8], value: &[u8], order: ByteOrder, place: Place) -> Option<Fault> {
     if !is_integer(key) {
         return None;
@@ -72,8 +72,8 @@ pub fn hard_state(stable: &StableMap) -> HardState {
     }
 }
 
-/// The stable keys that a target stores for a group, sorted, each with its bytes. Integers get the
-/// byte order `order`. If `stable` lacks the term or the vote, they come from `hard`.
+/// The sorted key-value pairs to write to a target's stable store for one group. Integers are
+/// encoded in `order`. A term or vote that is missing from `stable` is taken from `hard`.
 pub fn stable_to_store(
     stable: &StableMap,
     hard: &HardState,

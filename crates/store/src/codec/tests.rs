@@ -1,4 +1,4 @@
-//! Tests with values of raft.Log in msgpack, as raft-boltdb stores them.
+//! Tests for msgpack-encoded raft.Log values, as raft-boltdb stores them.
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 use proptest::prelude::*;
@@ -134,14 +134,14 @@ fn every_example_is_decoded_and_written_back_byte_for_byte() {
 }
 
 #[test]
-fn data_of_32_bytes_and_of_64_kib_get_the_old_long_headers() {
+fn the_data_header_grows_at_32_bytes_and_at_64_kib() {
     for (len, header) in
         [(31usize, "bf"), (32, "da0020"), (65_535, "daffff"), (65_536, "db00010000")]
     {
         let written = encoded(&entry(1, 1, Some(&vec![7; len]), AppendTime::Nil));
         let data = hex(&format!("a444617461{header}07"));
         assert!(written.windows(data.len()).any(|window| window == &*data), "{len}");
-        assert_eq!(encoded(&decode(&written, LogIndex(1)).expect("own writing").entry), written);
+        assert_eq!(encoded(&decode(&written, LogIndex(1)).expect("round trip").entry), written);
     }
 }
 
@@ -161,8 +161,9 @@ fn extensions_and_missing_fields_are_preserved() {
 }
 
 #[test]
-fn unknown_fields_unusual_times_another_index_and_trailing_bytes_are_kept() {
-    // Nanoseconds above a second, an unknown field "Later" between "Index" and "Term", index 7.
+fn unknown_fields_unusual_times_a_mismatched_index_and_trailing_bytes_are_kept() {
+    // The nanoseconds exceed one second, the unknown field "Later" comes between "Index" and
+    // "Term", and the stored index is 7.
     let text = "87aa417070656e6465644174af010000000edd2574253b9aca01ffffa444617461c0
          aa457874656e73696f6e73c0a5496e64657807a54c61746572 9301c081a161c3
          a45465726d01a45479706500 aabbcc";
@@ -179,12 +180,12 @@ fn unknown_fields_unusual_times_another_index_and_trailing_bytes_are_kept() {
 fn values_that_go_accepts_are_accepted() {
     let expected = entry(5, 3, Some(b"ab"), at(UNIX_SECONDS, 0, TimeForm::New, Zone::Utc));
     for text in [
-        // Another order, a long map header, str8 and bin, signed codes, a real time extension.
+        // Unsorted keys, a long map header, str8 and bin, signed integers, a timestamp extension.
         "de0006 a45479706500 d9045465726dd003 a5496e646578d30000000000000005
          aa417070656e6465644174d6ff65937d25 aa457874656e73696f6e73c0 a444617461c4026162",
         "df00000006 a45479706500 a45465726dcf0000000000000003 a5496e646578ce00000005
          aa417070656e6465644174d90465937d25 aa457874656e73696f6e73c0 a444617461d9026162",
-        // An array in the order of declaration.
+        // An array of the fields in declaration order.
         "96 05 03 00 a26162 c0 a465937d25",
     ] {
         assert_eq!(decoded(text, 5).entry, expected, "{text}");
@@ -221,7 +222,7 @@ fn values_that_go_refuses_are_faults() {
 }
 
 #[test]
-fn a_zone_that_go_cannot_write_and_a_kind_without_a_number_are_refused() {
+fn time_zones_and_kinds_that_go_cannot_encode_are_refused() {
     let mut out = vec![1, 2];
     let one_minute_west = at(UNIX_SECONDS, 0, TimeForm::Old, Zone::East { seconds: -60 });
     assert!(encode(&entry(1, 1, None, one_minute_west), &mut out).is_err());
@@ -229,7 +230,7 @@ fn a_zone_that_go_cannot_write_and_a_kind_without_a_number_are_refused() {
     change.kind = EntryKind::ConfChange;
     change.kind_code = Some(1);
     assert!(encode(&change, &mut out).is_err());
-    assert_eq!(out, [1, 2], "nothing half written is left");
+    assert_eq!(out, [1, 2], "no partial output is left");
 }
 
 #[test]
@@ -252,7 +253,7 @@ fn any_time() -> impl Strategy<Value = AppendTime> {
             .prop_filter("Go cannot write it", |seconds| *seconds != -60)
             .prop_map(|seconds| Zone::East { seconds }),
     ];
-    // The years 1 to 9999, without the zero time at their beginning, which is nil in the new form.
+    // The years 1 to 9999, except for Go's zero time, which the new form encodes as nil.
     let seconds = -62_135_596_799i64..253_402_300_800;
     prop_oneof![
         Just(AppendTime::Absent),
@@ -273,7 +274,7 @@ fn any_time() -> impl Strategy<Value = AppendTime> {
 }
 
 #[test]
-fn values_of_raft_boltdb_take_the_fast_path_with_the_same_result() {
+fn raft_boltdb_values_take_the_fast_path_with_the_same_result() {
     let east = Zone::East { seconds: 3_600 };
     let times = [
         AppendTime::Absent,
@@ -292,7 +293,7 @@ fn values_of_raft_boltdb_take_the_fast_path_with_the_same_result() {
             assert!(is_usual(LogIndex(number)), "{number}, {len}, {time:?}");
             assert_eq!(decode_any(&value, LogIndex(number)), decode(&value, LogIndex(number)));
             let other = LogIndex(number ^ 1);
-            assert!(!is_usual(other), "another index needs a note");
+            assert!(!is_usual(other), "a mismatched index needs a note");
             assert_eq!(decode_any(&value, other), decode(&value, other));
         }
     }
@@ -321,7 +322,7 @@ fn nothing_may_follow_a_peer_list() {
 
 proptest! {
     #[test]
-    fn any_entry_survives_writing_and_reading(
+    fn any_entry_round_trips(
         index in any::<u64>(), term in any::<u64>(), code in any::<u8>(),
         data in proptest::option::of(proptest::collection::vec(any::<u8>(), 0..300)),
         extensions in proptest::option::of(proptest::collection::vec(any::<u8>(), 0..40)),
@@ -333,14 +334,14 @@ proptest! {
         expected.kind_code = Some(code.into());
         expected.extra.extensions = extensions.map(SharedBytes::from);
         let value = encoded(&expected);
-        let found = decode(&value, LogIndex(index)).expect("own writing");
+        let found = decode(&value, LogIndex(index)).expect("round trip");
         prop_assert_eq!(&found.entry, &expected);
         prop_assert_eq!(encoded(&found.entry), value.clone());
         prop_assert_eq!(decode_any(&value, LogIndex(index)), Ok(found));
     }
 
     #[test]
-    fn damaged_values_never_panic_and_decodable_ones_survive_writing(
+    fn damaged_values_never_panic_and_decodable_ones_round_trip(
         example in prop::sample::select(worked_examples()), at in any::<prop::sample::Index>(),
         bits in 1u8..=255, is_truncated in any::<bool>(),
     ) {
@@ -354,13 +355,13 @@ proptest! {
             let mut written = Vec::new();
             if encode(&found.entry, &mut written).is_ok() {
                 let again = decode(&SharedBytes::from(written), LogIndex(key));
-                prop_assert_eq!(again.expect("own writing").entry, found.entry);
+                prop_assert_eq!(again.expect("round trip").entry, found.entry);
             }
         }
     }
 
     #[test]
     fn arbitrary_bytes_never_panic(bytes in proptest::collection::vec(any::<u8>(), 0..80)) {
-        let _either = decode(&SharedBytes::from(bytes), LogIndex(1));
+        let _result = decode(&SharedBytes::from(bytes), LogIndex(1));
     }
 }

@@ -1,4 +1,5 @@
-//! Lists the encodings of entries, and reads entries, votes and other records in each of them.
+//! The supported entry encodings, and the code that reads entries and records in each of them. A
+//! record is any stored value other than an entry, such as a vote or a log id.
 
 use std::ops::Range;
 
@@ -18,7 +19,7 @@ pub enum ValueCodec {
     RaftLog,
     /// openraft's Entry.
     Openraft(Encoding, Leader),
-    /// An Entry of etcd or raft-rs, in protobuf.
+    /// The protobuf Entry of etcd or raft-rs.
     Protobuf(Flavor),
     /// A JSON object with index and term.
     JsonObject,
@@ -37,7 +38,7 @@ pub enum ValueCodec {
 }
 
 impl ValueCodec {
-    /// Every encoding that is tried in redb files. The first ones are the easiest to recognise.
+    /// The encodings tried on redb files, starting with the easiest to recognise.
     pub const ALL: [ValueCodec; 18] = [
         ValueCodec::RaftLog,
         ValueCodec::Openraft(Encoding::Json, Leader::TermAndNode),
@@ -90,8 +91,8 @@ impl ValueCodec {
         }
     }
 
-    /// Whether an encoding is weak: its values are a few numbers, or members with common names, so
-    /// that values of other programs may look the same.
+    /// Whether unrelated data could match this encoding by chance, because its values are just a
+    /// few numbers or fields with common names.
     pub fn is_weak(self) -> bool {
         match self {
             ValueCodec::RaftLog | ValueCodec::Nodedb => false,
@@ -112,7 +113,7 @@ impl ValueCodec {
         matches!(self, ValueCodec::Protobuf(Flavor::Eraftpb) | ValueCodec::Blixard)
     }
 
-    /// The library whose memberships these entries contain.
+    /// The dialect in which these entries encode memberships.
     pub fn membership_dialect(self) -> Dialect {
         let ids = |leader| match leader {
             Leader::TermAndName => NodeIds::Names,
@@ -136,7 +137,7 @@ impl ValueCodec {
         }
     }
 
-    /// Whether votes and other records have a known form.
+    /// Whether this encoding has a known layout for votes and other records.
     pub fn has_records(self) -> bool {
         matches!(
             self,
@@ -186,8 +187,8 @@ impl ValueCodec {
         }
     }
 
-    /// Decodes the range `value` of a page or read buffer, stored under `key`. Payload and note
-    /// share the buffer.
+    /// Decodes the entry stored under `key`. `value` is its range within a page or read buffer. The
+    /// entry's payload and note (the original bytes around the payload) share that buffer.
     pub fn decode_in(
         self,
         buffer: &SharedBytes,
@@ -220,9 +221,9 @@ impl ValueCodec {
         self.proven_term_and_kind(value, key).map(|(term, _)| term)
     }
 
-    /// Like [`ValueCodec::proven_term`], but with the kind of the entry. Except in `RaftLog`, a
-    /// command with an empty payload is reported as a no-op, because some encodings have no kind
-    /// for a leader's first entry.
+    /// Like [`ValueCodec::proven_term`], but also returns the entry kind. Some encodings have no
+    /// separate kind for a leader's first entry, so every codec except `RaftLog` reports an empty
+    /// command as a no-op.
     pub fn proven_term_and_kind(self, value: &[u8], key: LogIndex) -> Option<(Term, EntryKind)> {
         if self == ValueCodec::RaftLog {
             let value = SharedBytes::from(value);
@@ -260,16 +261,16 @@ impl ValueCodec {
         written
     }
 
-    /// Note and payload for an entry with the command `text`, proposed by node 1, for the logs that
-    /// tests and benchmarks generate. `None` for encodings other than those of openraft with term
-    /// and node.
+    /// Builds the note and payload of an entry in which node 1 proposes the command `text`. Tests
+    /// and benchmarks use this to generate logs. Returns `None` unless the codec is `Openraft` with
+    /// `Leader::TermAndNode`.
     pub fn encoded_command(self, id: LogId, text: &str) -> Option<(SharedBytes, SharedBytes)> {
         let ValueCodec::Openraft(encoding, Leader::TermAndNode) = self else { return None };
         let (before, value) = openraft::command(encoding, id, text)?;
         Some((SharedBytes::from(before), SharedBytes::from(value)))
     }
 
-    /// Checks that the bytes from `start` on decode to the entry.
+    /// Checks that `out[start..]` decodes to an entry with the term and kind of `entry`.
     fn check_written(self, entry: &Entry, out: &[u8], start: usize) -> Result<(), FaultKind> {
         let found = self.parse(out.get(start..).unwrap_or_default(), entry.index)?;
         let description =
@@ -285,8 +286,8 @@ impl ValueCodec {
         }
     }
 
-    /// Reads a record that is a LogId: `None` if it is something else, `Some(None)` if it is an
-    /// empty Option.
+    /// Reads a LogId record. Returns `None` if `value` is not such a record, and `Some(None)` if it
+    /// is an empty Option.
     pub fn log_id(self, value: &[u8]) -> Option<Option<LogId>> {
         match self {
             ValueCodec::Openraft(encoding, leader) => openraft::log_id(encoding, leader, value),
@@ -295,8 +296,8 @@ impl ValueCodec {
         }
     }
 
-    /// Reads a record with term and vote, and perhaps the commit index: `None` if it is something
-    /// else, `Some(None)` if it is an empty Option.
+    /// Reads a record with the term, the vote and possibly the commit index. Returns `None` if
+    /// `value` is not such a record, and `Some(None)` if it is an empty Option.
     pub fn hard_state(self, value: &[u8]) -> Option<Option<HardState>> {
         match self {
             ValueCodec::Openraft(encoding, leader) => {
@@ -324,8 +325,8 @@ impl ValueCodec {
         }
     }
 
-    /// Reads a record that is a snapshot or describes one. Returns the last entry of the snapshot,
-    /// and its members in the encoding of the entries.
+    /// Reads a record that holds a snapshot or snapshot metadata. Returns the id of the snapshot's
+    /// last entry, and its membership, encoded the same way as the entries.
     pub fn snapshot(self, value: &[u8]) -> Option<(LogId, Vec<u8>)> {
         match self {
             ValueCodec::Protobuf(_) => raft_protobuf::snapshot(value),

@@ -1,5 +1,5 @@
-//! Reads and writes raft.Log, an entry of hashicorp/raft, as hashicorp/raft-wal stores it. raft-wal
-//! calls this encoding codec 1.
+//! Reads and writes raft.Log, the hashicorp/raft entry type, as hashicorp/raft-wal stores it.
+//! raft-wal calls this encoding codec 1.
 //!
 //! | field | form |
 //! |---|---|
@@ -16,19 +16,19 @@ use raftlog_model::{
     AppendInstant, AppendTime, Entry, EntryExtra, FaultKind, LogIndex, SharedBytes, Term, TimeForm,
 };
 
-/// Length of a time whose zone offset has no seconds, and of one with seconds.
+/// Length of an encoded time: 15 bytes, or 16 if the zone offset includes seconds.
 const TIME_BYTES: [usize; 2] = [15, 16];
 /// Maximum number of bytes that codec 1 adds to the contents of an entry: five varints and a time.
 pub const WAL_OVERHEAD_BYTES: u64 = 10 + 10 + 2 + 5 + 5 + 16;
 
-/// The beginning of an entry: index, term, type and length of the data.
+/// The leading fields of an entry: index, term, type and data length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WalBegin {
     /// The index.
     pub index: LogIndex,
     /// The term.
     pub term: Term,
-    /// The number of its kind.
+    /// The hashicorp/raft type code.
     pub code: u8,
     /// Length of the data.
     pub data_bytes: u64,
@@ -36,7 +36,7 @@ pub struct WalBegin {
     pub data_at: usize,
 }
 
-/// Reads the beginning of an entry. `bytes` may end after it.
+/// Reads the leading fields of an entry. `bytes` need not contain the rest of the entry.
 pub fn wal_begin(bytes: &[u8]) -> Result<WalBegin, FaultKind> {
     let mut cursor = Cursor::new(bytes, 0);
     let index = cursor.varint("Index", Overlong::Accept)?;
@@ -74,14 +74,14 @@ pub fn wal_time(bytes: &[u8]) -> Result<AppendInstant, FaultKind> {
 /// An entry without its payload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WalHead {
-    /// Its beginning.
+    /// The leading fields.
     pub begin: WalBegin,
     /// Length of the extensions.
     pub extensions_bytes: u64,
 }
 
-/// A fast path for entries as raft-wal usually writes them: without extensions, and with a zone in
-/// minutes. `None` means that [`wal_head`] has to read the entry.
+/// A fast path for entries as raft-wal usually writes them: no extensions, and a zone offset in
+/// whole minutes. On `None`, the caller must fall back to [`wal_head`].
 #[inline]
 pub fn usual_wal_head(bytes: &[u8]) -> Option<WalHead> {
     let (index, rest) = split_varint(bytes)?;
@@ -95,7 +95,7 @@ pub fn usual_wal_head(bytes: &[u8]) -> Option<WalHead> {
     Some(WalHead { begin, extensions_bytes: 0 })
 }
 
-/// The parts of a whole entry: its beginning, the ranges of data and extensions, and its time.
+/// Splits a complete entry into its leading fields, its data and extension ranges, and its time.
 fn parts(bytes: &[u8]) -> Result<(WalBegin, [Range<usize>; 2], AppendInstant), FaultKind> {
     let begin = wal_begin(bytes)?;
     let mut cursor = Cursor::new(bytes, 0);
@@ -110,7 +110,7 @@ fn parts(bytes: &[u8]) -> Result<(WalBegin, [Range<usize>; 2], AppendInstant), F
     Ok((begin, [data, extensions], wal_time(cursor.rest())?))
 }
 
-/// Reads a whole entry without its payload.
+/// Parses a complete entry, but does not return its payload.
 pub fn wal_head(bytes: &[u8]) -> Result<WalHead, FaultKind> {
     let (begin, [_, extensions], _) = parts(bytes)?;
     Ok(WalHead { begin, extensions_bytes: extensions.len() as u64 })
@@ -121,7 +121,7 @@ pub fn wal_head(bytes: &[u8]) -> Result<WalHead, FaultKind> {
 pub fn decode_wal(buffer: &SharedBytes, value: Range<usize>) -> Result<Entry, FaultKind> {
     let value = buffer.slice(value).unwrap_or_default();
     let (begin, contents, time) = parts(&value)?;
-    // This codec has the same bytes for nil and empty.
+    // This codec does not distinguish nil from empty.
     let contents = contents.map(|range| value.slice(range).filter(|bytes| !bytes.is_empty()));
     let [payload, extensions] = contents;
     let (appended_at, note) = (AppendTime::At(time), SharedBytes::default());
@@ -135,11 +135,11 @@ pub fn decode_wal(buffer: &SharedBytes, value: Range<usize>) -> Result<Entry, Fa
     })
 }
 
-/// Appends `entry` in codec 1. Without an append time it gets Go's zero time, which means the same.
+/// Appends `entry` in codec 1. A missing append time is written as Go's zero time, which means "no
+/// time".
 ///
 /// # Errors
-/// If the entry cannot be written in this codec: hashicorp/raft has no number for its kind, or no
-/// form for the zone of its time. `out` is then unchanged.
+/// If hashicorp/raft cannot represent the entry's kind or time zone. `out` is then unchanged.
 pub fn encode_wal(entry: &Entry, out: &mut Vec<u8>) -> Result<(), FaultKind> {
     let code = kind_code(entry)?;
     let time = time_bytes(entry.extra.appended_at)?;
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_of_raft_wal_is_read_and_written_byte_for_byte() {
+    fn a_raft_wal_entry_round_trips_byte_for_byte() {
         let entry = decoded(WRITTEN).expect("an entry");
         assert_eq!((entry.index, entry.term), (LogIndex(3), Term(1)));
         assert_eq!((entry.kind, entry.payload_bytes()), (EntryKind::Command, &[3, 3, 3][..]));
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn the_fast_path_reads_entries_as_the_general_one_does() {
+    fn the_fast_path_agrees_with_the_general_decoder() {
         let whole = bytes(WRITTEN);
         assert_eq!(usual_wal_head(&whole), wal_head(&whole).ok());
         let (mut usual, mut others) = (0, 0);
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn truncated_and_too_long_values_are_refused() {
+    fn truncated_and_overlong_values_are_refused() {
         let whole = bytes(WRITTEN);
         for cut in 0..whole.len() {
             let part = SharedBytes::from(&whole[..cut]);

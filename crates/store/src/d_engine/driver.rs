@@ -1,4 +1,4 @@
-//! How raftlog recognises and opens the file store of d-engine.
+//! Recognises and opens d-engine's file store.
 
 use std::path::{Path, PathBuf};
 
@@ -12,7 +12,7 @@ use raftlog_vfs::Fs;
 
 pub(crate) struct DEngineDriver;
 
-/// Whether `start`, the first bytes of a file, begins with an entry of d-engine.
+/// Whether the first bytes of a file look like a d-engine entry.
 fn is_log(start: &[u8]) -> bool {
     let is_entry = |(len, entry): (&[u8; 8], &[u8])| Head::read(entry, u64::from_be_bytes(*len));
     start.split_first_chunk::<8>().and_then(is_entry).is_some()

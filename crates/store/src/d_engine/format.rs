@@ -6,37 +6,37 @@
 //! | 0 | u64, big-endian | length of the entry |
 //! | 8 | protobuf message | the entry, with the fields 1 index, 2 term and 3 payload |
 //!
-//! The payload is a message with one field: 1 for a no-op, 2 for a command, or 3 for a change of
-//! members.
+//! The payload is a message with one field: 1 for a no-op, 2 for a command, or 3 for a membership
+//! change.
 //!
 //! | `hard_state.bin`: offset | type | field |
 //! |---|---|---|
 //! | 0 | u64, little-endian | term |
 //! | 8 | u8 | 1 if there is a vote, otherwise 0 |
-//! | 9 | u32, little-endian | with a vote: the member that got it |
-//! | 13 | u64, little-endian | with a vote: its term |
-//! | 21 | u8 | with a vote: 1 if the member became leader, otherwise 0 |
+//! | 9 | u32, little-endian | member voted for (only if there is a vote) |
+//! | 13 | u64, little-endian | term of the vote (only if there is a vote) |
+//! | 21 | u8 | 1 if that member became leader, otherwise 0 (only if there is a vote) |
 //!
-//! `FileStorageEngine` of d-engine 0.2.4 writes this store.
+//! This is the layout that `FileStorageEngine` writes in d-engine 0.2.4.
 
 use raftlog_model::EntryKind;
 use raftlog_model::bytes::split_varint;
 
 /// Size of the length prefix of each entry.
 pub const LENGTH_BYTES: u64 = 8;
-/// Number of bytes that always suffice for [`Head::read`]. It reads four tags, each with a number
-/// of at most 10 bytes.
+/// The most bytes that [`Head::read`] needs: four tags, each followed by a varint of up to 10
+/// bytes.
 pub const HEAD_BYTES: usize = 4 * (1 + 10);
 /// Largest payload that is read. Protobuf messages are smaller than 2 GiB.
 pub const PAYLOAD_BYTES_MAX: u64 = (1 << 31) - 2;
 
-/// An entry without its contents.
+/// An entry's metadata, without the payload bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Head {
     pub index: u64,
     pub term: u64,
     pub kind: EntryKind,
-    /// Length of its payload, which is the last field of the entry.
+    /// Length of the payload, which is the last field of the entry.
     pub payload_bytes: u64,
 }
 
@@ -47,14 +47,16 @@ impl Head {
         Head::parse(bytes, len).ok()
     }
 
-    /// Whether an entry that is `len` bytes long can begin with `bytes`, which may end anywhere.
+    /// Whether an entry that is `len` bytes long can begin with `bytes`, a prefix of any length.
     pub fn may_begin_with(bytes: &[u8], len: u64) -> bool {
-        len <= PAYLOAD_BYTES_MAX + HEAD_BYTES as u64 && Head::parse(bytes, len) != Err(Bytes::Wrong)
+        len <= PAYLOAD_BYTES_MAX + HEAD_BYTES as u64
+            && Head::parse(bytes, len) != Err(BadHead::Invalid)
     }
 
-    fn parse(bytes: &[u8], len: u64) -> Result<Head, Bytes> {
+    fn parse(bytes: &[u8], len: u64) -> Result<Head, BadHead> {
         let offset_of = |rest: &[u8]| (bytes.len() - rest.len()) as u64;
-        let unexpected = |rest: &[u8]| if rest.is_empty() { Bytes::Missing } else { Bytes::Wrong };
+        let unexpected =
+            |rest: &[u8]| if rest.is_empty() { BadHead::Truncated } else { BadHead::Invalid };
         // A protobuf tag is the field number times 8, plus 2 if the field is length-delimited.
         let [0x08, rest @ ..] = bytes else { return Err(unexpected(bytes)) };
         let (index, rest) = number(rest)?;
@@ -65,7 +67,7 @@ impl Head {
         let [0x1a, rest @ ..] = rest else { return Err(unexpected(rest)) };
         let (message_bytes, rest) = number(rest)?;
         if offset_of(rest).checked_add(message_bytes) != Some(len) {
-            return Err(Bytes::Wrong);
+            return Err(BadHead::Invalid);
         }
         let (kind, rest) = match rest {
             [0x0a, rest @ ..] => (EntryKind::Noop, rest),
@@ -76,33 +78,33 @@ impl Head {
         let (payload_bytes, rest) = number(rest)?;
         let is_complete = offset_of(rest).checked_add(payload_bytes) == Some(len);
         let head = Head { index, term, kind, payload_bytes };
-        (is_complete && index > 0).then_some(head).ok_or(Bytes::Wrong)
+        (is_complete && index > 0).then_some(head).ok_or(BadHead::Invalid)
     }
 }
 
-/// Why bytes are not the head of an entry.
+/// Why an entry head could not be parsed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Bytes {
-    Missing,
-    Wrong,
+enum BadHead {
+    Truncated,
+    Invalid,
 }
 
-/// Splits a varint from the bytes after it.
-fn number(bytes: &[u8]) -> Result<(u64, &[u8]), Bytes> {
+/// Reads a varint, and returns it with the remaining bytes.
+fn number(bytes: &[u8]) -> Result<(u64, &[u8]), BadHead> {
     // Only the tenth byte can make a varint too large.
-    split_varint(bytes).ok_or(if bytes.len() < 10 { Bytes::Missing } else { Bytes::Wrong })
+    split_varint(bytes).ok_or(if bytes.len() < 10 { BadHead::Truncated } else { BadHead::Invalid })
 }
 
 /// The saved term and vote.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SavedState {
     pub term: u64,
-    /// The member that got the last vote, and the term of that vote.
+    /// The member last voted for, and the term of that vote.
     pub vote: Option<(u32, u64)>,
 }
 
 impl SavedState {
-    /// The member that got the vote in `term`, or 0. Votes of older terms are irrelevant.
+    /// The member voted for in `term`, or 0 if there is none. A vote from another term is ignored.
     pub fn vote_in(&self, term: u64) -> u64 {
         self.vote.filter(|(_, vote_term)| *vote_term == term).map_or(0, |(id, _)| id.into())
     }

@@ -1,4 +1,4 @@
-//! Reads the entries of `log.data` as d-engine does when it starts, and detects the damage that a
+//! Reads the entries of `log.data` the way d-engine does at startup, and detects the damage that a
 //! crash leaves.
 //!
 //! A crash may interrupt the write of an entry. When d-engine starts again, it ignores the
@@ -20,14 +20,14 @@ use raftlog_model::{Code, Fault, FaultKind, LogIndex, SharedBytes};
 /// Maximum number of out-of-order entries that are reported.
 const FAULTS_MAX: usize = 100;
 
-/// What `log.data` contains.
+/// The result of scanning `log.data`.
 #[derive(Default)]
 pub struct Log {
     /// The location of each entry in the file.
     pub entries: Pieces,
     /// The highest term.
     pub term: u64,
-    /// Offsets of incomplete entries that d-engine completes with the bytes of later entries.
+    /// Offsets of torn entries whose missing bytes d-engine takes from later entries.
     pub overwritten: BTreeSet<u64>,
     /// Offset at which d-engine stops reading.
     pub end: u64,
@@ -43,8 +43,7 @@ impl Log {
         while let Some(found) = entries.next_entry()? {
             let (index, at) = (found.index, found.offset_bytes);
             let payload = found.payload.unwrap_or_default();
-            // An entry in the payload of another one with the same index shows that the write of
-            // the outer one was interrupted.
+            // If the payload contains an entry with the same index, the outer entry was torn.
             if find_index(&mut entries.window, payload, |other| other == index)?.is_some() {
                 log.overwritten.insert(at);
             }
@@ -74,8 +73,9 @@ impl Log {
         }
     }
 
-    /// The fault that makes d-engine stop reading before the end of the file; `None` if it reads
-    /// all of it. The rest is an incomplete write (R114), or it is damaged or hides entries (R115).
+    /// Explains why d-engine stops reading early; `None` if it reads the whole file. The fault is
+    /// R114 if the unread bytes are an incomplete write, and R115 if they are damaged or contain
+    /// further entries.
     fn stop_fault(&self, window: &mut Window<'_>) -> Result<Option<Fault>, StoreError> {
         let (end, size) = (self.end, window.source().size_bytes);
         if end == size {
@@ -115,7 +115,7 @@ impl Log {
     }
 }
 
-/// Reads the entries in the order of the file.
+/// Reads the entries in file order.
 pub struct Entries<'s> {
     window: Window<'s>,
     at: u64,
@@ -159,7 +159,7 @@ impl EntryReader<()> for Entries<'_> {
 }
 
 /// Reads the entry whose length prefix is at offset `at`. Returns its head and length; `None` if
-/// the entry is incomplete or has another form.
+/// the entry is incomplete or malformed.
 fn read_head(window: &mut Window<'_>, at: u64) -> Result<Option<(Head, u64)>, StoreError> {
     let need = LENGTH_BYTES + HEAD_BYTES as u64;
     let bytes = window.at(at, usize::try_from(need).unwrap_or(usize::MAX))?;
@@ -172,9 +172,9 @@ fn read_head(window: &mut Window<'_>, at: u64) -> Result<Option<(Head, u64)>, St
         .zip(Some(len)))
 }
 
-/// Whether the file ends with the beginning of one entry, from offset `at` on. Zeros at the end
-/// count as not written, because a power cut may leave a file with its new size but without its new
-/// bytes.
+/// Whether the bytes from `at` to the end of the file are a prefix of a single entry. Trailing
+/// zeros count as unwritten, because a power cut may leave a file with its new size but without its
+/// new bytes.
 fn is_incomplete_write(window: &mut Window<'_>, at: u64) -> Result<bool, StoreError> {
     let need = usize::try_from(LENGTH_BYTES + HEAD_BYTES as u64).unwrap_or(usize::MAX);
     let mut start: Vec<u8> = window.at(at, need)?.iter().take(need).copied().collect();
@@ -211,8 +211,8 @@ fn find_index(
     range: Range<u64>,
     is_wanted: impl Fn(u64) -> bool,
 ) -> Result<Option<u64>, StoreError> {
-    // An entry is recognised by its first bytes: the upper 4 bytes of its length are zero, and the
-    // tag of its index follows the length.
+    // An entry is recognised by its first bytes: a length whose upper 4 bytes are zero, followed by
+    // the tag of the index field.
     const START_BYTES: usize = 9;
     let Range { start: mut at, end } = range;
     while at + START_BYTES as u64 <= end {

@@ -1,8 +1,8 @@
-//! The file store of d-engine. `format` describes its layout. The module `rocksdb` reads the logs
-//! that d-engine keeps in RocksDB.
+//! d-engine's file store. See `format` for the layout, and the `rocksdb` module for the logs that
+//! d-engine keeps in RocksDB.
 //!
-//! A node saves its term and vote only when it is stopped. After a crash they may be older than the
-//! log.
+//! A node saves its term and vote only on a clean shutdown, so after a crash they may be older than
+//! the log.
 
 mod driver;
 pub(crate) mod format;
@@ -17,15 +17,16 @@ pub use source::DEngineStore;
 
 const LOG_FILE: &str = "logs/log.data";
 const STATE_FILE: &str = "meta/hard_state.bin";
-/// A file beside the store of a node. It contains index and term of the last applied entry.
+/// Holds the index and term of the last applied entry. The path is relative to the store's parent
+/// directory.
 const APPLIED_FILE: &str = "state_machine/metadata.bin";
-/// The write-ahead log of the state machine. It has what was applied after the entry in
+/// The state machine's write-ahead log. It holds whatever was applied after the entry recorded in
 /// [`APPLIED_FILE`].
 const APPLIED_LATER_FILE: &str = "state_machine/wal.log";
 /// The stable key for the contents of [`STATE_FILE`].
 const SAVED_KEY: &[u8] = b"d-engine.hard_state";
 
-/// What a store of d-engine can hold.
+/// What a d-engine store can hold.
 static PROFILE: Profile = Profile {
     format: Format::DEngine,
     schema: "d-engine",
@@ -47,12 +48,12 @@ static PROFILE: Profile = Profile {
     index_min: 1,
     index_usual_min: 1,
     entry_bytes_max: format::PAYLOAD_BYTES_MAX,
-    // Changes of members use d-engine's own encoding.
+    // Membership changes use d-engine's own encoding.
     memberships: &[],
 };
 
-/// The fault (R106) for a saved term that is older than `newest`, the newest term in the log. A
-/// crash causes it.
+/// The fault (R106) for a saved term that is older than `newest`, the newest term in the log. This
+/// happens after a crash.
 pub(crate) fn old_state_fault(saved: Option<Term>, newest: Term) -> Fault {
     let saved = match saved {
         Some(saved) => format!("the saved term is {saved}"),

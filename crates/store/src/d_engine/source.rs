@@ -1,4 +1,4 @@
-//! Opens the file store of d-engine, and reads its entries, term and vote.
+//! Opens d-engine's file store and reads its entries, term and vote.
 
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -27,14 +27,14 @@ use raftlog_vfs::{Fs, Writers, parent_of};
 /// Largest valid size of `hard_state.bin`.
 const STATE_BYTES_MAX: usize = 22;
 
-/// A store of d-engine, opened read-only. The format has no lock, so the node may write at the same
-/// time.
+/// A d-engine store, opened read-only. The format has no lock, so the node may be writing
+/// concurrently.
 pub struct DEngineStore {
     source: Source,
     log: Log,
     /// The contents of `hard_state.bin`, if it exists.
     saved: Option<Vec<u8>>,
-    /// The last index that the state machine beside the store has applied.
+    /// The last index that the node's state machine has applied.
     applied: Option<u64>,
     faults: Vec<Fault>,
     files: Vec<StoreFile>,
@@ -48,16 +48,16 @@ pub fn saved_state_in(fs: &dyn Fs, dir: &Path) -> Result<Option<Vec<u8>>, StoreE
     bytes_at(fs, &dir.join(STATE_FILE), 0, STATE_BYTES_MAX + 1)
 }
 
-/// Index and term of the last entry that the state machine beside the store in `dir` has applied.
-fn applied_beside(fs: &dyn Fs, dir: &Path) -> Option<(u64, u64)> {
+/// The index and term of the last applied entry, read from the state machine next to `dir`.
+fn last_applied(fs: &dyn Fs, dir: &Path) -> Option<(u64, u64)> {
     let found = bytes_at(fs, &parent_of(dir).join(APPLIED_FILE), 0, 16).ok()??;
     let (index, term) = found.split_first_chunk::<8>()?;
     Some((u64::from_be_bytes(*index), u64::from_be_bytes(term.try_into().ok()?)))
 }
 
-/// Whether the state machine beside the store in `dir` has applied nothing after a snapshot that
-/// ends with this entry. A follower is in this state after it installed a snapshot of its leader.
-/// Its own snapshots end before the last applied entry.
+/// Whether a snapshot ends at the given entry, and the state machine next to `dir` has applied
+/// nothing since. This is the state of a follower that has just installed a snapshot from its
+/// leader: the snapshots that a node takes itself end before its last applied entry.
 fn is_at_snapshot(fs: &dyn Fs, dir: &Path, (index, term): (u64, u64)) -> bool {
     let size_of = |name: &str| Some(fs.metadata(&parent_of(dir).join(name)).ok()?.size_bytes);
     size_of(&format!("snapshots/snapshot-{index}-{term}.tar.gz")).is_some()
@@ -68,8 +68,8 @@ impl DEngineStore {
     /// Opens the store in `dir`. `writers` describes the processes that use it.
     ///
     /// # Errors
-    /// When a file cannot be read. Damage is not an error: [`Store::opening_faults`] and the
-    /// iterators over entries return it.
+    /// When a file cannot be read. Damage is not an error; it is reported by
+    /// [`Store::opening_faults`] and the entry iterators.
     pub fn open(fs: &dyn Fs, dir: &Path, writers: &Writers) -> Result<DEngineStore, StoreError> {
         let path = dir.join(LOG_FILE);
         let source = Source::open(fs, &path)?;
@@ -82,7 +82,7 @@ impl DEngineStore {
         };
         files.extend(saved.as_ref().map(state_file));
         let writers_note = describe_writers(writers);
-        let applied = applied_beside(fs, dir);
+        let applied = last_applied(fs, dir);
         let needs_no_entries = applied.is_some_and(|applied| is_at_snapshot(fs, dir, applied));
         let applied = applied.map(|(index, _)| index);
         let faults = Vec::new();
@@ -129,9 +129,8 @@ impl DEngineStore {
         })
     }
 
-    /// The fault for a log that ends before the last applied entry. When d-engine removes the
-    /// beginning of the log, it first empties the file and then writes it again. A crash in between
-    /// loses the whole log.
+    /// The fault for a log that ends before the last applied entry. To purge the start of the log,
+    /// d-engine empties the file and then rewrites it. A crash in between loses the whole log.
     fn lost_entries_fault(&self) -> Option<Fault> {
         let last = self.log.entries.bounds().map_or(0, |bounds| bounds.last().0);
         let applied = self.applied.filter(|applied| *applied > last)?;
@@ -163,8 +162,7 @@ impl DEngineStore {
         Ok(Walk::new(log::Entries::new(&self.source), &self.log.entries, &[], range))
     }
 
-    /// The fault of the entry at `place`, if the write of this entry was interrupted and its
-    /// payload contains later entries.
+    /// Returns a fault if the entry at `place` was torn and its payload contains later entries.
     fn entry_faults(&self, place: Option<&Place>, index: LogIndex) -> Vec<Fault> {
         let is_overwritten = |place: &&Place| self.log.overwritten.contains(&place.offset_bytes);
         let fault = |place: &Place| {
@@ -188,7 +186,7 @@ impl LogSource for DEngineStore {
         Ok(vec![GroupId::Unnamed])
     }
 
-    /// The term is the higher one of the saved term and the newest term in the log. A vote of an
+    /// Reports the saved term or the newest term in the log, whichever is higher. A vote from an
     /// older term is ignored.
     fn state(&self, group: &GroupId) -> Result<LogState, StoreError> {
         only_unnamed(&self.source.path, group)?;
@@ -250,8 +248,7 @@ impl RecordScan for DEngineStore {
             let is_damaged = self.faults.iter().any(|fault| fault.code == Code::R115);
             let status = if is_damaged { RecordStatus::Damaged } else { RecordStatus::Torn };
             let place = self.source.place(self.log.end, unread_bytes);
-            let _asked_to_stop_at_the_end =
-                visit(Record { status, ..Record::new(place, "torn tail") });
+            let _nothing_left_to_stop = visit(Record { status, ..Record::new(place, "torn tail") });
         }
         Ok(())
     }
@@ -270,13 +267,14 @@ impl Store for DEngineStore {
         &self.faults
     }
 
-    /// Both levels report the same, because every entry was already read when the store was opened.
+    /// The level makes no difference, because every entry was already read when the store was
+    /// opened.
     fn check(
         &self,
         _level: Level,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Checked, StoreError> {
-        let _asked_to_stop_at_the_end = progress(self.source.size_bytes);
+        let _nothing_left_to_stop = progress(self.source.size_bytes);
         // R114 means that the last write is incomplete.
         let is_torn = self.faults.iter().any(|fault| fault.code == Code::R114);
         let torn_bytes = if is_torn { self.source.size_bytes - self.log.end } else { 0 };

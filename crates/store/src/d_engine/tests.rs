@@ -1,4 +1,4 @@
-//! Tests with stores of d-engine that are created byte by byte.
+//! Tests with d-engine stores built byte by byte.
 
 use std::fs;
 use std::ops::ControlFlow;
@@ -11,8 +11,8 @@ use raftlog_model::{Code, GroupId, IndexRange, Severity};
 use raftlog_vfs::os::OsFs;
 use raftlog_vfs::{Fs, Writers};
 
-/// An entry as stored in the log. `kind` is 1 for a no-op, 2 for a command, and 3 for a change of
-/// members.
+/// An entry as stored in the log. `kind` is 1 for a no-op, 2 for a command, and 3 for a membership
+/// change.
 fn entry(index: u64, term: u64, kind: u8, data: &[u8]) -> Vec<u8> {
     let mut payload = vec![kind << 3 | 2];
     put_varint(&mut payload, data.len() as u64);
@@ -27,21 +27,21 @@ fn entry(index: u64, term: u64, kind: u8, data: &[u8]) -> Vec<u8> {
     [&(entry.len() as u64).to_be_bytes()[..], &entry].concat()
 }
 
-/// A log with the entries from 1 to `last`. The first one is of term 1, all others of term 2.
+/// A log with entries 1 to `last`. Entry 1 has term 1, and the rest have term 2.
 fn log(last: u64) -> Vec<u8> {
     let first = entry(1, 1, 1, &[]);
     let others = (2..=last).flat_map(|index| entry(index, 2, 2, format!("set {index}").as_bytes()));
     first.into_iter().chain(others).collect()
 }
 
-/// A state file with this term, in which the node voted for member 7.
+/// A state file that records `term` and a vote for member 7 in that term.
 fn saved(term: u64) -> Vec<u8> {
     [&term.to_le_bytes()[..], &[1, 7, 0, 0, 0], &term.to_le_bytes(), &[1]].concat()
 }
 
 /// What raftlog reads from a store.
 struct Contents {
-    /// The findings above the severity `Info`.
+    /// The codes of all findings more severe than `Info`.
     codes: Vec<Code>,
     indexes: Vec<u64>,
     term: Option<u64>,
@@ -84,7 +84,7 @@ fn a_store_after_a_clean_stop_is_sound() {
 }
 
 #[test]
-fn an_old_state_gets_the_term_of_the_log_and_loses_its_vote() {
+fn a_stale_state_gets_the_term_of_the_log_and_loses_its_vote() {
     for saved in [Some(saved(1)), None] {
         let found = read(&log(9), saved.as_deref());
         assert_eq!(found.codes, [Code::R106]);
@@ -94,20 +94,20 @@ fn an_old_state_gets_the_term_of_the_log_and_loses_its_vote() {
 }
 
 #[test]
-fn a_torn_end_is_distinguished_from_damage_before_other_entries() {
+fn a_torn_tail_is_distinguished_from_damage_in_the_middle() {
     let whole = log(9);
     let torn = read(&whole[..whole.len() - 3], Some(&saved(2)));
     assert_eq!((torn.codes, torn.indexes), (vec![Code::R114], (1..9).collect()));
     let mut damaged = whole;
     let entry_5 = log(4).len();
-    // The last byte of the length of entry 5.
+    // The last byte of entry 5's length prefix.
     damaged[entry_5 + 7] ^= 0x40;
     let found = read(&damaged, Some(&saved(2)));
     assert_eq!((found.codes, found.indexes), (vec![Code::R115], (1..5).collect()));
 }
 
 #[test]
-fn entries_appended_after_a_torn_end_are_reported_as_missing() {
+fn entries_appended_after_a_torn_tail_are_reported_as_missing() {
     let torn = entry(10, 2, 2, &[b'x'; 60]);
     let later: Vec<u8> = (10..16).flat_map(|index| entry(index, 3, 2, b"acknowledged")).collect();
     let bytes = [&log(9)[..], &torn[..30], &later].concat();
@@ -146,7 +146,7 @@ fn bytes_that_look_like_many_entries_do_not_slow_down_the_reader() {
 }
 
 #[test]
-fn only_the_beginning_of_an_entry_and_zeros_are_an_incomplete_write() {
+fn only_an_entry_prefix_and_trailing_zeros_count_as_an_incomplete_write() {
     let codes = |tail: &[u8]| read(&[&log(3)[..], tail].concat(), Some(&saved(2))).codes;
     let last = entry(4, 2, 2, &[b'x'; 200]);
     let head_bytes = last.len() - 200;
@@ -157,13 +157,13 @@ fn only_the_beginning_of_an_entry_and_zeros_are_an_incomplete_write() {
     for len in 0..head_bytes {
         assert_eq!(codes(&[&last[..len], &[0; 300]].concat()), [Code::R114], "zeros from {len}");
     }
-    // The index and the term may have any value.
+    // Skip the index (byte 9) and the term (byte 11), which may have any value.
     for at in (0..head_bytes).filter(|at| ![9, 11].contains(at)) {
         let mut flipped = last.clone();
         flipped[at] ^= 1;
         assert_eq!(codes(&flipped), [Code::R115], "flipped at {at}");
     }
-    // No length begins with these bytes.
+    // No valid length begins with these bytes.
     for tail in [&[0xaa][..], &[0xaa; 7], &[0, 0, 0, 1], &[0xaa, 0, 0, 0, 0, 0, 0, 0, 0]] {
         assert_eq!(codes(tail), [Code::R115], "{tail:?}");
     }

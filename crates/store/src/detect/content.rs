@@ -17,7 +17,7 @@ const GZIP: [u8; 3] = [0x1f, 0x8b, 8];
 pub(crate) enum Content {
     /// A complete store, and how it was recognised.
     Store(Format, String),
-    /// A file that belongs to a store in a directory, and how it was recognised.
+    /// One file of a directory-based store, and how it was recognised.
     Part(Format, String),
     /// A store that cannot be read, and the reason.
     Unreadable(Format, String),
@@ -48,7 +48,7 @@ impl Content {
 /// Reads the beginning of a file to recognise its content.
 ///
 /// # Errors
-/// Only when it cannot be opened or read.
+/// Only when the file cannot be opened or read.
 pub(crate) fn content(fs: &dyn Fs, path: &Path) -> Result<Content, StoreError> {
     let file = fs.open(path, OpenMode::Read).map_err(io_error("open", path))?;
     let size = file.size().map_err(io_error("access", path))?;
@@ -82,7 +82,7 @@ pub(crate) fn content(fs: &dyn Fs, path: &Path) -> Result<Content, StoreError> {
     Ok(Content::Other(describe_unknown(head)))
 }
 
-/// At most `max` bytes of the file at `path`, from `offset` on; `None` if there is no such file.
+/// Reads up to `max` bytes at `offset` from the file at `path`; `None` if there is no such file.
 ///
 /// # Errors
 /// When it cannot be read.
@@ -128,7 +128,7 @@ pub(crate) fn has_bytes_at(
     Ok(bytes_at(fs, path, offset, bytes.len())?.is_some_and(|found| found == bytes))
 }
 
-/// Describes a file of no known format by its first bytes.
+/// Describes a file of unknown format by its first bytes.
 fn describe_unknown(head: &[u8]) -> String {
     if head.iter().all(|byte| *byte == 0) {
         return format!("zeros (the first {} bytes)", head.len());

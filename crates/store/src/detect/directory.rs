@@ -1,5 +1,4 @@
-//! Recognises the log in a directory: the directory is a store itself, or a store is in one of its
-//! subdirectories.
+//! Finds the log in a directory. The store may be the directory itself or anything below it.
 
 use std::mem;
 use std::path::{Path, PathBuf};
@@ -42,7 +41,7 @@ pub(super) fn detect_directory(
         return describe(fs, path, store, faults, options);
     }
     let mut contents = DirectoryContents::below(fs, path)?;
-    // A running server may just be creating its log.
+    // A running server may be in the middle of creating its log.
     let missing_at = place_without_log(&contents).filter(|_| !options.live);
     let mut candidates = mem::take(&mut contents.candidates);
     if let Some(requested) = options.format {
@@ -53,16 +52,16 @@ pub(super) fn detect_directory(
         }
         candidates = matching;
     }
-    // An Alpha of Dgraph keeps its data in a Badger database, beside its log.
+    // A Dgraph Alpha keeps its data in a Badger database next to its log.
     let mut databases = candidates.iter().filter(|one| one.format == Format::Badger);
-    let lost_log_of_alpha = databases.find_map(|data| dgraph::lost_log(fs, &data.path));
+    let lost_alpha_log = databases.find_map(|data| dgraph::lost_log(fs, &data.path));
     let (mut candidates, mut unsupported): (Vec<_>, Vec<_>) =
         candidates.into_iter().partition(|one| reads(one.format));
     if candidates.is_empty() {
-        if let Some(log) = lost_log_of_alpha {
+        if let Some(log) = lost_alpha_log {
             return Err(missing_log_fault(shared, &log).into());
         }
-        // If raftlog can read none of the logs, it at least names the first of them.
+        // None of the logs is in a supported format, so at least identify the first one.
         unsupported.truncate(1);
         candidates = unsupported;
     }
@@ -74,7 +73,7 @@ pub(super) fn detect_directory(
     log.evidence.extend(describe_unrelated(&unrelated));
     // With --wal, an Alpha keeps its log elsewhere, so any other Dgraph log may belong to it.
     let has_other = other_logs.iter().any(|one| one.format == Format::Dgraph);
-    let lost_log_of_alpha = lost_log_of_alpha.filter(|_| !options.alone && !has_other);
+    let lost_alpha_log = lost_alpha_log.filter(|_| !options.alone && !has_other);
     let (mut faults, mut server_place, mut move_back) = (Vec::new(), None, None);
     if !options.alone {
         let renamed = || place_before_rename(&log.path).filter(|place| place.starts_with(path));
@@ -91,9 +90,9 @@ pub(super) fn detect_directory(
     }
     let mut description = describe(fs, path, log, faults, options)?;
     (description.server_place, description.move_back) = (server_place, move_back);
-    // The log of a Zero does not show whether an Alpha beside it still has its own log.
+    // Even if the Zero's log is intact, an Alpha in the same directory may have lost its log.
     if description.product() == Some(Product::DgraphZero) {
-        let fault = lost_log_of_alpha.map(|log| missing_log_fault(shared, &log));
+        let fault = lost_alpha_log.map(|log| missing_log_fault(shared, &log));
         description.faults.extend(fault.map(|fault| fault.as_severity(Severity::Warning)));
     }
     Ok(description)
@@ -103,7 +102,7 @@ pub(super) fn detect_directory(
 fn place_without_log(contents: &DirectoryContents) -> Option<PathBuf> {
     let has_log = |place: &PathBuf| {
         contents.candidates.iter().filter(|one| one.has_usual_name()).any(|one| {
-            // A path below the directory of an existing log belongs to a copy.
+            // Any path below an existing log's parent directory belongs to a copy.
             let is_in_copy = one.data_dir().is_some() && place.starts_with(parent_of(&one.path));
             is_in_copy || one.path.parent() == place.parent()
         })
@@ -111,7 +110,7 @@ fn place_without_log(contents: &DirectoryContents) -> Option<PathBuf> {
     contents.places.iter().find(|place| !has_log(place)).cloned()
 }
 
-/// The log that was chosen in a directory, and what else is there.
+/// The log chosen from a directory, and the candidates that were rejected.
 struct Chosen {
     /// The log; `None` if the directory has none.
     log: Option<Candidate>,
@@ -129,7 +128,7 @@ fn choose_log(
     contents: &mut DirectoryContents,
     options: &OpenOptions,
 ) -> Result<Chosen, StoreError> {
-    // Logs that lie where a server looks for its log.
+    // Logs at the path where a server expects them.
     let is_in_place = |one: &&Candidate| one.has_usual_name() && one.data_dir().is_some();
     let in_place: Vec<Candidate> = candidates.iter().filter(is_in_place).cloned().collect();
     // Without such a log, an unreadable file or directory may be the log.
@@ -156,8 +155,8 @@ fn choose_log(
     Ok(Chosen { log: logs.pop(), other_logs, unrelated })
 }
 
-/// The position of the log of which all others are copies, judging by their names. `LOG.fastlog`
-/// beside `LOG` counts as a copy: it is the result of a conversion, or the old log.
+/// The position of the original log, if the names suggest that all other candidates are copies of
+/// it. `LOG.fastlog` next to `LOG` counts as a copy: it is either conversion output or the old log.
 fn position_of_original(candidates: &[Candidate]) -> Option<usize> {
     let is_copy = |original: &Path, other: &Path| {
         is_copy_beside(original, other, &['.']) || is_in_copied_folder(original, other)
@@ -184,8 +183,8 @@ fn ambiguous_error(
     // Two logs of the same format belong to two servers.
     let formats_differ =
         candidates.iter().any(|one| Some(one.format) != first.map(|first| first.format));
-    let are_of_one_node = are_in_place && formats_differ;
-    let pattern = match are_of_one_node {
+    let is_same_node = are_in_place && formats_differ;
+    let pattern = match is_same_node {
         true => Ok(None),
         false => common_pattern(fs, candidates, (other_files, schema)),
     };
@@ -194,7 +193,7 @@ fn ambiguous_error(
         Err(error) => return error,
     };
     let what = match &by {
-        _ if are_of_one_node => "this data directory holds two logs; name the one you want",
+        _ if is_same_node => "this data directory holds two logs; name the one you want",
         Choice::Files(_) => {
             "there is more than one Raft log here; name the one you want, or use \
              --redb-file-pattern if each file is a group"
@@ -205,7 +204,7 @@ fn ambiguous_error(
     };
     let line = |candidate: &Candidate| {
         let place = candidate.path.display();
-        match are_of_one_node {
+        match is_same_node {
             true => format!("{place} ({}): {}", candidate.format, who_opens(fs, candidate)),
             false => format!("{place} ({})", candidate.format),
         }
@@ -232,7 +231,7 @@ fn no_log_error(
         file.size_bytes == 0 && is_named_like_log(&file.path) && is_in_place
     };
     let empty_log = contents.other_files.iter().find(is_empty_log).map(|file| file.path.clone());
-    // If the log of etcd is missing, a list of the other files is more useful than the usual fault.
+    // If etcd's log is missing, a list of the other files is more useful than the usual fault.
     let is_listed_instead = |place: &PathBuf| {
         place.ends_with("member/wal")
             && compressed_log_fault(fs, place).is_none()
@@ -248,7 +247,7 @@ fn no_log_error(
     not_found(path, "no Raft log in this directory", seen)
 }
 
-/// The error for segments of etcd's WAL that were renamed, with the names that they need.
+/// The error for renamed etcd WAL segments. It lists the name that each segment should have.
 fn renamed_segments_error(fs: &dyn Fs, path: &Path, segments: &[PathBuf]) -> StoreError {
     let names = match needed_names(fs, segments) {
         Ok(Some(names)) => names,
@@ -273,8 +272,8 @@ fn renamed_segments_error(fs: &dyn Fs, path: &Path, segments: &[PathBuf]) -> Sto
     not_found(path, RENAMED, lines)
 }
 
-/// The faults for everything in a directory beside its `log`. `place_fault` reports that the log is
-/// not where its server looks for it.
+/// The faults for everything in the directory other than `log` itself. `place_fault` reports that
+/// the log is not where its server looks for it.
 fn faults_beside(
     log: &Candidate,
     place_fault: Option<Fault>,

@@ -1,5 +1,5 @@
-//! Determines from paths and file names which server a data directory belongs to, for etcd, TiKV
-//! and servers that use hashicorp/raft.
+//! Uses paths and file names to determine which server owns a data directory. Covers etcd, TiKV and
+//! servers built on hashicorp/raft.
 
 use std::path::{Path, PathBuf};
 
@@ -10,7 +10,7 @@ use raftlog_vfs::Fs;
 /// Maximum size of a node id.
 const NODE_ID_BYTES_MAX: usize = 128;
 
-/// The data directory to which a store of hashicorp/raft or etcd belongs, derived from its path:
+/// Derives the data directory (`ROOT`) from the path of a hashicorp/raft or etcd store:
 /// `ROOT/raft/raft.db`, `ROOT/raft/wal`, `ROOT/server/raft/...`, `ROOT/member/wal`.
 pub(crate) fn usual_data_dir(store: &Path) -> Option<PathBuf> {
     if !store.ends_with("raft.db") && !store.ends_with("wal") {
@@ -40,8 +40,8 @@ pub(crate) fn usual_layout(
         Some(Layout { product, node: node_id(fs, &node_dir.join("node-id")) })
     };
     let raft = store.parent()?;
-    // The path decides, regardless of the format: a log that was converted by mistake may lie where
-    // etcd or TiKV looks for its own.
+    // The path decides, regardless of the format: a log that was converted by mistake may be at the
+    // path that etcd or TiKV uses.
     if store.ends_with("member/wal") {
         return Some(Layout { product: Product::Etcd, node: None });
     }
@@ -50,7 +50,7 @@ pub(crate) fn usual_layout(
     }
     let unknown_server = Layout { product: Product::Hashicorp, node: None };
     if usual_data_dir(store).as_deref() != Some(root) {
-        // Not the data directory of a known server, but perhaps where another program on
+        // Not the data directory of a known server, but perhaps where another program built on
         // hashicorp/raft keeps its log and its snapshots.
         return (has_usual_name && exists(raft.join("snapshots"))).then_some(unknown_server);
     }

@@ -23,7 +23,7 @@ fn no_log_fault(log: &Path, found: String) -> Fault {
     Fault::new(Code::R119, kind).at(Place { file: Arc::from(log), offset_bytes: 0, len_bytes: 0 })
 }
 
-/// The fault for an empty or missing log. It also says which other files must be kept.
+/// The fault for an empty or missing log. Its message also lists the other files to keep.
 pub(super) fn missing_log_fault(fs: &Arc<dyn Fs>, log: &Path) -> Fault {
     if let Some(fault) = compressed_log_fault(fs.as_ref(), log) {
         return fault;
@@ -37,7 +37,7 @@ pub(super) fn missing_log_fault(fs: &Arc<dyn Fs>, log: &Path) -> Fault {
     if log.ends_with(dgraph::LOG_OF_ALPHA) {
         return dgraph::missing_log(log);
     }
-    // A server without a `raft.db` may have a directory `wal` instead.
+    // A server without a `raft.db` may have a `wal` directory instead.
     let wal = log.with_file_name("wal");
     let has_only_wal = fs.metadata(log).is_err() && fs.metadata(&wal).is_ok();
     let log = if has_only_wal { wal.as_path() } else { log };
@@ -45,13 +45,13 @@ pub(super) fn missing_log_fault(fs: &Arc<dyn Fs>, log: &Path) -> Fault {
         "{}. Do not start the server: it would begin an empty log and forget its vote. Delete \
          nothing: {}`raftlog backup` packs the directory as it is. {}",
         reason_for_missing_log(fs.as_ref(), log),
-        state_beside(fs, log),
+        surviving_state(fs, log),
         rejoin(None, &[])
     );
     no_log_fault(log, found)
 }
 
-/// Describes what is at the path `log` instead of a log.
+/// Describes what is at the path `log`, where a log was expected.
 fn reason_for_missing_log(fs: &dyn Fs, log: &Path) -> String {
     let folder = parent_of(log);
     let is_broken = |path: &Path| fs.symlink_metadata(path).is_ok() && fs.metadata(path).is_err();
@@ -79,9 +79,9 @@ fn reason_for_missing_log(fs: &dyn Fs, log: &Path) -> String {
     reason.to_owned()
 }
 
-/// Describes the server data that still exists beside a missing log, as the start of a sentence.
-/// Empty if raftlog finds none.
-fn state_beside(fs: &Arc<dyn Fs>, log: &Path) -> String {
+/// Describes the server data that survives next to a missing log, as a clause that ends in "and".
+/// Returns an empty string if raftlog finds no such data.
+fn surviving_state(fs: &Arc<dyn Fs>, log: &Path) -> String {
     let driver = Format::BoltDb.driver();
     let place = path_with_data_dir(fs.as_ref(), driver, log);
     let data_dir = driver.data_dir(&place);
@@ -118,9 +118,9 @@ static COMPRESSIONS: [Compression; 4] = [
     Compression { ending: "zst", unpack: "unzstd --rm", magic: b"\x28\xb5\x2f\xfd" },
 ];
 
-/// The fault for each file in the log directory `store` that somebody or logrotate compressed, and
-/// that the log needs. A log consists of numbered files. A compressed file with a lower number than
-/// all others is an old copy, which the log does not need.
+/// Returns a fault for each required file in the log directory `store` that was compressed, by hand
+/// or by logrotate. Log files are numbered. A compressed file numbered below all the uncompressed
+/// ones is an old copy, and is not required.
 pub(super) fn compressed_part_faults(fs: &dyn Fs, store: &Path) -> Vec<Fault> {
     const NAMES_MAX: usize = 10_000;
     const LOG_EXTENSIONS: [&str; 5] = ["wal", "seg", "raftlog", "rewrite", "log"];
@@ -152,8 +152,8 @@ pub(super) fn compressed_part_faults(fs: &dyn Fs, store: &Path) -> Vec<Fault> {
     names.iter().filter_map(fault).collect()
 }
 
-/// The fault for a deleted log that its server still has open. It can be copied until the server
-/// exits.
+/// The fault for a deleted log that its server still has open. The log can still be copied until
+/// the server exits.
 fn deleted_log_fault(fs: &dyn Fs, log: &Path) -> Option<Fault> {
     let (holder, open) = fs.deleted_file(log)?;
     let (pid, name) = (holder.pid?, holder.name.unwrap_or_else(|| "a process".to_owned()));
@@ -189,8 +189,8 @@ pub(super) fn compressed_log_fault(fs: &dyn Fs, log: &Path) -> Option<Fault> {
     Some(no_log_fault(log, found))
 }
 
-/// The command that unpacks the file `log`, if it is compressed but lacks the extension. If it is
-/// not compressed, it is the log, and compressed files beside it are copies.
+/// The command that unpacks `log`, if that file is compressed but lacks the matching extension. An
+/// uncompressed `log` is the real log, and any compressed files next to it are only copies.
 fn unpack_in_place(fs: &dyn Fs, log: &Path) -> Option<String> {
     let is_compressed =
         |one: &&Compression| matches!(has_bytes_at(fs, log, 0, one.magic), Ok(true));
@@ -201,7 +201,7 @@ fn unpack_in_place(fs: &dyn Fs, log: &Path) -> Option<String> {
     is_free.then(|| format!("mv {from} {to} && {unpack} {to}"))
 }
 
-/// The command that unpacks the compressed files of a log that is missing at `log`.
+/// The command that unpacks a log's compressed files, when there is no regular file at `log`.
 fn unpack_beside(fs: &dyn Fs, log: &Path) -> Option<String> {
     let is_log = |path: &Path| {
         let name = path.with_extension("");
@@ -217,7 +217,7 @@ fn unpack_beside(fs: &dyn Fs, log: &Path) -> Option<String> {
             names.filter(is_compressed).map(|path| quoted_path(&path)).collect();
         (!packed.is_empty()).then(|| format!("{} {}", compression.unpack, packed.join(" ")))
     };
-    // d-engine has its log in `logs`.
+    // d-engine keeps its log in `logs`.
     let dirs =
         [parent_of(log).to_owned(), log.to_owned(), log.with_file_name("wal"), log.join("logs")];
     dirs.iter().find_map(|dir| COMPRESSIONS.iter().find_map(|one| command(one, dir)))
@@ -231,8 +231,8 @@ pub(super) fn place_before_rename(log: &Path) -> Option<PathBuf> {
 }
 
 /// The fault for a log that is in the data directory, but not at `place`, where its server looks
-/// for it. Also returns the command that moves the log back, unless something at `place` shows that
-/// the found log is only a copy.
+/// for it. Also returns the command that moves the log back, unless the files at `place` show that
+/// `log` is only a copy.
 pub(super) fn misplaced_log_fault(
     shared: &Arc<dyn Fs>,
     log: &Candidate,
@@ -261,7 +261,7 @@ pub(super) fn misplaced_log_fault(
     Some((leftover_fault(&place, 0, &explanation).as_severity(Severity::Error), command))
 }
 
-/// The command that moves `log` to `place`; `None` if something there shows that `log` is only a
+/// The command that moves `log` to `place`; `None` if the files there show that `log` is only a
 /// copy.
 fn move_back_command(fs: &dyn Fs, log: &Path, place: &Path) -> Option<String> {
     let is_gone = |path: &Path| fs.symlink_metadata(path).is_err();
@@ -291,14 +291,14 @@ fn move_back_command(fs: &dyn Fs, log: &Path, place: &Path) -> Option<String> {
     Some(move_log)
 }
 
-/// The command that replaces the directory `to` by `from`, the only thing in it.
+/// The command that replaces the directory `to` with its only child, `from`.
 fn move_up_command(fs: &dyn Fs, from: &Path, to: &Path) -> String {
     let [from, to, new] = [from, to, unused_name(fs, to, ".new").as_path()].map(quoted_path);
     format!("mv {from} {new} && rmdir {to} && mv {new} {to}")
 }
 
-/// The fault for a log in a folder that somebody copied into itself, such as `data/raft/raft`. If
-/// `path` is not the data directory, but the directory above it, nothing is wrong.
+/// The fault for a log in a folder that somebody copied into itself, such as `data/raft/raft`. This
+/// is harmless if `path` is really the parent of the data directory.
 pub(super) fn nested_folder_fault(fs: &dyn Fs, path: &Path, log: &Candidate) -> Option<Fault> {
     let mut below = log.path.strip_prefix(path).ok()?.components();
     let name = below.next().filter(|name| below.next() == Some(*name))?;
@@ -318,8 +318,8 @@ pub(super) fn nested_folder_fault(fs: &dyn Fs, path: &Path, log: &Candidate) -> 
     Some(leftover_fault(&folder, 0, &explanation))
 }
 
-/// The fault for an empty `raft.db` beside a raft-wal. Servers would open it instead of the
-/// raft-wal.
+/// The fault for an empty `raft.db` next to a raft-wal log. A server would open the empty file
+/// instead of the log.
 pub(super) fn empty_raft_db_fault(log: &Candidate, other_files: &[OtherFile]) -> Option<Fault> {
     let is_empty_log = |one: &&OtherFile| {
         one.size_bytes == 0

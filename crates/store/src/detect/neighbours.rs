@@ -1,4 +1,4 @@
-//! Finds what else lies beside a store: files that no server uses, and logs that a server may open
+//! Reports the neighbours of a store: files that no server uses, and logs that a server may open
 //! instead of the store.
 
 use std::path::{Path, PathBuf};
@@ -13,15 +13,15 @@ use crate::{RedbSchema, StoreError, StoreFile, io_error};
 use raftlog_model::{Code, Fault, FaultKind, Place, Severity};
 use raftlog_vfs::{FileKind, Fs, parent_of};
 
-/// The fault (R117) for a file or directory that does not belong to the store beside it.
+/// The fault (R117) for a file or directory that is next to a store but not part of it.
 pub(super) fn leftover_fault(path: &Path, len_bytes: u64, explanation: &str) -> Fault {
     let found = format!("{}: {explanation}", path.display());
     let place = Place { file: Arc::from(path), offset_bytes: 0, len_bytes };
     Fault::new(Code::R117, FaultKind::Note { found }).at(place)
 }
 
-/// The fault for a broken link beside a store. If the link has the name of a group's file, the file
-/// may be on a disk that is not mounted.
+/// The fault for a broken link next to a store. If the link is named like a group's file, that file
+/// may be on an unmounted disk.
 pub(super) fn link_fault(
     store: &Candidate,
     (link, explanation): (&Path, &str),
@@ -54,8 +54,8 @@ pub(super) fn run_leftover_fault(path: &Path, size_bytes: u64) -> Fault {
     leftover_fault(path, size_bytes, explanation)
 }
 
-/// The faults for files that interrupted runs left when they wrote this store. Such a file has the
-/// name of the store and a suffix.
+/// The faults for files left behind by runs that were interrupted while writing this store. Such
+/// files are named after the store, plus a suffix.
 pub(super) fn run_leftover_faults(fs: &dyn Fs, store: &Path) -> Result<Vec<Fault>, StoreError> {
     let Some(name) = store.file_name().map(|name| name.to_string_lossy()) else {
         return Ok(Vec::new());
@@ -73,8 +73,8 @@ pub(super) fn run_leftover_faults(fs: &dyn Fs, store: &Path) -> Result<Vec<Fault
     Ok(faults)
 }
 
-/// The faults for other logs beside a store that the operator named by its path. If a server may
-/// open such a log, its path comes with the fault.
+/// The faults for other logs next to a store that the operator named directly. Each fault is paired
+/// with the log's path if a server may open that log.
 pub(super) fn other_logs_beside(
     fs: &dyn Fs,
     driver: &dyn Driver,
@@ -110,8 +110,8 @@ pub(super) fn other_logs_beside(
     Ok(found_beside)
 }
 
-/// A phrase that describes when a server opens this log, given that a log in another format is
-/// beside it.
+/// A phrase that describes when a server opens this log, given that a log in another format exists
+/// next to it.
 pub(super) fn who_opens(fs: &dyn Fs, log: &Candidate) -> &'static str {
     let driver = log.format.driver();
     let place = path_with_data_dir(fs, driver, &log.path);
@@ -134,7 +134,7 @@ pub(super) fn who_opens(fs: &dyn Fs, log: &Candidate) -> &'static str {
     }
 }
 
-/// Lists, in one line, the files in the directory of a store that do not belong to it.
+/// Lists, in one line, the files in a store's directory that are not part of the store.
 pub(super) fn describe_unrelated(unrelated: &[(Candidate, &str)]) -> Option<String> {
     const SHOWN: usize = 4;
     let name = |(file, description): &(Candidate, &str)| {
@@ -151,7 +151,6 @@ pub(super) fn describe_unrelated(unrelated: &[(Candidate, &str)]) -> Option<Stri
     Some(format!("{count}: {}", names.join(", ")))
 }
 
-/// Size of all these files.
 pub(super) fn total_bytes(files: &[StoreFile]) -> u64 {
     files.iter().map(|file| file.size_bytes).sum()
 }

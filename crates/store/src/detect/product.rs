@@ -1,4 +1,4 @@
-//! Recognises the program that wrote a log by the commands in the log.
+//! Uses the commands in a log to identify the program that wrote it.
 
 use std::path::Path;
 
@@ -12,10 +12,10 @@ use raftlog_vfs::Fs;
 const COMMANDS_MAX: usize = 64;
 /// Maximum number of entries that are searched for commands.
 const ENTRIES_MAX: usize = 1024;
-/// The highest type that a command of Dkron can have. The type is its first byte.
+/// The highest Dkron command type. The type is the first byte of a command.
 const DKRON_COMMAND_MAX: u8 = 4;
-/// Numbers of the operations that OpenBao has and Vault does not: to verify a list, and to begin
-/// and commit a transaction.
+/// Operation codes that OpenBao has and Vault lacks: verify list, begin transaction and commit
+/// transaction.
 const OPENBAO_OPERATIONS: [u64; 3] = [32, 64, 128];
 
 /// Identifies the product that uses an opened store. `by_name` is the product that the path
@@ -30,7 +30,7 @@ pub(crate) fn product_by_content(
     let group = &GroupId::Unnamed;
     match by_name {
         Product::Hashicorp
-            if has_shape_of_dkron(fs, store) && has_only(source, group, is_dkron_command) =>
+            if has_dkron_layout(fs, store) && has_only(source, group, is_dkron_command) =>
         {
             Product::Dkron
         }
@@ -39,7 +39,7 @@ pub(crate) fn product_by_content(
     }
 }
 
-/// The product according to the commands alone. This only works for Vault and OpenBao, whose
+/// Identifies the product from the commands alone. This only works for Vault and OpenBao, whose
 /// commands differ from all others.
 pub fn product_of_commands(source: &dyn LogSource, group: &GroupId) -> Option<Product> {
     has_only(source, group, is_vault_command).then(|| {
@@ -50,9 +50,9 @@ pub fn product_of_commands(source: &dyn LogSource, group: &GroupId) -> Option<Pr
     })
 }
 
-/// As [`product_of_commands`], but also recognises Nomad and Consul by a field that their commands
-/// have. One such command is enough: the secret tokens in it have to be hidden even if the other
-/// entries are damaged.
+/// Like [`product_of_commands`], but also recognises Nomad and Consul by a characteristic field in
+/// their commands. One match is enough, because the secret tokens in that command must be hidden
+/// even if the other entries are damaged.
 pub fn product_of_requests(source: &dyn LogSource, group: &GroupId) -> Option<Product> {
     // Each name begins with the msgpack header for its length.
     let has_field =
@@ -72,8 +72,8 @@ fn is_request_with(payload: &[u8], field: &[u8]) -> bool {
         && payload.windows(field.len()).any(|bytes| bytes == field)
 }
 
-/// Whether the directory may be one of Dkron, which has `raft.db` and no `peers.info`.
-fn has_shape_of_dkron(fs: &dyn Fs, store: &Path) -> bool {
+/// Whether the directory looks like Dkron's, which has `raft.db` and no `peers.info`.
+fn has_dkron_layout(fs: &dyn Fs, store: &Path) -> bool {
     let Some(raft) = store.parent() else { return false };
     store.ends_with("raft.db") && fs.symlink_metadata(&raft.join("peers.info")).is_err()
 }
@@ -96,7 +96,7 @@ fn has_only(source: &dyn LogSource, group: &GroupId, matches: impl Fn(&[u8]) -> 
     commands.peek().is_some() && commands.all(|located| matches(located.entry.payload_bytes()))
 }
 
-/// Whether a command consists of a type of Dkron and a protobuf message.
+/// Whether a command consists of a Dkron type byte and a protobuf message.
 fn is_dkron_command(payload: &[u8]) -> bool {
     match payload.split_first() {
         Some((0..=DKRON_COMMAND_MAX, message)) => fields(message).all(|field| field.is_ok()),
@@ -104,10 +104,10 @@ fn is_dkron_command(payload: &[u8]) -> bool {
     }
 }
 
-/// Whether a command is one of Vault or OpenBao: a protobuf message with a list of operations on
-/// keys, or the single byte 16, a checkpoint of Vault's verifier.
+/// Whether this is a Vault or OpenBao command: either a protobuf message that lists key operations,
+/// or the single byte 16 (a checkpoint from Vault's verifier).
 fn is_vault_command(payload: &[u8]) -> bool {
-    // The numbers of the operations are powers of two.
+    // Operation codes are powers of two.
     let is_operation = |operation: &[u8]| {
         let is_number =
             |field| matches!(field, Ok((1, Field::Number(number))) if number.is_power_of_two());
@@ -122,8 +122,8 @@ fn is_vault_command(payload: &[u8]) -> bool {
     payload == [16] || (!payload.is_empty() && fields(payload).all(is_known))
 }
 
-/// Whether only OpenBao can have written this command. Such a command has a field or an operation
-/// that Vault does not have.
+/// Whether this command must come from OpenBao, because it has a field or an operation that Vault
+/// lacks.
 fn is_openbao_command(payload: &[u8]) -> bool {
     if !fields(payload).all(|field| field.is_ok()) {
         return false;
@@ -142,20 +142,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn commands_of_dkron_are_recognised() {
+    fn dkron_commands_are_recognised() {
         assert!(is_dkron_command(&[0, 0x0a, 3, b'a', b'b', b'c', 0x10, 0x96, 1]));
         assert!(is_dkron_command(&[4]));
         assert!(!is_dkron_command(&[]));
         assert!(!is_dkron_command(&[5, 0x0a, 1, b'a']), "an unknown type");
-        assert!(!is_dkron_command(&[0, 0x0a, 9, b'a']), "a field that is cut off");
+        assert!(!is_dkron_command(&[0, 0x0a, 9, b'a']), "a truncated field");
         assert!(!is_dkron_command(b"\x01hello"));
     }
 
     #[test]
-    fn commands_of_vault_are_recognised() {
+    fn vault_commands_are_recognised() {
         assert!(is_vault_command(&[0x0a, 5, 0x08, 2, 0x1a, 1, b'k']) && is_vault_command(&[16]));
         assert!(!is_vault_command(&[]) && !is_vault_command(&[0x0a, 3, b'a', b'b', b'c']));
-        assert!(!is_vault_command(&[0, 0x0a, 3, b'a', b'b', b'c']), "a command of Dkron");
+        assert!(!is_vault_command(&[0, 0x0a, 3, b'a', b'b', b'c']), "a Dkron command");
         assert!(!is_vault_command(b"set x 1"));
     }
 
@@ -168,14 +168,14 @@ mod tests {
     }
 
     #[test]
-    fn commands_of_openbao_and_vault_are_distinguished() {
+    fn openbao_commands_are_distinguished_from_vault_commands() {
         let put = [0x0a, 5, 0x08, 2, 0x1a, 1, b'k'];
         let begin = [0x0a, 2, 0x08, 64];
         let lowest_active = [0x10, 9];
         assert!(!is_openbao_command(&put));
         assert!(is_openbao_command(&[&put[..], &begin].concat()));
         assert!(is_openbao_command(&[&put[..], &lowest_active].concat()));
-        assert!(!is_openbao_command(&[&begin[..], &[0x0a, 9]].concat()), "cut off");
+        assert!(!is_openbao_command(&[&begin[..], &[0x0a, 9]].concat()), "truncated");
         assert!(!is_openbao_command(&[0x10]), "the checkpoint of Vault's verifier");
     }
 }

@@ -1,9 +1,9 @@
 //! Determines whether several redb files in one directory are groups of one store, copies, or
-//! unrelated. A group is one Raft log. Some programs keep each group in a file of its own, whose
-//! name contains the number of the group.
+//! unrelated. A group is one Raft log. Some programs keep each group in its own file, with the
+//! group number in the file name.
 //!
-//! `raft-{}.redb` is the pattern of the file name `raft-7.redb`. Files with the same pattern are
-//! called a family.
+//! A *family* is a set of files whose names share a pattern. For example, `raft-7.redb` has the
+//! pattern `raft-{}.redb`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ use raftlog_vfs::Fs;
 
 /// Suffixes that people use for copies.
 const COPY_SUFFIXES: [&str; 7] = ["bak", "backup", "copy", "old", "orig", "save", "tmp"];
-/// Longer forms of these suffixes, which people use in the names of folders.
+/// Longer forms of these suffixes, which people use in folder names.
 const LONGER_COPY_SUFFIXES: [&str; 5] = ["backups", "older", "oldest", "original", "saved"];
 
 /// The redb files of a directory, sorted into stores and other files.
@@ -27,7 +27,7 @@ pub(super) struct SortedFiles {
 }
 
 /// Combines the files that belong to one store, and separates files without a log. `other_files`
-/// are not recognised as redb, but may be damaged groups.
+/// were not recognised as redb files, but may be damaged group files.
 ///
 /// # Errors
 /// When a file cannot be read.
@@ -64,7 +64,7 @@ fn may_hold_log(fs: &dyn Fs, store: &Candidate, schema: &RedbSchema) -> Result<b
     Ok(false)
 }
 
-/// The files of each family, by their directory and pattern.
+/// The files of each family, keyed by directory and pattern.
 type Families = BTreeMap<(PathBuf, String), (Names, Vec<Candidate>)>;
 
 /// Combines the files of each family into one store, if they may be groups of one node.
@@ -86,11 +86,11 @@ fn sort_by_family(
             None => sorted.stores.push(candidate),
         }
     }
-    // A copy has another extension (`raft-7.bak` beside `raft-7.redb`), or an added suffix
+    // A copy has a different extension (`raft-7.bak` next to `raft-7.redb`), or an added suffix
     // (`raft-7.redb.bak`).
     let patterns: Vec<String> = families.keys().map(|(_, pattern)| pattern.clone()).collect();
     families.retain(|(_, pattern), (_, files)| {
-        let is_copy = is_pattern_of_copies(pattern, &patterns);
+        let is_copy = is_copy_pattern(pattern, &patterns);
         if is_copy {
             let copies = files.drain(..).map(|copy| (copy, "a copy of one of the log's files"));
             sorted.unrelated.extend(copies);
@@ -128,7 +128,8 @@ fn may_be_groups(
     Ok(true)
 }
 
-/// Whether a broken link has the name of a group of `store`. Then this group is missing.
+/// Whether a broken link is named like a group file of `store`, which means that the group is
+/// missing.
 pub(super) fn is_lost_group(store: &Candidate, link: &Path, schema: &RedbSchema) -> bool {
     let beside = |file: &&StoreFile| file.path.parent() == link.parent();
     let first = store.files.first().filter(|_| store.format == Format::Redb).filter(beside);
@@ -139,8 +140,7 @@ pub(super) fn is_lost_group(store: &Candidate, link: &Path, schema: &RedbSchema)
 }
 
 /// A pattern with which the operator can read the files as one store; `None` if there is none.
-/// `{}.redb`, which matches any name with this extension, is tried first, and then the pattern of
-/// each family.
+/// Tries the catch-all `{}.redb` first, then each family's pattern.
 ///
 /// # Errors
 /// When a file cannot be read.
@@ -187,9 +187,9 @@ fn single_file_store(file: &StoreFile) -> Candidate {
     }
 }
 
-/// Whether files with `pattern` are copies of files with one of `patterns`: `raft-{}.bak` is the
-/// pattern of copies if there is also `raft-{}.redb`.
-fn is_pattern_of_copies(pattern: &str, patterns: &[String]) -> bool {
+/// Whether files that match `pattern` are copies of files that match one of `patterns`. For
+/// example, `raft-{}.bak` files are copies if `raft-{}.redb` files also exist.
+fn is_copy_pattern(pattern: &str, patterns: &[String]) -> bool {
     let Some((before, ending)) = pattern.rsplit_once('.') else { return false };
     let original = |other: &String| {
         other != pattern && other.rsplit_once('.').is_some_and(|(same, _)| same == before)
@@ -198,7 +198,7 @@ fn is_pattern_of_copies(pattern: &str, patterns: &[String]) -> bool {
 }
 
 /// Whether `other` has the same path as `log`, except for one folder whose name marks a copy, such
-/// as `raft.bak/raft.db` beside `raft/raft.db`.
+/// as `raft.bak/raft.db` for `raft/raft.db`.
 pub(super) fn is_in_copied_folder(log: &Path, other: &Path) -> bool {
     let names = |path: &Path| -> Vec<String> {
         path.iter().map(|name| name.to_string_lossy().into_owned()).collect()
@@ -217,7 +217,8 @@ pub(super) fn is_in_copied_folder(log: &Path, other: &Path) -> bool {
     log.last() == other.last() && words.any(marks_copy)
 }
 
-/// Whether `other` has the name of `original`, followed by one of `separators` and a suffix.
+/// Whether `other` is the path `original` with one of `separators` and a suffix appended to the
+/// file name.
 pub(super) fn is_copy_beside(original: &Path, other: &Path, separators: &[char]) -> bool {
     let names =
         [original, other].map(|path| path.file_name().unwrap_or_default().to_string_lossy());
@@ -227,8 +228,8 @@ pub(super) fn is_copy_beside(original: &Path, other: &Path, separators: &[char])
         && ending.is_some_and(|ending| ending.starts_with(separators))
 }
 
-/// Combines the files of a family into one store. Other files with the same pattern belong to it
-/// too: they are empty or damaged groups.
+/// Combines the files of a family into one store. Any `other_files` with the same pattern are
+/// included as empty or damaged groups.
 fn family_store(
     dir: &Path,
     names: &Names,
@@ -250,7 +251,7 @@ fn family_store(
     combine(dir, files, &others, "files whose names differ in a number")
 }
 
-/// One store of `files` and `others`. `description` says why they belong together.
+/// Combines `files` and `others` into one store. `description` explains why they belong together.
 fn combine(
     dir: &Path,
     files: Vec<Candidate>,

@@ -30,7 +30,7 @@ impl TestDirectory {
         path
     }
 
-    /// Creates a copy of the redb file in the fixtures.
+    /// Copies the redb fixture to `name`.
     fn redb(&self, name: &str) -> PathBuf {
         let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fixtures/dkron/raft.redb");
         self.file(name, &std::fs::read(fixture).expect("fixture"))
@@ -75,7 +75,7 @@ fn bolt(buckets: &[&str]) -> Vec<u8> {
     let mut file = vec![0; 3072];
     file[16..80].copy_from_slice(&meta);
     file[1040..1104].copy_from_slice(&meta);
-    // The root begins with its page number, its type and the number of its elements.
+    // The root page begins with its page number, type and element count.
     let root = &mut file[2048..];
     root[0] = 2;
     root[8] = 2;
@@ -85,8 +85,8 @@ fn bolt(buckets: &[&str]) -> Vec<u8> {
     empty[24] = 2;
     let mut name_at = 16 + 16 * buckets.len();
     for (at, name) in buckets.iter().enumerate() {
-        // An element has a flag for buckets, the distance to its name, and the lengths of the name
-        // and the bucket.
+        // An element holds the bucket flag, the relative offset of its name, the name length and
+        // the bucket length.
         let element = 16 + 16 * at;
         root[element] = 1;
         root[element + 4..][..4].copy_from_slice(&((name_at - element) as u32).to_le_bytes());
@@ -99,7 +99,7 @@ fn bolt(buckets: &[&str]) -> Vec<u8> {
     file
 }
 
-/// A file of raft-fastlog with the current term and one entry.
+/// A raft-fastlog file with the current term and one entry.
 fn raft_fastlog() -> Vec<u8> {
     let mut file = vec![b'('];
     for part in [&b"CurrentTerm"[..], &7u64.to_le_bytes()] {
@@ -118,13 +118,13 @@ fn raft_fastlog() -> Vec<u8> {
     file
 }
 
-/// The header of a segment of raft-wal.
+/// A raft-wal segment header.
 const RAFT_WAL_HEADER: [u8; 32] = [
     0x0d, 0x6b, 0xeb, 0x58, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0,
     0, 0, 0, 0,
 ];
-/// The first record of a segment of etcd.
-const ETCD_BEGINNING: [u8; 16] = [4, 0, 0, 0, 0, 0, 0, 0x84, 8, 4, 0x10, 0, 0, 0, 0, 0];
+/// The first record of an etcd segment.
+const ETCD_FIRST_RECORD: [u8; 16] = [4, 0, 0, 0, 0, 0, 0, 0x84, 8, 4, 0x10, 0, 0, 0, 0, 0];
 
 #[test]
 fn every_format_is_recognised_by_content_under_any_name() {
@@ -145,7 +145,7 @@ fn every_format_is_recognised_by_content_under_any_name() {
     directory.file("w/00000000000000000001-0000000000000000.wal", &RAFT_WAL_HEADER);
     assert_eq!(directory.described("w").format, Format::RaftWal);
     assert_eq!(directory.described("w").files.len(), 2);
-    directory.file("e/0000000000000000-0000000000000000.wal", &ETCD_BEGINNING);
+    directory.file("e/0000000000000000-0000000000000000.wal", &ETCD_FIRST_RECORD);
     assert_eq!(directory.described("e").format, Format::EtcdWal);
     directory.file("f/anchor.fastlog", b"FLOGANCH and more");
     assert_eq!(directory.described("f").format, Format::FastLog);
@@ -245,7 +245,7 @@ fn a_data_dir_is_recognised_with_its_product_and_node() {
     directory.file("vault/vault.db", &bolt(&["config", "data"]));
     assert_eq!(directory.described("vault").layout.unwrap().product, Product::Vault);
 
-    directory.file("etcd/member/wal/0000000000000000-0000000000000000.wal", &ETCD_BEGINNING);
+    directory.file("etcd/member/wal/0000000000000000-0000000000000000.wal", &ETCD_FIRST_RECORD);
     directory.file("etcd/member/snap/db", &bolt(&["key", "meta"]));
     assert_eq!(directory.described("etcd").layout.unwrap().product, Product::Etcd);
 
@@ -292,7 +292,7 @@ fn leftovers_are_reported_and_never_chosen() {
         panic!("a store")
     };
     assert!(found.faults.is_empty());
-    // No server opens a file with this name, so the files beside it do not matter.
+    // No server opens a file with this name, so the files next to it do not matter.
     assert!(directory.described("d/raft/raft.db.boltdb").faults.is_empty());
     directory.redb("e/only.redb.partial");
     directory.reason_for_refusal("e");

@@ -8,7 +8,7 @@ use crate::detect::content::{Content, content};
 use crate::{Format, StoreError, StoreFile, fastlog, io_error, raft_engine};
 use raftlog_vfs::{FileKind, Fs, Metadata, parent_of};
 
-/// Maximum number of levels of directories that are searched.
+/// Maximum directory depth of the search.
 const DEPTH_MAX: usize = 5;
 /// Maximum number of files and directories that are checked.
 const NAMES_MAX: usize = 20_000;
@@ -25,15 +25,15 @@ const STORE_DIRECTORIES: [&str; 5] = [raft_engine::DIRECTORY, "w", "zw", "log", 
 /// The description of a broken link.
 const BROKEN_LINK: &str = "a broken link";
 
-/// A store that was found. It may be the log that the operator means.
+/// A store found by the search, which may be the log that the operator wants.
 #[derive(Clone, Debug)]
 pub(super) struct Candidate {
     pub(super) path: PathBuf,
     pub(super) format: Format,
-    /// The reasons for this format, one line each.
+    /// How the format was recognised, one reason per line.
     pub(super) evidence: Vec<String>,
     pub(super) files: Vec<StoreFile>,
-    /// Why it cannot be read, if this is already known.
+    /// Why the store cannot be read, if detection already found a reason.
     pub(super) unreadable: Option<String>,
 }
 
@@ -69,7 +69,7 @@ pub(super) struct DirectoryContents {
     pub(super) candidates: Vec<Candidate>,
     /// Empty files, and files with unknown content.
     pub(super) other_files: Vec<OtherFile>,
-    /// Leftovers of interrupted runs of raftlog or of servers, with their sizes.
+    /// Files left behind when raftlog or a server was interrupted, with their sizes.
     pub(super) leftovers: Vec<(PathBuf, u64)>,
     /// Descriptions of everything that is not a store, one line each. Printed if no store is found.
     pub(super) seen: Vec<String>,
@@ -77,9 +77,9 @@ pub(super) struct DirectoryContents {
     pub(super) broken_links: Vec<(PathBuf, &'static str)>,
     /// The first file or directory that could not be read, and the error.
     pub(super) unreadable_path: Option<(PathBuf, StoreError)>,
-    /// Renamed segments of etcd's log, from directories in which no segment kept its name.
+    /// Renamed etcd segments, from directories in which every segment was renamed.
     pub(super) renamed_segments: Vec<PathBuf>,
-    /// Where servers look for their logs, judging by the other files there. The logs may be
+    /// Paths where a server would expect its log, judging by the surrounding files. The log may be
     /// missing.
     pub(super) places: Vec<PathBuf>,
     unfollowed_links: Vec<PathBuf>,
@@ -186,7 +186,7 @@ impl DirectoryContents {
         Ok(())
     }
 
-    /// Adds a file or a link. A directory is added to `next`, to be searched later.
+    /// Records a file or link, or queues a directory in `next`.
     fn add_name(
         &mut self,
         fs: &dyn Fs,
@@ -290,11 +290,11 @@ fn expected_log_path(dir: &Path, names: &[PathBuf]) -> Option<PathBuf> {
         "raft" => ("raft.db", &["snapshots", "peers.info", "peers.json", "version", "wal"]),
         "member" => ("wal", &["snap"]),
         _ if has("last_tikv.toml") => (raft_engine::DIRECTORY, &["db"]),
-        // This is Nomad or Consul. A client of Consul has no directory `raft`.
+        // This is Nomad or Consul. A Consul client has no `raft` directory.
         name if has("node-id") && (name == "server" || has("raft")) => {
             ("raft/raft.db", &["node-id"])
         }
-        // The directory of d-engine can have any name.
+        // A d-engine data directory can have any name.
         _ => ("storage", &["state_machine"]),
     };
     signs.iter().any(|sign| has(sign)).then(|| dir.join(log))

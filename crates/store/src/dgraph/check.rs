@@ -17,7 +17,8 @@ use raftlog_vfs::{FileKind, Fs, Metadata};
 /// Maximum number of files and directories below the log directory that are checked.
 const NAMES_MAX: usize = 10_000;
 
-/// Where an Alpha looks for its log, if it has data in the database `data` and no log beside it.
+/// The expected log path, if `data` is the database of an Alpha (a Dgraph data server) and the log
+/// next to it is missing.
 pub(crate) fn lost_log(fs: &dyn Fs, data: &Path) -> Option<PathBuf> {
     let log = data.with_file_name(LOG_OF_ALPHA);
     (data.ends_with("p") && fs.metadata(&log).is_err()).then_some(log)
@@ -100,8 +101,8 @@ impl DgraphStore {
         faults
     }
 
-    /// The fault for the last entries if their term is newer than that of the HardState. Dgraph
-    /// writes the entries first and then the HardState, so the write was interrupted between them.
+    /// The fault for trailing entries whose term is newer than the HardState's. Dgraph writes
+    /// entries before the HardState, so it must have been interrupted between the two writes.
     pub(super) fn unfinished_write_fault(&self) -> Option<Fault> {
         let hard = self.meta.hard?;
         let is_beyond = |index: u64, term: u64| index > hard.commit && term > hard.term;
@@ -116,8 +117,8 @@ impl DgraphStore {
         Some(fault.at_index(LogIndex(first.index)).at_term(Term(first.term)))
     }
 
-    /// The fault for a log that does not contain its commit index. Dgraph does not start with it. A
-    /// power cut can cause this, because Dgraph syncs its files only once a minute.
+    /// The fault for a commit index outside the log, which keeps Dgraph from starting. A power cut
+    /// can cause this, because Dgraph syncs its files only once a minute.
     pub(super) fn start_fault(&self) -> Option<Fault> {
         let hard = self.meta.hard?;
         let (first, last) = (self.snapshot_index(), self.last_index());
@@ -136,8 +137,8 @@ impl DgraphStore {
         Some(fault.at(self.meta_place(HARD_STATE_PLACE)))
     }
 
-    /// The fault for encrypted entries whose file no longer records the id of its key. Dgraph
-    /// removes this id when a new leader replaces entries of an older file.
+    /// The fault for encrypted entries whose file no longer records its key id. Dgraph erases the
+    /// id when a new leader overwrites entries in an older file.
     pub(super) fn lost_key_fault(&self, fs: &dyn Fs) -> Option<Fault> {
         let undecodable = self.count(EntryState::Undecodable);
         fs.metadata(&self.dir.join(KEY_REGISTRY)).ok().filter(|_| undecodable > 0)?;
@@ -179,13 +180,12 @@ impl DgraphStore {
     }
 }
 
-/// The message that the contents of `count` entries are encrypted.
 pub(super) fn encrypted_contents(count: u64) -> String {
     let entries = if count == 1 { "entry" } else { "entries" };
     format!("the contents of {count} {entries} are encrypted")
 }
 
-/// Reports files below `dir` that Dgraph treats as a part of its log, or that prevent it from
+/// Reports files below `dir` that Dgraph would mistake for part of its log, or that prevent it from
 /// starting.
 pub(super) fn stray_file_faults(fs: &dyn Fs, dir: &Path) -> Vec<Fault> {
     // An incomplete listing is enough for this warning.
@@ -195,7 +195,7 @@ pub(super) fn stray_file_faults(fs: &dyn Fs, dir: &Path) -> Vec<Fault> {
             return None;
         }
         let effect = match (is_numbered(&path), path.parent() == Some(dir)) {
-            // This is a file of the log.
+            // A regular log file.
             (true, true) => return None,
             (true, false) => "Dgraph takes it for a part of the log, or does not start",
             (false, _) => "Dgraph does not start beside a .wal file whose name is not a number",

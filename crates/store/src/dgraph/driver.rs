@@ -1,5 +1,5 @@
-//! How raftlog recognises and opens the Raft log of Dgraph. An Alpha is a server with data, a Zero
-//! coordinates the Alphas.
+//! Recognises and opens Dgraph's Raft log. Dgraph has two kinds of server: Alphas hold the data,
+//! and Zeros coordinate the Alphas.
 
 use std::path::{Path, PathBuf};
 
@@ -111,8 +111,8 @@ impl Driver for DgraphDriver {
         };
         let store = DgraphStore::open(fs, path, &writers)?;
         opening.description.evidence.extend(store.evidence());
-        // Dgraph's option --wal may name any directory, so the name of the directory is not enough
-        // to recognise the server.
+        // Dgraph's --wal option can point to any directory, so the directory name may not have
+        // identified the server.
         if opening.description.layout.is_none() && !opening.options.alone {
             let layout = self.layout(fs.as_ref(), opening.store_path(), opening.store_path());
             opening.description.layout = layout;

@@ -1,5 +1,5 @@
-//! Iterates over the entries of a Dgraph log. The contents are read from the files. Everything else
-//! was read when the log was opened, and is kept in memory.
+//! Iterates over the entries of a Dgraph log. Entry contents (payloads) are read from disk on
+//! demand. Everything else is loaded into memory when the log is opened.
 
 use std::slice::Iter;
 
@@ -26,7 +26,7 @@ impl HeadWalk<'_> {
         let info = self.rest.next()?;
         let fault = self.log.fault(info, (self.files, self.commit_index));
         let faults: Vec<Fault> = match fault {
-            // R122 only concerns the contents. All other fields of such an entry are known.
+            // R122 means that only the contents are undecodable, so the head is still valid.
             Some(fault) if fault.code != Code::R122 => return Some(Err(fault.into())),
             fault => fault.into_iter().collect(),
         };
@@ -63,11 +63,11 @@ impl Iterator for HeadWalk<'_> {
     }
 }
 
-/// As [`HeadWalk`], but with the contents. Encrypted and damaged contents are left out, and so are
-/// the credentials in a proposal to restore a backup.
+/// Like [`HeadWalk`], but with the contents. Omits encrypted or damaged contents, and the
+/// credentials in a backup-restore proposal.
 pub struct EntryWalk<'s> {
     heads: HeadWalk<'s>,
-    /// The read buffer of the current file, and the position of this file in the list.
+    /// The current file's position in `heads.files`, and its read buffer.
     window: Option<(u32, Window<'s>)>,
 }
 
@@ -108,7 +108,7 @@ impl Iterator for EntryWalk<'_> {
         let payload = match self.contents(&info) {
             Ok(payload) => payload,
             Err(error) => {
-                // After a disk error, the iteration ends.
+                // An I/O error ends the iteration.
                 self.heads.rest = [].iter();
                 return Some(Err(error));
             }

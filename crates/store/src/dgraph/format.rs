@@ -1,12 +1,12 @@
 //! The format of a Dgraph log: `wal.meta` and `NNNNN.wal`, unchanged since 20.11. It has no magic
-//! number, no version and no checksums. All integers are big-endian. The servers of Dgraph are
-//! Alphas, which hold the data, and Zeros, which manage the cluster.
+//! number, no version and no checksums. All integers are big-endian. Dgraph has two kinds of
+//! server: Alphas hold the data, and Zeros manage the cluster.
 //!
 //! | `wal.meta`: offset | size | field |
 //! |---|---|---|
-//! | 0 | u64 | Raft id of the node; 0 before it reached a Zero |
+//! | 0 | u64 | Raft id of the node; 0 until it has contacted a Zero |
 //! | 8 | u64 | group: 0 for a Zero, 1 and above for Alphas |
-//! | 16 | u64 | checkpoint: how far an Alpha applied the log |
+//! | 16 | u64 | checkpoint: the last index that an Alpha has applied |
 //! | 512 | u32 + bytes | HardState: 1 term, 2 vote, 3 commit |
 //! | 1024 | u64, u64 | index and term of the snapshot; index 0 for none |
 //! | 1040 | u32 + bytes | Snapshot: 1 data, 2 {1 ConfState, 2 index, 3 term} |
@@ -17,10 +17,11 @@
 //! | 1048560 | u64 | id of the data key, 0 without encryption |
 //! | 1048576 | u32 + bytes each | contents of the entries, one after the other |
 //!
-//! A slot describes one entry. Its position is the offset of the entry's contents.
+//! A slot describes one entry. Its `position` field is the offset of the entry's length-prefixed
+//! contents.
 //!
-//! The contents of a normal entry consist of 8 bytes, with which Dgraph identifies the proposal,
-//! and a protobuf message. The no-op of a new leader has no contents.
+//! The contents of a normal entry are an 8-byte key that identifies the proposal, followed by a
+//! protobuf message. A new leader's no-op has no contents.
 
 use std::ops::Range;
 use std::path::Path;
@@ -32,54 +33,54 @@ use raftlog_model::bytes::{Field, fields};
 
 /// The file that contains ids, state and snapshot.
 pub const META_FILE: &str = "wal.meta";
-/// Suffix of files with entries.
+/// Suffix of the entry files.
 pub const SUFFIX: &str = ".wal";
 /// The file that contains the encrypted data keys.
 pub const KEY_REGISTRY: &str = "KEYREGISTRY";
 
 /// Size of a slot.
 pub const SLOT_BYTES: usize = 32;
-/// Size of the table of slots.
+/// Size of the slot table.
 pub const TABLE_BYTES: usize = 30_000 * SLOT_BYTES;
-/// Offset of the id of the data key.
+/// Offset of the data key's id.
 pub const KEY_ID_AT: u64 = 1_048_560;
-/// Offset of the contents of the first entry.
+/// Offset of the first entry's contents.
 pub const DATA_AT: u64 = 1 << 20;
 /// Size of the length prefix of contents and messages.
 pub const LENGTH_BYTES: u64 = 4;
-/// Number of bytes before the message in the contents of a normal entry.
+/// Size of the proposal key that precedes the message in a normal entry.
 pub const PROPOSAL_KEY_BYTES: u64 = 8;
 /// Size limit for contents. Dgraph does not accept larger messages from clients.
 pub const CONTENTS_BYTES_MAX: u64 = (1 << 31) - 2;
-/// Largest snapshot that is read. It contains no data, only the position up to which the data was
-/// applied.
+/// Largest snapshot that is read. A Dgraph snapshot holds no data; it only records how far the log
+/// was applied.
 const SNAPSHOT_BYTES_MAX: u64 = 64 << 20;
 
 /// Byte range of the checkpoint in `wal.meta`.
 pub const CHECKPOINT_PLACE: Range<u64> = 16..24;
 const HARD_STATE_AT: u64 = 512;
-/// Maximum length of a HardState: three numbers of up to ten bytes, each after a tag of one byte.
+/// Maximum length of a HardState: three varints of up to ten bytes, each with a one-byte tag.
 const HARD_STATE_BYTES_MAX: u64 = 33;
 /// Byte range of the HardState in `wal.meta`, including its length prefix.
 pub const HARD_STATE_PLACE: Range<u64> =
     HARD_STATE_AT..HARD_STATE_AT + LENGTH_BYTES + HARD_STATE_BYTES_MAX;
-/// Offset of the index and term of the snapshot.
+/// Offset of the snapshot's index and term.
 pub const SNAPSHOT_INDEX_AT: u64 = 1024;
 const SNAPSHOT_AT: u64 = 1040;
 
 /// The kind of a normal entry.
 pub const NORMAL: u64 = 0;
-/// The highest kind that etcd's Raft library defines. Dgraph uses this library.
+/// The highest kind defined by etcd's Raft library, which Dgraph uses.
 pub const KIND_MAX: u64 = 2;
 
-/// Whether a file with entries can have this name: a number and the suffix.
+/// Whether `path` is named like an entry file: a number followed by `.wal`.
 pub fn is_numbered(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let number = name.strip_suffix(SUFFIX).unwrap_or_default();
     !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// The number in the eight bytes at the offset `at`.
+/// Reads the big-endian u64 at offset `at`.
 fn number_at(bytes: &[u8], at: usize) -> Option<u64> {
     let word = bytes.get(at..at.checked_add(8)?)?;
     Some(u64::from_be_bytes(word.try_into().ok()?))
@@ -91,9 +92,9 @@ pub struct Slot {
     pub term: u64,
     /// Index of the entry; 0 in an empty slot.
     pub index: u64,
-    /// Offset of the length field before the contents of the entry.
+    /// Offset of the entry's length-prefixed contents.
     pub at: u64,
-    /// 0 for a normal entry, 1 and 2 for changes of members.
+    /// 0 for a normal entry, 1 and 2 for membership changes.
     pub kind: u64,
 }
 
@@ -114,7 +115,7 @@ impl Slot {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct HardNumbers {
     pub term: u64,
-    /// The member that got the vote, or 0.
+    /// The member voted for, or 0.
     pub vote: u64,
     pub commit: u64,
 }
@@ -126,7 +127,7 @@ pub struct SnapshotMessage {
     pub term: u64,
     /// The members, as a ConfState.
     pub members: Vec<u8>,
-    /// The position up to which the data was applied, as a message of Dgraph.
+    /// A Dgraph message that records how far the log was applied.
     pub data: Vec<u8>,
 }
 
@@ -147,7 +148,7 @@ pub struct Meta {
     pub group_id: u64,
     /// The last index that an Alpha has applied.
     pub checkpoint: u64,
-    /// `None` until the first state was written.
+    /// `None` until Dgraph first writes a HardState.
     pub hard: Option<HardNumbers>,
     pub snapshot: Option<SnapshotMessage>,
     pub invalid: Vec<InvalidValue>,
@@ -221,8 +222,8 @@ fn too_long(what: &'static str, at: u64, len: u64) -> InvalidValue {
     }
 }
 
-/// Reads the message whose length prefix is at the offset `at`. The inner error is the length, if
-/// it is above `max` or beyond the end of the file.
+/// Reads the message whose length prefix is at the offset `at`. If the length exceeds `max` or runs
+/// past the end of the file, it is returned as the inner error.
 fn message(window: &mut Window<'_>, at: u64, max: u64) -> Result<Result<Vec<u8>, u64>, StoreError> {
     let Some(len) = length_at(window, at)? else { return Ok(Ok(Vec::new())) };
     let bytes_after = window.source().size_bytes.saturating_sub(at + LENGTH_BYTES);
@@ -233,7 +234,7 @@ fn message(window: &mut Window<'_>, at: u64, max: u64) -> Result<Result<Vec<u8>,
     Ok(Ok(bytes.to_vec()))
 }
 
-/// Reads the length at the offset `at`; `None` after the end of the file.
+/// Reads the length prefix at offset `at`; `None` if it is past the end of the file.
 #[inline]
 pub fn length_at(window: &mut Window<'_>, at: u64) -> Result<Option<u64>, StoreError> {
     if at.saturating_add(LENGTH_BYTES) > window.source().size_bytes {
@@ -284,9 +285,9 @@ fn snapshot_message(bytes: &[u8]) -> Option<SnapshotMessage> {
 pub enum Contents {
     /// A valid message, or no contents.
     Usual,
-    /// A proposal to restore a backup. It contains the credentials for the storage of the backup.
+    /// A proposal to restore a backup. It contains the credentials for the backup storage.
     Restore,
-    /// Zeros instead of a message, as after a page that was never written to disk.
+    /// Zero bytes instead of a message, as when a page never reached the disk.
     Zeroed,
     /// Not a valid message.
     Undecodable,
@@ -294,25 +295,26 @@ pub enum Contents {
 
 /// Maximum length of a proposal to restore a backup.
 pub const RESTORE_BYTES_MAX: u64 = 16 << 10;
-/// If this many zeros are where a field should begin, the page was never written.
+/// If this many zero bytes appear where a field should begin, the page was never written.
 const ZEROS_CHECKED: usize = 64;
-/// Field of the access key in a restore message. No other proposal has a byte string in this field
-/// of a message.
+/// Field number of the access key in a restore message. No other message within a proposal uses
+/// this field for a byte string.
 const ACCESS_KEY_FIELD: u64 = 5;
 
-/// Field of a restore in a proposal of an Alpha. In proposals of a Zero, this field is a number.
+/// Field number of the restore message in an Alpha proposal. In a Zero proposal, the same field
+/// holds an integer.
 const RESTORE_FIELD: u64 = 12;
-/// An empty restore message, which replaces the original one.
+/// An empty restore message, shown in place of the original to hide its credentials.
 pub const EMPTY_RESTORE: [u8; 2] = [0x62, 0];
-/// No message of Dgraph has a field with a higher number.
+/// Upper bound for the field numbers in Dgraph's messages.
 const FIELD_MAX: u64 = 100;
-/// Fields in a proposal of an Alpha that contain messages or text, not numbers.
-const MESSAGE_FIELDS: [u64; 7] = [2, 4, 5, 6, 8, 9, RESTORE_FIELD];
-/// Fields in a proposal of a Zero that contain messages or text, not numbers.
-const MESSAGE_FIELDS_OF_ZERO: [u64; 5] = [1, 2, 3, 7, 9];
+/// Fields of an Alpha proposal that hold messages or strings rather than integers.
+const ALPHA_MESSAGE_FIELDS: [u64; 7] = [2, 4, 5, 6, 8, 9, RESTORE_FIELD];
+/// Fields of a Zero proposal that hold messages or strings rather than integers.
+const ZERO_MESSAGE_FIELDS: [u64; 5] = [1, 2, 3, 7, 9];
 
-/// Classifies the contents in `range`, which must lie inside the file, by their outermost fields.
-/// `kind` is the kind of the entry, and `is_zero_server` says whether the log belongs to a Zero.
+/// Classifies the contents in `range`, which must be within the file, by their outermost fields.
+/// `kind` is the entry kind. `is_zero_server` is true for a Zero's log.
 pub fn classify_contents(
     window: &mut Window<'_>,
     range: Range<u64>,
@@ -324,8 +326,8 @@ pub fn classify_contents(
     }
     let messages = match (is_proposal, is_zero_server) {
         (false, _) => &[][..],
-        (true, false) => &MESSAGE_FIELDS,
-        (true, true) => &MESSAGE_FIELDS_OF_ZERO,
+        (true, false) => &ALPHA_MESSAGE_FIELDS,
+        (true, true) => &ZERO_MESSAGE_FIELDS,
     };
     let mut at = range.start + if is_proposal { PROPOSAL_KEY_BYTES } else { 0 };
     let mut found = Contents::Usual;
@@ -350,8 +352,8 @@ pub fn classify_contents(
     Ok(if at == range.end && !is_damaged_restore { found } else { Contents::Undecodable })
 }
 
-/// Whether a proposal contains an access key. A proposal that contains one without the field of a
-/// restore is a damaged restore.
+/// Whether a proposal contains an access key. An access key without `RESTORE_FIELD` indicates a
+/// damaged restore proposal.
 fn has_access_key(window: &mut Window<'_>, range: &Range<u64>) -> Result<bool, StoreError> {
     let len = range.end - range.start;
     if len > RESTORE_BYTES_MAX {

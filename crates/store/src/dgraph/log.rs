@@ -1,9 +1,9 @@
-//! Reads a log as Dgraph does: the files in the order of their first index, and the entries after
-//! the snapshot.
+//! Reads a log the way Dgraph does: orders the files by first index, and keeps only the entries
+//! after the snapshot.
 //!
-//! The format has no checksums. So each entry is compared with its neighbours: its index must
-//! follow the previous one, and its contents must end where those of the next entry begin. `format`
-//! describes the slots and the contents.
+//! The format has no checksums, so each entry is compared with its neighbours: its index must
+//! follow the previous one, and its contents must end where those of the next entry begin. Each
+//! entry has a fixed-size *slot* that points to its *contents* (the payload); see `format`.
 
 use std::ops::Range;
 use std::path::Path;
@@ -19,10 +19,10 @@ use crate::{StoreError, broken, io_error, note};
 use raftlog_model::{Code, Fault, FaultKind, GroupId, LogIndex, Place, Severity, Term};
 use raftlog_vfs::{FileKind, Fs};
 
-/// How many bytes after a length of 0 are searched for remaining contents.
+/// How many bytes after a length prefix of 0 are searched for leftover contents.
 const REMAINS_BYTES: usize = 64;
 
-/// A file with entries.
+/// An entry file (`NNNNN.wal`).
 pub struct File {
     pub source: Source,
     pub is_encrypted: bool,
@@ -30,7 +30,7 @@ pub struct File {
     first_index: u64,
 }
 
-/// Opens the files with entries in `dir`, sorted by their first index.
+/// Opens the entry files in `dir`, sorted by their first index.
 pub fn open_files(fs: &Arc<dyn Fs>, dir: &Path) -> Result<Vec<File>, StoreError> {
     let mut paths = fs.list(dir).map_err(io_error("list", dir))?;
     let is_file = |path: &Path| fs.metadata(path).is_ok_and(|found| found.kind == FileKind::File);
@@ -52,41 +52,42 @@ pub fn open_files(fs: &Arc<dyn Fs>, dir: &Path) -> Result<Vec<File>, StoreError>
 /// The result of checking an entry. It also decides whether the contents are shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EntryState {
-    /// It is sound.
+    /// The entry is sound.
     Sound,
-    /// It restores a backup. Its credentials are hidden.
+    /// The entry restores a backup. Its credentials are hidden.
     Restore,
-    /// Its contents are encrypted.
+    /// The contents are encrypted.
     Encrypted,
-    /// Its length is 0, but contents follow.
+    /// The length prefix is 0, but contents follow it.
     Emptied,
-    /// Its contents do not end where those of the next entry begin.
+    /// The contents do not end where those of the next entry begin.
     Misplaced,
-    /// Its index does not follow the previous one.
+    /// The index does not follow the previous one.
     Misnumbered,
-    /// Its kind does not exist.
+    /// The kind is above [`KIND_MAX`].
     UnknownKind,
-    /// Its contents are zeros, from some page on.
+    /// The contents are zeroed from some page onwards.
     Zeroed,
-    /// Its contents are not a valid message. They may be a damaged restore, so they are hidden.
+    /// The contents are not a valid message. They are hidden, because they may be a damaged restore
+    /// proposal with credentials.
     Undecodable,
-    /// Its contents are not a valid message, and too long for a restore.
+    /// The contents are not a valid message, and are too long to be a restore proposal.
     Foreign,
 }
 
 /// An entry after the snapshot.
 #[derive(Clone, Copy, Debug)]
 pub struct EntryInfo {
-    /// Its index. If the stored index is damaged, this is the expected one.
+    /// The stored index, or the expected index if the stored one is damaged.
     pub index: u64,
     pub term: u64,
-    /// Offset of the length field before its contents.
+    /// Offset of the length-prefixed contents.
     pub at: u64,
-    /// Length of its contents.
+    /// Length of the contents.
     pub len: u32,
-    /// Position of its file in the list of files.
+    /// Position of the entry's file in the file list.
     pub file: u32,
-    /// 0 for a normal entry, 1 and 2 for changes of members.
+    /// 0 for a normal entry, 1 and 2 for membership changes.
     pub kind: u8,
     pub state: EntryState,
 }
@@ -95,13 +96,13 @@ pub struct EntryInfo {
 /// of all normal entries up to some index to 0.
 #[derive(Clone, Copy, Debug, Default)]
 struct TruncateDetector {
-    /// Number of normal entries with the length 0.
+    /// Number of emptied normal entries.
     emptied_entries: u64,
     /// Index of the last of these entries.
     last: u64,
     /// Whether a normal entry with contents was found. The tool empties no entry after it.
     is_past_emptied: bool,
-    /// Whether there is an empty entry that the tool would not have emptied.
+    /// Whether there is an emptied entry that the tool would have left alone.
     has_other_emptied: bool,
 }
 
@@ -162,10 +163,10 @@ impl Log {
         Ok(log)
     }
 
-    /// Corrects the index of an entry if it is damaged, and adds the entry. `next` is the index in
-    /// the following slot, and `place` is the slot of the entry.
+    /// Adds an entry, correcting its index if that is damaged. `next` is the index in the following
+    /// slot, and `place` is the location of the entry's own slot.
     fn add(&mut self, mut info: EntryInfo, next: Option<u64>, snapshot_index: u64, place: Place) {
-        // After a snapshot from a leader, the log goes on with the index that follows the snapshot.
+        // After a snapshot from the leader, the log continues at the snapshot index plus one.
         let follows_snapshot =
             |index: u64| snapshot_index > 0 && snapshot_index.checked_add(1) == Some(index);
         // If the next slot continues with the following index, the log really jumps here. Otherwise
@@ -212,8 +213,8 @@ impl Log {
         self.entries.get(from..to).unwrap_or_default()
     }
 
-    /// The fault of an entry, if it has one. The last entry may come from an interrupted write
-    /// (R114) if it is not committed.
+    /// The fault of an entry, if it has one. Damage to an uncommitted last entry may be reported as
+    /// an interrupted write (R114).
     pub fn fault(&self, info: &EntryInfo, (files, commit): (&[File], u64)) -> Option<Fault> {
         let rule = |code, expected: &str, message: String| broken(code, message, expected, None);
         let index = info.index;
@@ -318,7 +319,7 @@ pub fn slots(source: &Source) -> Result<(Vec<Slot>, usize), StoreError> {
     Ok((slots, unread_entries))
 }
 
-/// The fault for an empty slot after `slots` used ones, if `unread_entries` follow it.
+/// The fault for an empty slot that has `slots` used slots before it and `unread_entries` after it.
 fn empty_slot_fault(file: &File, slots: usize, unread_entries: usize) -> Fault {
     let message = format!(
         "Dgraph stops reading at an empty slot, so it ignores the entries after it: \
@@ -337,16 +338,16 @@ struct EntryChecker<'f> {
     /// End of the last entry's contents, if the file is complete.
     end: Option<u64>,
     window: Window<'f>,
-    /// Whether the log belongs to a Zero.
+    /// Whether the log belongs to a Zero (a Dgraph coordinator).
     is_zero_server: bool,
 }
 
 impl EntryChecker<'_> {
     /// Returns the entry in slot `number`, and whether the offset in the next slot looks damaged.
-    /// `is_doubtful` is that result for this slot, from the previous call.
+    /// `is_doubtful` is the same verdict for this slot, as returned by the previous call.
     ///
     /// If the contents of an entry do not end where those of the next one begin, one of the two
-    /// slots is damaged. It is the one that does not fit its other neighbour either.
+    /// slots is damaged. The damaged slot is the one that also disagrees with its other neighbour.
     fn entry(
         &mut self,
         (number, slot): (usize, &Slot),
@@ -357,8 +358,8 @@ impl EntryChecker<'_> {
         if !self.is_adjacent(slot.at, number, is_doubtful)? {
             let end = slot.at.saturating_add(LENGTH_BYTES).saturating_add(len);
             let next = number + 1;
-            // The next entry is doubtful if its contents seem to begin at the end of this one, and
-            // not at the offset in its slot.
+            // The next entry is doubtful if its contents seem to begin where this entry ends,
+            // rather than at the offset in its slot.
             is_next_doubtful = next < self.slots.len() && self.is_adjacent(end, next, true)?;
             let next_at = self.slots.get(next).map_or(0, |slot| slot.at);
             is_misplaced |= !is_next_doubtful || self.is_adjacent(next_at, next, true)?;
@@ -391,9 +392,9 @@ impl EntryChecker<'_> {
     }
 
     /// Whether the contents of slot `number` end where those of the next entry begin, assuming that
-    /// they start at the offset `at`. The last entry of the newest file has no next entry. Its
-    /// contents must end inside the file, and if `is_doubtful` is set, they must also be a valid
-    /// message.
+    /// they start at the offset `at`. The last entry of the newest file has no successor, so its
+    /// contents only have to end inside the file. If `is_doubtful` is set, they must also be a
+    /// valid message.
     fn is_adjacent(
         &mut self,
         at: u64,
@@ -421,15 +422,14 @@ impl EntryChecker<'_> {
         self.slots.get(number + 1).map(|slot| slot.at).or(self.end)
     }
 
-    /// Classifies the contents of an entry of this `kind`. Their length prefix is at the offset
-    /// `at`.
+    /// Classifies the entry contents whose length prefix is at offset `at`.
     fn contents(&mut self, at: u64, len: u64, kind: u64) -> Result<Contents, StoreError> {
         let start = at.saturating_add(LENGTH_BYTES);
         let range: Range<u64> = start..start.saturating_add(len);
         classify_contents(&mut self.window, range, (kind, self.is_zero_server))
     }
 
-    /// Whether contents remain after a length that was set to 0. The length is at the offset `at`.
+    /// Whether contents remain after the zeroed length prefix at offset `at`.
     fn has_bytes_left(&mut self, at: u64, number: usize) -> Result<bool, StoreError> {
         let start = at.saturating_add(LENGTH_BYTES);
         let end = self.expected_end(number).unwrap_or_default().min(self.file.source.size_bytes);

@@ -15,7 +15,7 @@ fn json(text: &str) -> Vec<u8> {
     text.as_bytes().to_vec()
 }
 
-/// A Blank entry (term 3, node 1, index 7) in every encoding.
+/// A Blank entry (term 3, node 1, index 7) in the given encoding.
 fn blank(encoding: Encoding, leader: Leader) -> Vec<u8> {
     match (encoding, leader) {
         (Encoding::Msgpack, Leader::TermAndNode) => b"\x92\x92\x92\x03\x01\x07\xa5Blank".to_vec(),
@@ -42,7 +42,7 @@ fn blank(encoding: Encoding, leader: Leader) -> Vec<u8> {
     }
 }
 
-/// The same entry with a command instead of Blank, and the bytes of that command.
+/// The entry from `blank` with a command as its payload, and the bytes of that command.
 fn normal(encoding: Encoding, leader: Leader) -> (Vec<u8>, Vec<u8>) {
     let blank = blank(encoding, leader);
     // The last `cut` bytes of the entry encode the variant Blank.
@@ -86,9 +86,9 @@ fn entries_are_read_in_every_encoding_and_written_back_byte_for_byte() {
             codec.encode(&entry, &mut out).expect("written");
             assert_eq!(out, [b"before", value.as_slice()].concat());
             assert_eq!(codec.proven_term(&value, LogIndex(7)), Some(Term(3)));
-            // The key of an entry must be the index inside it.
+            // The key must match the index stored in the entry.
             assert_eq!(codec.proven_term(&value, LogIndex(8)), None);
-            // Not every encoding shows that a command is truncated, so only Blank is tried.
+            // Some encodings cannot detect a truncated command, so test this with Blank only.
             if kind == EntryKind::Noop {
                 for len in 0..value.len() {
                     let found = codec.proven_term(&value[..len], LogIndex(7));
@@ -125,7 +125,7 @@ fn an_entry_that_does_not_match_its_note_is_refused() {
     let codec = ValueCodec::Openraft(Encoding::Postcard, Leader::TermAndNode);
     let value = SharedBytes::from(vec![3, 1, 7, 1, 9]);
     let mut entry = codec.decode_in(&value, 0..5, LogIndex(7)).expect("an entry").entry;
-    // The note of an entry holds the original bytes around its payload, and so its term.
+    // An entry's note holds the original bytes around its payload, which include the term.
     entry.term = Term(4);
     assert!(codec.encode(&entry, &mut Vec::new()).is_err(), "its note says another term");
     entry.extra.note = SharedBytes::default();
@@ -161,7 +161,7 @@ fn records_are_read_with_and_without_an_option_around_them() {
 }
 
 #[test]
-fn votes_are_read_in_both_forms_of_leader_ids() {
+fn votes_are_read_with_both_leader_id_forms() {
     let one = Some(Candidate::Id(1));
     let vote = |candidate| Some(Some(VoteRead { term: 3, candidate }));
     for (encoding, leader, bytes, found) in [
@@ -200,7 +200,7 @@ fn a_generated_command_has_the_bytes_that_openraft_writes() {
         let codec = ValueCodec::Openraft(encoding, Leader::TermAndNode);
         let (note, payload) = codec.encoded_command(id, "x").expect("a codec with term and node");
         let (value, command) = normal(encoding, Leader::TermAndNode);
-        // The command of `normal` is the text "x", except in bincode.
+        // `normal` uses the string "x" as its command, except in bincode.
         if encoding != Encoding::Bincode {
             assert_eq!(*payload, command[..]);
         }
@@ -216,7 +216,7 @@ fn a_generated_command_has_the_bytes_that_openraft_writes() {
 }
 
 #[test]
-fn node_ids_may_be_text_in_encodings_without_types() {
+fn node_ids_may_be_strings_in_postcard_and_bincode() {
     let codec = |encoding| ValueCodec::Openraft(encoding, Leader::TermAndName);
     let named = Some(Some(HardState {
         term: Some(Term(5)),
@@ -235,7 +235,7 @@ fn node_ids_may_be_text_in_encodings_without_types() {
 }
 
 #[test]
-fn the_fast_path_reads_entries_as_the_general_one_does() {
+fn the_fast_path_agrees_with_the_general_decoder() {
     let (normal, blank) = (b"\x81\xa6Normal", b"\xa5Blank");
     let nested = b"\x93\xc4\x02ab\x82\x01\xc0\xa1x\xcb\x01\x02\x03\x04\x05\x06\x07\x08\xd0\x80";
     let entries = [
@@ -247,12 +247,12 @@ fn the_fast_path_reads_entries_as_the_general_one_does() {
     let mut compared = 0;
     for entry in entries {
         let truncated = (0..=entry.len()).map(|len| entry[..len].to_vec());
-        let with_wrong_bit = |bit: usize| {
+        let with_flipped_bit = |bit: usize| {
             let mut other = entry.clone();
             other[bit / 8] ^= 1 << (bit % 8);
             other
         };
-        for value in truncated.chain((0..entry.len() * 8).map(with_wrong_bit)) {
+        for value in truncated.chain((0..entry.len() * 8).map(with_flipped_bit)) {
             for leader in [Leader::TermAndNode, Leader::TermAndName, Leader::Term] {
                 let Some(found) = super::read_usual(leader, &value) else { continue };
                 let any = super::read_any(Encoding::Msgpack, leader, &value);
