@@ -1,8 +1,7 @@
 //! [`FastLog`], the public interface of a running log.
 //!
-//! The mode of a log consists of its durability level, its strategy and its flush policy. It
-//! decides when an operation is acknowledged. With the strategy "memory first", an operation is
-//! acknowledged before it is written.
+//! A log's mode (its durability level, strategy and flush policy) determines when an operation is
+//! acknowledged. With the memory-first strategy, an operation is acknowledged before it is written.
 
 use std::convert::Infallible;
 use std::path::Path;
@@ -26,8 +25,8 @@ use raftlog_vfs::{Clock, Vfs};
 /// A log for many Raft groups in one directory. Share it by reference or in an `Arc`; all methods
 /// may be called at the same time, and readers do not wait for disk writes.
 ///
-/// Dropping it without [`FastLog::close`] writes all accepted batches if that is possible. The next
-/// opening then has to recover the log. Nothing that was promised is lost.
+/// Dropping the log without calling [`FastLog::close`] writes all accepted batches if possible, and
+/// leaves the log to be recovered when it is next opened. The mode's guarantees still hold.
 pub struct FastLog {
     pub(super) core: Arc<Core>,
     report: RecoveryReport,
@@ -41,8 +40,7 @@ pub struct Purged {
     /// Number of segment files that were removed.
     pub segments: u64,
     /// The group whose first entry is in the oldest segment that is still needed. Compact this
-    /// group to let the next purge remove more. `None` if only the segment that is being written is
-    /// needed.
+    /// group to let the next purge remove more. `None` if only the active segment is needed.
     pub needed_by: Option<GroupNo>,
 }
 
@@ -61,7 +59,7 @@ impl FastLog {
     }
 
     /// Opens the log in the directory `dir`, or creates it when the directory is missing or empty.
-    /// Uses the file system and the clock of this machine.
+    /// Uses the real file system and clock.
     ///
     /// # Errors
     /// As [`FastLog::open_or_create`].
@@ -72,8 +70,8 @@ impl FastLog {
     /// Opens the log in the directory `dir`, and recovers it if it was not closed.
     ///
     /// # Errors
-    /// `NotFound`; `Locked` when another process uses the log; `Fault` when synced data is damaged
-    /// or missing, and then nothing was changed; `Unsupported` for another version; `Io`.
+    /// `NotFound`; `Locked` if another process is using the log; `Fault` if synced data is damaged
+    /// or missing (the files are left unchanged); `Unsupported` for another format version; `Io`.
     pub fn open(
         vfs: Arc<dyn Vfs>,
         clock: Arc<dyn Clock>,
@@ -123,12 +121,12 @@ impl FastLog {
         &self.report
     }
 
-    /// The mode of the log, and the size at which its segments are full.
+    /// The log's mode and segment size.
     pub fn settings(&self) -> Settings {
         self.settings
     }
 
-    /// What the mode of the log promises.
+    /// The guarantees of the log's mode.
     pub fn promise(&self) -> Promise {
         self.core.promise
     }
@@ -138,7 +136,7 @@ impl FastLog {
         self.core.state().tables.names.get(id).copied()
     }
 
-    /// All groups with their numbers, ascending by name.
+    /// All groups with their numbers, sorted by name.
     pub fn groups(&self) -> Vec<(GroupId, GroupNo)> {
         let mut groups = Vec::new();
         let visited = self.core.each_group(|number, group| {
@@ -154,7 +152,7 @@ impl FastLog {
     /// does.
     ///
     /// # Errors
-    /// `Refused` when the group exists or its name is too large; else as [`FastLog::write`].
+    /// `Refused` if the group exists or its name is too long; otherwise as [`FastLog::write`].
     pub fn create_group(&self, id: &GroupId) -> Result<GroupNo, Error> {
         let (number, ticket) = self.core.create_group(id)?;
         ticket.wait()?;
@@ -164,11 +162,12 @@ impl FastLog {
     /// The number of a group. Creates the group if it does not exist.
     ///
     /// # Errors
-    /// `Refused` when the name is too large; else as [`FastLog::write`].
+    /// `Refused` if the name is too long; otherwise as [`FastLog::write`].
     pub fn group_or_create(&self, id: &GroupId) -> Result<GroupNo, Error> {
         let find_or_create = || self.group(id).map_or_else(|| self.create_group(id), Ok);
         match find_or_create() {
-            // Another thread is creating the group. It is visible once a later batch is.
+            // Another thread is creating the group. Writing an empty batch waits until the group is
+            // visible.
             Err(Error::Refused(Refusal::GroupExists { .. })) => {
                 self.write(Batch::new()).and_then(|()| find_or_create())
             }
@@ -176,35 +175,35 @@ impl FastLog {
         }
     }
 
-    /// Accepts a batch: checks it against all batches before it and fixes its position in the
-    /// order. Blocks while too much data waits for the disk. With memory first, readers see the
-    /// batch as soon as it is accepted.
+    /// Accepts a batch: checks it against all earlier batches and assigns its position in the log.
+    /// Blocks while the write queue is full. In memory-first mode, readers see the batch as soon as
+    /// it is accepted.
     ///
-    /// When a batch fails, batches that were already accepted after it fail as well. Batches that
-    /// are submitted later do not fail. So if a batch depends on an earlier one, wait for the
-    /// earlier one before you submit it.
+    /// When a batch fails, so does every batch already queued after it. Batches submitted after the
+    /// failure are unaffected. So if a batch depends on an earlier one, wait for the earlier one
+    /// first.
     ///
     /// # Errors
-    /// `Refused`, and nothing was changed; `Io` when the queue was full and flushing it failed;
+    /// `Refused` (nothing was changed); `Io` if the queue was full and flushing it failed;
     /// `Poisoned`.
     pub fn submit(&self, batch: Batch) -> Result<Ticket, Error> {
         self.core.submit(batch)
     }
 
-    /// [`FastLog::submit`], then wait for the acknowledgement that the mode promises.
+    /// Calls [`FastLog::submit`], then waits for the acknowledgement that the mode promises.
     ///
     /// # Errors
-    /// As `submit`; `Io` when writing failed and the batch is not in the log; `Poisoned` when a
-    /// sync failed, and then it is unknown whether the batch is there after the next opening.
+    /// As `submit`; `Io` if the write failed (the batch is not in the log); `Poisoned` if a sync
+    /// failed (the batch may or may not be in the log when it is reopened).
     pub fn write(&self, batch: Batch) -> Result<(), Error> {
         self.core.write(batch)
     }
 
-    /// Writes and syncs everything that was accepted so far, whatever the durability level is.
+    /// Writes and syncs everything accepted so far, regardless of the durability level.
     ///
     /// # Errors
-    /// `Io`, `Poisoned`. `Io` may also be the error of an earlier batch whose [`Ticket`] was
-    /// dropped without reporting it. A ticket that still exists reports its error itself.
+    /// `Io`, `Poisoned`. `Io` may also come from an earlier batch whose [`Ticket`] was dropped
+    /// before it could report the error. A live ticket reports its own error.
     pub fn sync(&self) -> Result<Watermarks, Error> {
         self.core.sync().and(self.take_unreported())?;
         Ok(self.watermarks())
@@ -226,8 +225,8 @@ impl FastLog {
     }
 
     /// The progress of one group: the numbers of its newest accepted, written and durable
-    /// operation. They are 0 if the group had no operation since the log was opened, and after its
-    /// removal.
+    /// operation. All three are 0 if the group has been removed, or has had no operation since the
+    /// log was opened.
     pub fn group_watermarks(&self, group: GroupNo) -> Watermarks {
         self.core.state().group_marks(group)
     }
@@ -255,12 +254,13 @@ impl FastLog {
         self.core.watch(Watcher { op, mark, failure, callback });
     }
 
-    /// The time that deadlines refer to. It never goes back, even if the clock does.
+    /// The current time on the clock that deadlines use. It never goes backwards, even if the
+    /// underlying clock does.
     pub fn now(&self) -> Duration {
         self.core.state().clock.now()
     }
 
-    /// Everything of a group except its entries; `None` when there is no such group.
+    /// A group's state, without its entries; `None` if there is no such group.
     pub fn state(&self, group: GroupNo) -> Option<LogState> {
         let (mut state, stable) = self.core.state().tables.group(group)?.state();
         state.stable = Arc::unwrap_or_clone(stable);
@@ -271,7 +271,7 @@ impl FastLog {
     /// were written together with it; see [`raftlog_model::SharedBytes::detached`].
     ///
     /// # Errors
-    /// `Io`; `Fault` when the entry is damaged; `Gone` when it was removed meanwhile.
+    /// `Io`; `Fault` if the entry is damaged; `Gone` if it was removed during the read.
     pub fn read(&self, group: GroupNo, index: LogIndex) -> Result<Option<Entry>, Error> {
         if let Some(entry) = self.core.entry_in_memory(group, index) {
             return Ok(Some(entry));
@@ -284,7 +284,8 @@ impl FastLog {
     /// Streams the entries of `range` that are visible now, in index order. Payloads may share
     /// memory, as those of [`FastLog::read`] do.
     ///
-    /// An entry that is truncated or purged meanwhile is either still returned or yields `Gone`.
+    /// An entry that is truncated or purged during iteration may still be returned, or may yield
+    /// `Gone`.
     ///
     /// # Errors
     /// Each item can be an error, as for [`FastLog::read`].
@@ -297,9 +298,9 @@ impl FastLog {
         std::iter::from_fn(move || reader.as_mut()?.next_entry())
     }
 
-    /// Removes segments that are no longer needed. Before that, copies them into the archive, if
-    /// there is one. If it removes segments, it first writes and syncs the state of every group,
-    /// because they may hold the only record of it.
+    /// Removes segments that are no longer needed, after copying them to the archive if there is
+    /// one. Before removing any, it writes and syncs the state of every group, because the segments
+    /// may hold the only record of that state.
     ///
     /// # Errors
     /// `Io`, `Poisoned`. Segments that could not be archived are kept.
@@ -308,8 +309,8 @@ impl FastLog {
     }
 
     /// Does the work that is due in a log opened with [`Stepping::Caller`], such as flushes and
-    /// syncs. Returns when to call this again, in the time of [`FastLog::now`]. If a batch is
-    /// submitted meanwhile, work may be due earlier.
+    /// syncs. Returns the time (see [`FastLog::now`]) at which to call this again. Submitting a
+    /// batch in the meantime may make work due earlier.
     ///
     /// # Errors
     /// `Poisoned`.
@@ -320,7 +321,7 @@ impl FastLog {
     /// Makes everything durable and records that the log ends here.
     ///
     /// # Errors
-    /// As [`FastLog::sync`]. The next opening may then have to recover the log.
+    /// As [`FastLog::sync`]. After an error, the log may need recovery when it is next opened.
     pub fn close(mut self) -> Result<(), Error> {
         drop(self.threads.take());
         self.core.close(true).and(self.take_unreported())

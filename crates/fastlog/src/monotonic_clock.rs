@@ -1,12 +1,12 @@
-//! The time of a log. It never goes back, even if the clock that it uses does.
+//! The log's clock. It never goes backwards, even if the underlying clock does.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use raftlog_vfs::Clock;
 
-/// Adds up the time that passes on a clock. If the clock is set back, this time continues from its
-/// previous value. Otherwise timers would stop until the clock has caught up.
+/// Accumulates the time that elapses on a clock, ignoring backward jumps. Without this, timers
+/// would stall until the clock caught up.
 pub(super) struct MonotonicClock {
     clock: Arc<dyn Clock>,
     previous_reading: Duration,

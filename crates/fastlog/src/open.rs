@@ -1,5 +1,7 @@
-//! Creates a log in a directory, or opens an existing one for writing, which repairs it after a
-//! crash.
+//! Creates a log in a directory, or opens an existing log for writing and repairs it after a crash.
+//!
+//! A log consists of segment files and an anchor file. The anchor lists the segments in use, and
+//! records a sync point (the last frame known to be durable).
 
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::io::ErrorKind;
@@ -22,7 +24,7 @@ use crate::{Error, Options};
 use raftlog_model::{Code, Fault, FaultKind, IoError};
 use raftlog_vfs::{Clock, Held, LockMode, OpenMode, Vfs, parent_of};
 
-/// Maximum number of bytes that are filled with zeros in advance if flushes are not synced.
+/// Maximum number of bytes that are zero-filled in advance at levels that do not sync each flush.
 const FILL_UNSYNCED_BYTES: u64 = 64 << 10;
 /// Maximum number of bytes that [`rewrite`] reads and writes at once.
 const REWRITE_BYTES: usize = 1 << 20;
@@ -34,25 +36,25 @@ pub struct RecoveryReport {
     pub clean: bool,
     /// What was cut off the end of the log, if anything.
     pub torn: Option<TornTail>,
-    /// Number of removed segments that an interrupted purge had left.
+    /// Number of segments removed because an interrupted purge had left them behind.
     pub leftovers_removed: u64,
     /// Number of removed spares: empty segments that were created in advance.
     pub spares_removed: u64,
     /// Number of frames that were read.
     pub frames: u64,
-    /// Bytes of those frames.
+    /// Total size of the frames that were read, in bytes.
     pub frame_bytes: u64,
     /// Time spent locking the log, reading its anchor and listing its segments.
     pub look: Duration,
     /// Time spent reading and verifying the log.
     pub replay: Duration,
-    /// Time spent finding out what follows the last frame: nothing, an incomplete write or damage.
+    /// Time spent classifying what follows the last frame: nothing, a torn write or damage.
     pub judge: Duration,
-    /// Time spent cutting off the end and syncing.
+    /// Time spent cutting off the torn tail and syncing.
     pub repair: Duration,
     /// Time spent loading entries into memory.
     pub load: Duration,
-    /// Bytes of frames that were loaded: those with entries that are not compacted.
+    /// Bytes loaded into memory. Only frames with uncompacted entries are loaded.
     pub loaded_bytes: u64,
 }
 
@@ -77,15 +79,15 @@ impl Opener<'_> {
     fn writer_options(&self, settings: &Settings) -> WriterOptions {
         let fill_step = match settings.level {
             Durability::High => self.options.fill_step(),
-            // Zeros make a sync faster, but these levels do not sync each flush. Here zeros only
-            // let the system write several pages in one call, and a few are enough for that.
+            // Zero-filling speeds up syncs, but these levels do not sync each flush. Here it only
+            // lets the system write several pages in one call, so a small step is enough.
             Durability::Mid | Durability::Low => self.options.fill_step().min(FILL_UNSYNCED_BYTES),
         };
         WriterOptions {
             segment_bytes: settings.segment_bytes,
             fill_step,
             spares: self.options.spares,
-            unsynced_max: self.open_files_half(),
+            unsynced_max: self.half_of_file_limit(),
             past_cache: self.options.past_cache(),
             syncing: match settings.level {
                 _ if self.bulk => Syncing::AtTheEnd,
@@ -96,20 +98,20 @@ impl Opener<'_> {
         }
     }
 
-    /// Half of the files that may stay open. One half is for reading, the other for segments that
-    /// wait for a sync.
-    fn open_files_half(&self) -> usize {
+    /// Half of the open-file limit. One half is for reading, the other for segments that await a
+    /// sync.
+    fn half_of_file_limit(&self) -> usize {
         usize::try_from(self.options.open_files / 2).unwrap_or(usize::MAX).max(1)
     }
 
     fn files(&self) -> Arc<Files> {
         let mut files = Files::new(Arc::clone(&self.vfs), self.dir);
-        files.open_max = self.open_files_half();
+        files.open_max = self.half_of_file_limit();
         Arc::new(files)
     }
 
-    /// The paths of the files in the directory, without those that the file system itself creates.
-    /// `None` if there is no directory.
+    /// The paths of the files in the directory, except `lost+found`. `None` if the directory does
+    /// not exist.
     fn paths(&self) -> Result<Option<Vec<PathBuf>>, IoError> {
         match self.vfs.list(self.dir) {
             Ok(mut paths) => {
@@ -127,13 +129,13 @@ impl Opener<'_> {
             Some(_) => return Err(Error::NotEmpty { path: self.dir.to_owned() }),
             None => {
                 match self.vfs.create_dir(self.dir) {
-                    // Another process was faster. Only one of the two can create the anchor.
+                    // Another process created it first. Only one process can create the anchor.
                     Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
                     created => created.map_err(|error| IoError::new("create", self.dir, error))?,
                 }
             }
         }
-        // An interrupted creation may have left this empty directory, and then its name may not be
+        // An interrupted creation may have left this empty directory behind without making its name
         // durable.
         let parent = parent_of(self.dir);
         self.vfs.sync_dir(parent).map_err(|error| IoError::new("sync", parent, error))?;
@@ -199,7 +201,8 @@ impl Opener<'_> {
         let slots = AnchorSlots::read(file)?;
         let mut segments = files.segments()?;
         let Some(anchor) = slots.newest().cloned() else {
-            // Only an interrupted creation leaves an anchor that is empty, and no segment.
+            // An interrupted creation leaves a blank anchor and no segments. Anything else is
+            // damage.
             if !segments.is_empty() || !slots.slots.contains(&Err(SectorError::Blank)) {
                 return Err(slots.invalid_anchor_fault().into());
             }
@@ -217,8 +220,8 @@ impl Opener<'_> {
             return Err(verdict.fault(&files).into());
         }
         if !walk.tables.is_whole && !walk.walked.is_empty() {
-            // The first segments were purged. Before that, the purge wrote a base: a batch with the
-            // state of every group. Without it, the log is damaged.
+            // The first segments were purged. A purge first writes a base (a batch with the state
+            // of every group), so a log without one is damaged.
             let kind = FaultKind::Missing { what: "record", name: "base".to_owned() };
             return Err(Fault::new(Code::R115, kind).into());
         }
@@ -243,22 +246,22 @@ impl Opener<'_> {
         let (mut writer, tables) =
             repair(&files, anchor, &segments, &spares, walk, &verdict, options)?;
         if writer.active.is_none() {
-            // The creation of this store was interrupted, so what it wrote may not be durable. A
-            // power cut must not leave the first segment without the anchor.
+            // The log's creation was interrupted, so the anchor may not be durable yet. A power cut
+            // must not leave the first segment without the anchor.
             writer.syncs.update_anchor(|_| {})?;
             writer.files.sync_dir()?;
             writer.rotate(self.clock.monotonic())?;
         }
         if settings != recorded {
-            // The next opening uses these settings, and tools show them.
+            // Record the settings for the next open, and for tools to display.
             writer.syncs.update_anchor(|anchor| anchor.settings = settings)?;
         }
         report.repair = self.clock.monotonic().saturating_sub(judged);
         Ok(Opened { writer, tables, settings, report, lock })
     }
 
-    /// Opens the log, or creates it if there is none. If two processes do this at the same time,
-    /// one creates the log and the other finds it locked.
+    /// Opens the log, or creates it if there is none. If two processes race, one creates the log
+    /// and the other finds it locked.
     pub(super) fn open_or_create(self) -> Result<Opened, Error> {
         match self.create() {
             Err(Error::NotEmpty { .. }) => self.open(),
@@ -268,8 +271,9 @@ impl Opener<'_> {
     }
 }
 
-/// Changes the files as `verdict` requires. Also removes `leftovers`, the segments that an
-/// interrupted purge has left, and `spares`. Returns a writer at the new end of the log.
+/// Repairs the files as `verdict` requires. Also removes `leftovers` (segments left behind by an
+/// interrupted purge) and `spares` (empty segments created in advance). Returns a writer positioned
+/// at the new end of the log.
 fn repair(
     files: &Arc<Files>,
     mut anchor: AnchorFile,
@@ -280,15 +284,15 @@ fn repair(
     options: WriterOptions,
 ) -> Result<(Writer, Tables), Error> {
     if !leftovers.is_empty() {
-        // The anchor that makes these segments unnecessary may not be durable: write it again.
+        // The anchor update that made these segments obsolete may not be durable, so repeat it.
         anchor.update(|_| {})?;
         leftovers.iter().try_for_each(|number| files.remove(*number))?;
         // This sync is not needed for safety: if a removed segment comes back after a crash, its
         // number shows that it is old, and it is removed again.
         files.sync_dir()?;
     }
-    // `newest` is the newest segment that is kept. If no segment is kept, the next one gets the
-    // number that the anchor names as the oldest.
+    // `newest` is the newest segment that is kept. If none is kept, numbering restarts at the
+    // anchor's `oldest`.
     let (mut active, mut newest) = (None, SegmentNo(anchor.current().oldest.0 - 1));
     if let Some((number, walked)) = walk.walked.last_key_value() {
         newest = *number;
@@ -338,12 +342,13 @@ fn repair(
     Ok((Writer::new(Arc::clone(files), syncs, walk.head, active, options), walk.tables))
 }
 
-/// Makes all frames after the largest sync point durable, because the log continues after them. If
+/// Makes all frames after the highest sync point durable, because new frames will build on them. If
 /// the previous process was killed or a sync failed, these frames may only be in the page cache. A
-/// sync alone is not enough: after a failed sync, the kernel treats these pages as clean and does
-/// not write them again. So this function writes the frames again before it syncs them. It also
-/// writes the header of each segment that the anchor does not name yet; `newest_named` is the
-/// newest one that the anchor names.
+/// sync alone is not enough: after a failed sync, the kernel treats the pages as clean and does not
+/// write them again. So the frames are rewritten before they are synced.
+///
+/// Also rewrites the header of each segment after `newest_named`, the newest segment listed in the
+/// anchor.
 fn rewrite_unsynced(
     files: &Files,
     walk: &Walk<'_>,
@@ -351,7 +356,7 @@ fn rewrite_unsynced(
     newest_named: SegmentNo,
 ) -> Result<(), IoError> {
     let first_unsynced = Sequence(walk.sync_point.0 + 1);
-    // The offsets of only some frames are recorded, so this may begin a little earlier than
+    // Only some frame offsets are recorded, so the rewrite may begin a little earlier than
     // necessary.
     let known = walk.known_frames.iter().rev().find(|(frame, _)| *frame <= first_unsynced);
     let begin = known.or(walk.known_frames.first()).map(|(_, place)| *place);
@@ -383,8 +388,8 @@ fn rewrite_unsynced(
 
 /// Reads the bytes from offset `from` to offset `to`, and writes them again unchanged.
 fn rewrite(file: &NamedFile, from: u64, to: u64) -> Result<(), IoError> {
-    let all = usize::try_from(to.saturating_sub(from)).unwrap_or(usize::MAX);
-    let mut buffer = vec![0; all.min(REWRITE_BYTES)];
+    let total = usize::try_from(to.saturating_sub(from)).unwrap_or(usize::MAX);
+    let mut buffer = vec![0; total.min(REWRITE_BYTES)];
     let mut at = from;
     while at < to {
         let len = usize::try_from(to - at).unwrap_or(usize::MAX).min(REWRITE_BYTES);

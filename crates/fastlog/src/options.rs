@@ -16,40 +16,40 @@ pub const QUEUE_BYTES: u64 = 64 << 20;
 /// Default number of bytes that are filled with zeros in one step.
 pub const FILL_AHEAD_BYTES: u64 = 4 << 20;
 
-/// Whether segments (the files of a log) are filled with zeros before data is written there. A sync
-/// takes about half the time if the file does not become longer. But all data is then written
-/// twice, which is slower for flushes of more than 128 KiB. A log with such flushes stops filling.
+/// Whether segments (the log's data files) are zero-filled before data is written to them. A sync
+/// takes about half as long if the file does not grow. But every byte is then written twice, which
+/// is slower for flushes over 128 KiB, so a log with such flushes stops filling.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fill {
-    /// The segment that is being written is filled in steps: when data has replaced all zeros, the
-    /// next zeros are written. A segment that is created in advance is filled completely.
+    /// The active segment is filled in steps: once data has overwritten one run of zeros, the next
+    /// run is written. A segment that is created in advance is filled completely.
     Ahead {
-        /// Number of zeros in one step, in bytes.
+        /// Number of bytes that are zero-filled in one step.
         step_bytes: u64,
     },
     /// Segments are not filled. Each file ends after its data.
     Never,
 }
 
-/// Which entries are kept in memory. The index of their positions in the files is always in memory.
-/// It takes about 20 bytes for each append, whether that added one entry or many.
+/// Which entries are kept in memory. The index of their file positions is always in memory, and
+/// uses about 20 bytes per append, however many entries the append added.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Memory {
     /// None. Every read goes to the file, which the operating system caches.
     #[default]
     Index,
-    /// All entries that are not compacted. They are loaded when the log is opened, and kept when
-    /// they are written. If they exceed the budget, the least recently read ones are freed.
+    /// All uncompacted entries. They are loaded when the log is opened, and new ones are kept as
+    /// they are written. If they exceed the budget, the least recently read are evicted.
     Eager {
         /// Maximum number of bytes that are kept, within the limits of [`MEMORY_BYTES`].
         budget_bytes: u64,
     },
-    /// Entries that were written or read. A read of an entry that is not in memory loads this
-    /// entry; a thread loads the entries after it.
+    /// Entries that have been written or read. A cache miss reads the entry from the file. A
+    /// background thread then loads that entry and those after it into memory.
     Lazy {
         /// Maximum number of bytes that are kept, within the limits of [`MEMORY_BYTES`].
         budget_bytes: u64,
-        /// Number of bytes that the thread loads, within the limits of [`PREFETCH_BYTES`].
+        /// Number of bytes to prefetch, within the limits of [`PREFETCH_BYTES`].
         prefetch_bytes: u64,
     },
 }
@@ -62,33 +62,33 @@ impl Memory {
         Memory::Lazy { budget_bytes: MEMORY_BYTES.default, prefetch_bytes: PREFETCH_BYTES.default };
 }
 
-/// Whether synced writes bypass the system's cache, which is faster on some disks. If the file
-/// system does not support that, the cache is used. Entries that bypassed it are read from the disk
+/// Whether synced writes bypass the page cache, which is faster on some disks. If the file system
+/// does not support this, the cache is used. Entries that bypassed the cache are read from disk
 /// unless [`Options::memory`] keeps them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PastCache {
-    /// Never.
+    /// Never bypass the cache.
     Never,
-    /// Unless that is clearly slower. Both ways are measured while the log is used, and again from
-    /// time to time.
+    /// Bypass the cache unless doing so is clearly slower. The log times both methods while it is
+    /// in use, and repeats the measurement periodically.
     Measured,
-    /// Whenever it is possible.
+    /// Bypass the cache whenever possible.
     Always,
 }
 
 /// Who does the background work of a log, such as flushes and syncs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Stepping {
-    /// Threads of the log.
+    /// The log's own threads.
     #[default]
     Thread,
     /// The caller, with [`FastLog::step`](crate::FastLog::step).
     Caller,
 }
 
-/// How a log is created or opened. For an option that is `None`, an existing log uses the value
-/// that it has recorded, and a new log uses the default. A given value is recorded for the next
-/// opening. Numbers outside their limits ([`crate::limits`]) are set to the nearest possible value.
+/// How a log is created or opened. For an option that is `None`, an existing log uses its recorded
+/// value, and a new log uses the default. An explicit value is recorded for the next open. Numbers
+/// are clamped to their limits ([`crate::limits`]).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Options {
     /// Durability level. The default is 1 (high).
@@ -99,35 +99,36 @@ pub struct Options {
     pub flush: Option<Flush>,
     /// Size at which a segment is full, 16 KiB to 1 GiB. The default is 64 MiB.
     pub segment_bytes: Option<u64>,
-    /// Whether segments are filled with zeros in advance. At levels 0 and -1, a step is at most 64
-    /// KiB.
+    /// Whether segments are zero-filled in advance. At levels 0 and -1, the step size is capped at
+    /// 64 KiB.
     pub fill: Fill,
-    /// With [`Flush::Immediate`], the number of entries that may wait to be written. The writer of
-    /// a further entry is blocked. With [`Flush::Batch`], the limit is twice the threshold instead.
+    /// With [`Flush::Immediate`], the number of entries that may wait to be written before writers
+    /// block. With [`Flush::Batch`], the limit is twice the threshold instead.
     pub queue_entries: u32,
     /// Number of bytes that may wait to be written.
     pub queue_bytes: u64,
-    /// Whether the next segment is created in advance, or a purged one is used again, so that no
-    /// writer waits for a new file. While the log is open, this takes the disk space of one more
-    /// segment, or of two after a purge.
+    /// Whether to prepare the next segment in advance, by creating a file or recycling a purged
+    /// one, so that no writer waits for a new file. While the log is open, this costs the disk
+    /// space of one extra segment, or two after a purge.
     pub spares: bool,
-    /// Whether synced writes bypass the system's cache. `None` is [`PastCache::Measured`] if
-    /// entries are kept in memory, and [`PastCache::Never`] with [`Memory::Index`].
+    /// Whether synced writes bypass the page cache. `None` means [`PastCache::Measured`] if entries
+    /// are kept in memory, and [`PastCache::Never`] with [`Memory::Index`].
     pub past_cache: Option<PastCache>,
     /// Which entries are kept in memory.
     pub memory: Memory,
-    /// Whether [`Flush::Batch`] flushes early if writers wait for the flush, as they do with disk
-    /// first. Threshold and interval are then only upper bounds. Writers that wait at the same time
-    /// still share a flush, and a single writer does not wait for others.
+    /// Whether [`Flush::Batch`] flushes early when writers are blocked on the flush, as they are in
+    /// disk-first mode. The threshold and interval are then only upper bounds. Concurrent writers
+    /// still share a flush, but a lone writer does not wait for others.
     ///
-    /// With any flush policy, this also lets many writers poll instead of sleep during short syncs.
+    /// With any flush policy, this also lets concurrent writers poll instead of sleeping during
+    /// short syncs.
     pub follow_load: bool,
-    /// Largest payload or extensions of an entry that is accepted, in bytes.
+    /// Maximum size of an entry's payload, and of its extensions, in bytes.
     pub entry_bytes_max: u64,
     /// Maximum number of groups. A log that already has more can still be opened.
     pub groups_max: u64,
-    /// About how many files stay open: one half for reading, the other half full segments that wait
-    /// for a sync.
+    /// Approximate limit on open files. Half are for reading, and half are for full segments that
+    /// await a sync.
     pub open_files: u64,
     /// Who does the background work.
     pub stepping: Stepping,
@@ -206,7 +207,7 @@ impl Options {
         })
     }
 
-    /// Number of zeros that are written in one step; 0 if segments are not filled.
+    /// Number of bytes that are zero-filled in one step; 0 if segments are not filled.
     pub(super) fn fill_step(&self) -> u64 {
         match self.fill {
             Fill::Ahead { step_bytes } => step_bytes,

@@ -1,7 +1,7 @@
 //! What a log promises when it acknowledges an operation. [`Promise::of`] computes the promise from
 //! the durability level, the strategy and the flush policy.
 //!
-//! A flush writes all operations that wait. At level 1 ([`Durability::High`]) each flush also syncs
+//! A flush writes all queued operations. At level 1 ([`Durability::High`]) each flush also syncs
 //! them. At level 0 ([`Durability::Mid`]) a sync runs about once a second, and at level -1
 //! ([`Durability::Low`]) only when a caller requests it.
 
@@ -10,8 +10,8 @@ use std::time::Duration;
 
 pub use raftlog_model::Durability;
 
-/// Time from the beginning of one sync to the beginning of the next, in a log at level 0 with
-/// unsynced data. It is longer only if a sync itself takes longer.
+/// Time between the starts of two syncs at level 0, while there is unsynced data. The actual
+/// interval is longer only if a sync itself takes longer.
 pub const SYNC_INTERVAL: Duration = Duration::from_millis(1000);
 /// Default limit for the number of entries that wait for a flush.
 pub const QUEUE_ENTRIES: u32 = 1024;
@@ -20,7 +20,7 @@ pub const BATCH_ENTRIES: u32 = 1000;
 /// Default interval of [`Flush::Batch`].
 pub const BATCH_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Whether an operation is first written to the disk or first visible in memory.
+/// Whether an operation is written to disk before or after it becomes visible.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Strategy {
     /// An operation is written before it is acknowledged or seen by readers.
@@ -34,7 +34,7 @@ impl Strategy {
     /// Both strategies.
     pub const ALL: [Strategy; 2] = [Strategy::DiskFirst, Strategy::MemFirst];
 
-    /// The word on the command line and in every output.
+    /// The name used on the command line and in all output.
     pub fn as_str(self) -> &'static str {
         match self {
             Strategy::DiskFirst => "disk-first",
@@ -49,11 +49,11 @@ pub enum Flush {
     /// As soon as possible.
     #[default]
     Immediate,
-    /// When enough entries wait, or enough time has passed.
+    /// When enough entries are queued, or enough time has passed.
     Batch {
-        /// Number of waiting entries that starts a flush.
+        /// Number of queued entries that triggers a flush.
         threshold_entries: u32,
-        /// Time after which the oldest waiting entry starts a flush.
+        /// How long the oldest queued entry waits before it triggers a flush.
         interval: Duration,
     },
 }
@@ -67,7 +67,7 @@ impl Flush {
 /// What an acknowledgement waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Ack {
-    /// The operation's position in the order is fixed.
+    /// The operation's position in the log is assigned.
     Accepted,
     /// The operation is written to the file, so the operating system has it.
     Written,
@@ -75,7 +75,7 @@ pub enum Ack {
     Durable,
 }
 
-/// The age from which an acknowledged entry is safe. Parts of it depend on the speed of the disk.
+/// The age at which an acknowledged entry becomes safe. It depends partly on the speed of the disk.
 ///
 /// Let F be the time of one flush (writing, and syncing if the level syncs), S the time of one
 /// sync, and W = max([`SYNC_INTERVAL`], S) + S. Then the age is `fixed` + `flushes` * F, plus W if
@@ -107,35 +107,36 @@ pub enum Loss {
     Recent {
         /// Maximum number of entries that are lost; `None` if there is no limit.
         entries: Option<u32>,
-        /// Age from which no entry is lost; `None` if there is no such age.
+        /// Age at which an entry can no longer be lost; `None` if there is no such age.
         age: Option<Age>,
     },
     /// Everything after the last sync.
     SinceSyncPoint,
 }
 
-/// What one combination of level, strategy and flush policy promises. In every combination, each
-/// operation up to [`Watermarks::durable`](crate::Watermarks::durable) is durable unless it has
-/// failed. A successful `sync` or `close` makes all operations durable that were accepted before
-/// the call and have not failed. [`Ticket`](crate::Ticket) says how a failure is reported.
+/// What one combination of level, strategy and flush policy promises.
+///
+/// In every combination, all operations up to [`Watermarks::durable`](crate::Watermarks::durable)
+/// are durable, except those that failed. With the same exception, a successful `sync` or `close`
+/// makes every previously accepted operation durable. See [`Ticket`](crate::Ticket) for how
+/// failures are reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Promise {
     /// What an acknowledgement waits for.
     pub ack: Ack,
-    /// The stage from which readers see an operation.
+    /// The stage at which an operation becomes visible to readers.
     pub visible: Ack,
     /// What the acknowledgement of a new term, vote or stable key waits for. A stable key may hold
     /// a term or a vote.
     pub vote_ack: Ack,
     /// The stage that an operation has reached after its flush.
     pub flush_to: Ack,
-    /// Time between the beginnings of two automatic syncs, while there is something to sync. `None`
-    /// if every flush syncs, and at level -1, where callers request syncs.
+    /// Time between the starts of two automatic syncs, while there is something to sync. `None` if
+    /// every flush syncs, and at level -1, where callers request syncs.
     pub sync_interval: Option<Duration>,
-    /// Maximum number of entries that are accepted but not flushed. The writer of a further entry
-    /// waits.
+    /// Maximum number of entries that are accepted but not flushed. Beyond this, writers block.
     pub unflushed_entries: u32,
-    /// What may be lost when the process ends.
+    /// What may be lost if the process is killed.
     pub process_kill: Loss,
     /// What may be lost in a power cut.
     pub power_cut: Loss,
@@ -168,7 +169,7 @@ impl fmt::Display for Loss {
     }
 }
 
-/// In one sentence, as `inspect` prints it.
+/// Formats the promise as one sentence, as `inspect` prints it.
 impl fmt::Display for Promise {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Promise { ack, process_kill, power_cut, .. } = self;
@@ -229,8 +230,8 @@ impl Promise {
     }
 }
 
-/// The highest age of an entry that is not flushed yet. A flush may already run when the entry
-/// arrives, so the entry waits for two flushes.
+/// The maximum age of an unflushed entry. A flush may already be running when the entry arrives, so
+/// the entry may wait for two flushes.
 fn flush_age(flush: Flush) -> Age {
     let fixed = match flush {
         Flush::Immediate => Duration::ZERO,
@@ -239,7 +240,7 @@ fn flush_age(flush: Flush) -> Age {
     Age { fixed, flushes: 2, sync_window: false }
 }
 
-/// At level -1, no maximum age is promised.
+/// The loss of entries that are not flushed yet. At level -1, no maximum age is promised.
 fn loss_of_unflushed(level: Durability, flush: Flush, entries: u32) -> Loss {
     let age = (level != Durability::Low).then(|| flush_age(flush));
     Loss::Recent { entries: Some(entries), age }

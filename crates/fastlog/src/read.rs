@@ -18,8 +18,8 @@ use raftlog_model::{
     SharedBytes,
 };
 
-/// The index of each group, and the frames that are kept in memory. A running log has both. A
-/// [`LogView`](crate::LogView) has no frames in memory.
+/// Access to each group's index and to cached frames. A running log has both. A
+/// [`LogView`](crate::LogView) caches no frames.
 pub(super) trait Lookup: Send + Sync {
     /// The chunk of a group's index that contains the entry `index`.
     fn chunk(&self, group: GroupNo, index: LogIndex) -> Option<Arc<Chunk>>;
@@ -38,8 +38,8 @@ pub(super) struct Source {
     pub(super) files: Arc<Files>,
     pub(super) lookup: Arc<dyn Lookup>,
     pub(super) uid: LogUid,
-    /// Whether the log is running and may remove entries meanwhile. Then a missing entry is no
-    /// damage.
+    /// Whether the log is running and may remove entries during the read. If so, a missing entry
+    /// does not indicate damage.
     pub(super) live: bool,
 }
 
@@ -53,17 +53,17 @@ pub(super) struct RangeReader {
     /// The chunk and the span that were used most recently.
     chunk: Option<Arc<Chunk>>,
     span: Option<Span>,
-    /// The next entry of the span, and where it begins in the frame's payload. 0 means that this is
-    /// unknown, because no entry begins at 0.
+    /// The span's next entry, and its offset in the frame's payload. An offset of 0 means unknown,
+    /// since no entry begins at 0.
     cursor: (LogIndex, usize),
     /// The frame that was used most recently.
     frame: Option<Frame>,
-    /// The frames in memory that were used most recently.
+    /// The most recently used block of cached frames.
     block: Option<Block>,
     reader: Option<SegmentReader>,
     /// Minimum number of bytes that are read from the file at once.
     pub(super) read_bytes: usize,
-    /// The segment whose path was used most recently, and this path.
+    /// The most recently used segment path, with its segment number.
     path: Option<(SegmentNo, Arc<Path>)>,
 }
 
@@ -83,8 +83,7 @@ pub struct PlacedEntry {
 }
 
 impl RangeReader {
-    /// Reads the entries in `range`, which must lie between the first and the last entry of the
-    /// group.
+    /// Creates a reader for `range`, which must be within the group's bounds.
     pub(super) fn new(source: Source, group: GroupNo, range: IndexRange) -> RangeReader {
         RangeReader {
             source,
@@ -126,8 +125,8 @@ impl RangeReader {
 
     /// Looks up the entry `wanted` in the index. Returns `None` if it does not exist.
     ///
-    /// Also returns `None` if a write has replaced the entry before `wanted` since this reader
-    /// returned that entry. Otherwise the reader would combine old and new entries.
+    /// Also returns `None` if the previously returned entry has since been replaced, so that the
+    /// reader never mixes old and new entries.
     fn open_chunk(&mut self, wanted: LogIndex) -> Option<Span> {
         let Source { lookup, live, .. } = &self.source;
         let chunk = lookup.chunk(self.group, wanted)?;
@@ -157,7 +156,7 @@ impl RangeReader {
         }))
     }
 
-    /// The next entry, but only its term, kind, lengths and place.
+    /// The next entry's term, kind, lengths and location, without its data.
     pub(super) fn next_head(&mut self) -> Option<Result<EntryHead, Error>> {
         Some(self.next_view().transpose()?.map(|(view, span)| EntryHead {
             index: view.index,
@@ -170,8 +169,7 @@ impl RangeReader {
         }))
     }
 
-    /// A summary of the next entries that differ only in their lengths. It covers at least one
-    /// entry.
+    /// Summarizes the next run of entries that differ only in length. A run has at least one entry.
     pub(super) fn next_run(&mut self) -> Result<Option<HeadRun>, Error> {
         let Some((first, _)) = self.next_span()? else { return Ok(None) };
         let range = IndexRange::new(first, self.last);
@@ -191,8 +189,7 @@ impl RangeReader {
         self.next = index.next();
         self.load_frame(index, &span)?;
         let records = self.frame.as_ref().map_or(&[][..], |frame| &*frame.records);
-        // Decoding begins at the nearest entry whose offset is known: this one, or the first of the
-        // span.
+        // Start decoding at the nearest known offset: the cursor, or else the start of the span.
         let (nearest, at) = match self.cursor {
             (next, at) if next == index && at > 0 => (index, at),
             _ => (span.range.first(), usize::try_from(span.at).unwrap_or(usize::MAX)),
@@ -237,7 +234,7 @@ impl RangeReader {
         loop {
             match self.read_at(span.frame, FRAME_HEADER_BYTES + at + len) {
                 Ok((Found::Frame(_), records)) => return Ok(records),
-                // The segment was purged meanwhile, and its file may have other content.
+                // The segment was purged during the read, and its file may have been reused.
                 _ if self.source.live && self.source.files.is_purged(segment) => {
                     return Err(Error::Gone { index });
                 }
@@ -257,8 +254,8 @@ impl RangeReader {
         }
     }
 
-    /// Reads what is stored at `place`, at least `len` bytes at once. Also returns the records, if
-    /// it is a frame.
+    /// Reads at least `len` bytes at `place`. Returns what was found there and, for a valid frame,
+    /// its records.
     fn read_at(&mut self, place: FramePlace, len: usize) -> Result<(Found, SharedBytes), IoError> {
         let mut reader = match self.reader.take() {
             Some(reader) if reader.place().segment == place.segment => reader,
@@ -278,7 +275,7 @@ impl RangeReader {
         Ok((found, records))
     }
 
-    /// The place of `len` bytes that begin at byte `at` in the payload of the frame of `span`.
+    /// The file location of `len` bytes at offset `at` in the payload of `span`'s frame.
     fn place_of(&mut self, span: &Span, at: usize, len: usize) -> Place {
         let FramePlace { segment, offset } = span.frame;
         let file = match &self.path {

@@ -1,4 +1,4 @@
-//! Lists every record, header and slot in the files of a log, each with whether it is still in use.
+//! Lists every record, header and slot in a log's files, and reports whether each is still in use.
 
 use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
@@ -21,9 +21,9 @@ pub enum Standing {
     Superseded,
     /// Removed by a later record.
     Dead,
-    /// After the end of the log, as a crash left it.
+    /// Left after the end of the log by a crash.
     Torn,
-    /// Invalid, although it must be valid.
+    /// Invalid where valid data is required.
     Damaged,
 }
 
@@ -32,11 +32,11 @@ pub enum Standing {
 pub struct RecordView {
     /// Where it is stored.
     pub place: Place,
-    /// What it is, in the words of FORMAT.md.
+    /// The kind of item, as named in FORMAT.md.
     pub kind: &'static str,
-    /// Its group.
+    /// The group that the record belongs to.
     pub group: Option<GroupId>,
-    /// Indexes that it contains or refers to.
+    /// The entry indexes that the record contains or refers to.
     pub range: Option<IndexRange>,
     /// Number of entries in the record.
     pub entries: u64,
@@ -57,21 +57,21 @@ enum Field {
     Key(Vec<u8>),
 }
 
-/// The latest record for each field: its frame, and its offset in the payload of this frame.
+/// The latest record for each field: its frame, and its offset in the frame's payload.
 type Latest = BTreeMap<(GroupNo, Field), (FramePlace, usize)>;
 type Visit<'v> = &'v mut dyn FnMut(RecordView) -> Result<(), Error>;
 
 enum Piece<'p> {
     /// A valid frame with its payload.
     Frame(FramePlace, &'p Frame, &'p [u8]),
-    /// Bytes that are no frame: where they begin, and the offset of their end.
+    /// Bytes that are not a valid frame: their start, and their end offset.
     Invalid(FramePlace, u64),
 }
 
 impl LogView {
     /// Calls `visit` for every record in file order, damaged and replaced ones included, until
-    /// `visit` returns `Break`. Reads the files twice, because only the end of the log shows which
-    /// records are in use.
+    /// `visit` returns `Break`. Reads the files twice, because the whole log must be read to
+    /// determine which records are in use.
     ///
     /// # Errors
     /// `Io` when a file cannot be read.
@@ -169,7 +169,7 @@ impl LogView {
             let all = Sequence(1)..=Sequence(u64::MAX);
             let found = reader.find_valid(all, &mut budget)?;
             let end = if found.is_some() { reader.place().offset } else { reader.size() };
-            // If the log continues in the next segment, it does not use the rest of this one.
+            // If the log continues in the next segment, the rest of this segment is unused.
             let is_unused = self.ends.get(&number).is_some_and(|end| place.offset >= *end)
                 && self.ends.keys().next_back() != Some(&number);
             // A recycled file may still have its old data at the end.
@@ -244,8 +244,8 @@ impl LogView {
         }
     }
 
-    /// Whether one of the entries in `range` is still in use as it is stored in this record.
-    /// `record` is its byte range in the payload of its frame.
+    /// Determines whether the log still uses this record's copy of any entry in `range`. `record`
+    /// is the record's byte range in the frame's payload.
     fn standing_of_entries(
         &self,
         at: FramePlace,
@@ -310,7 +310,8 @@ fn range_and_count(op: &Op<'_>) -> (Option<IndexRange>, u64) {
     }
 }
 
-/// The fields that a record sets. The record is in use if it is the latest one for the first field.
+/// The fields that a record sets. A record stays live until a later record sets the first field in
+/// this list.
 fn fields_set_by(op: &Op<'_>) -> Vec<Field> {
     match op {
         Op::Compaction(_) => vec![Field::Compaction],

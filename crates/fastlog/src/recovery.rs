@@ -1,8 +1,8 @@
 //! Decides why the replay of a log stopped: the log ends there, a crash has torn its tail, or it is
-//! damaged. The section "Reading after a crash" of FORMAT.md has the same rules as a table.
+//! damaged. The section "Reading after a crash" in FORMAT.md tabulates the same rules.
 //!
-//! A sync point is the sequence of a frame up to which the log was known to be synced. If one of
-//! these frames is not there, the log is damaged. Later frames may be missing after a crash.
+//! A sync point is the sequence number of the last frame known to be synced. If any frame up to a
+//! sync point is missing, the log is damaged. Later frames may be missing after a crash.
 
 use crate::format::{Frame, SECTOR_BYTES, SegmentNo, Sequence};
 use crate::segment::{Files, FramePlace};
@@ -12,13 +12,13 @@ use raftlog_model::{Code, Fault, FaultKind, Place};
 /// The facts on which the decision is based.
 #[derive(Clone, Debug)]
 pub(super) struct Evidence {
-    /// Sequence of the frame that was expected; `None` if no segment has a valid header.
+    /// Sequence number of the expected frame; `None` if no segment has a valid header.
     pub(super) expected: Option<Sequence>,
-    /// Largest sync point that was found, before or after the stop.
+    /// Highest sync point found, before or after the point where replay stopped.
     pub(super) sync_point: Sequence,
-    /// Whether data follows in the segment, and not only zeros.
+    /// Whether anything other than zeros follows in the segment.
     pub(super) bytes_follow: bool,
-    /// Whether a segment that the anchor lists as in use has no valid header.
+    /// Whether a segment that the anchor file lists as in use has no valid header.
     pub(super) header_lost: bool,
     /// Whether later segments exist that do not continue the log.
     pub(super) segments_follow: bool,
@@ -33,7 +33,7 @@ pub(super) enum Case {
     /// Nothing follows in this segment, but there are later segments that do not continue it.
     /// Either the crash lost the end of this segment, or the later segments were being created.
     Disconnected,
-    /// A frame that was synced is not valid any more.
+    /// A frame that was synced is no longer valid.
     Damaged,
     /// The log ends before a frame that was synced.
     Missing,
@@ -91,12 +91,12 @@ impl Case {
 pub struct TornTail {
     /// The bytes that are cut off, in the last segment that recovery keeps.
     pub place: Place,
-    /// Number of the last frame that recovery keeps.
+    /// Sequence number of the last frame that recovery keeps.
     pub last: Sequence,
-    /// Valid frames after the first invalid one. They are possible because disks write in any
-    /// order.
+    /// Number of valid frames after the first invalid one. These can exist because disks reorder
+    /// writes.
     pub frames_behind: u64,
-    /// Later segments, which are not part of the log.
+    /// Number of later segments, which are not part of the log.
     pub segments_behind: u64,
     /// Whether the bytes could also be frames that were acknowledged just before the crash and were
     /// damaged later.
@@ -115,12 +115,12 @@ pub(super) struct Verdict {
     pub(super) frames: u64,
     /// The first segment in use that is missing or has no valid header, and what is wrong with it.
     lost_header: Option<(SegmentNo, FaultKind)>,
-    /// Largest sync point in the log, before or after the stop. If the log continues after damage,
-    /// this is the last lost frame.
+    /// Highest sync point in the log, before or after the stop. If the log continues after damage,
+    /// this is the last lost frame instead.
     pub(super) sync_point: Sequence,
     /// Like `sync_point`, but only from data before the stop, which recovery keeps.
     pub(super) sync_point_before: Sequence,
-    /// Sequence of the frame that was expected.
+    /// Sequence number of the expected frame.
     pub(super) expected: Sequence,
 }
 
@@ -135,8 +135,8 @@ pub(super) fn judge(
     let bytes = stop.place.map_or(Ok(0), |place| walk.bytes_after(place))?;
     let (frames, first_frame) = walk.count_frames_after(stop.place.filter(|_| bytes > 0))?;
     let bytes_follow = match stop.place {
-        // Other bytes here may be old data. Only a later frame, or the header of the expected one,
-        // belongs to this log.
+        // In a recycled file, nonzero bytes may be stale data. Only a later frame or the header of
+        // the expected frame counts as part of this log.
         Some(place) if is_recycled(walk) => {
             first_frame.is_some_and(|frame| frame.segment == place.segment)
                 || walk.has_next_header_at(place)?
@@ -148,9 +148,8 @@ pub(super) fn judge(
     Ok(Verdict { case, stop, bytes, frames, lost_header, sync_point, sync_point_before, expected })
 }
 
-/// Like [`judge`], but for a store that is known to be damaged and whose later part was already
-/// searched. Reading continues at `next_batch`, so only the bytes before `next_batch` belong to
-/// this damage.
+/// Like [`judge`], but for a log that is known to be damaged and has already been searched past the
+/// damage. Reading resumes at `next_batch`, so the damage ends there.
 pub(super) fn judge_damage(
     walk: &mut Walk<'_>,
     stop: Stop,
@@ -169,8 +168,7 @@ pub(super) fn judge_damage(
     };
     let mut evidence = Evidence::of(walk, &stop, bytes > 0, lost_header.is_some());
     if Case::of(&evidence).may_end_here() {
-        // It is already known that the log does not end here. So the expected frame counts as
-        // synced.
+        // The log is known to continue, so treat the expected frame as synced.
         evidence.sync_point = walk.head.next;
     }
     let (case, expected) = (Case::of(&evidence), walk.head.next);
@@ -203,7 +201,7 @@ impl Verdict {
         let here = |bytes: u64| files.place(stop.segment, stop.offset, bytes);
         match self.case {
             Case::HeaderLost => {
-                // Without a lost header, reading stopped at the header of the first segment.
+                // If `lost_header` is `None`, reading stopped at the first segment's header.
                 let first = || (SegmentNo(1), self.stop.reason.clone());
                 let (number, reason) = self.lost_header.clone().unwrap_or_else(first);
                 Fault::new(Code::R116, reason).at(files.place(number, 0, SECTOR_BYTES as u64))

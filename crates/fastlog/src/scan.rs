@@ -1,6 +1,6 @@
-//! Reads the frames of a segment and decodes their records. This needs no other segment, so several
-//! threads do it in advance. The [`Walk`](crate::walk::Walk) then applies the records in the order
-//! of the log.
+//! Reads the frames of a segment and decodes their records. Segments can be decoded independently,
+//! so several threads read ahead. The [`Walk`](crate::walk::Walk), which replays the log, then
+//! applies the records in log order.
 //!
 //! A batch consists of one or more frames, and takes effect only if it is complete. The threads
 //! send the records to the walk in sections, each with several complete batches.
@@ -23,16 +23,16 @@ use crate::tables::ApplyError;
 use crate::walk::{Head, Point};
 use raftlog_model::{FaultKind, IndexRange, IoError};
 
-/// Segments with at least this total size are read by several threads.
+/// Several threads are used only if the segments total at least this many bytes.
 const PARALLEL_BYTES: u64 = 4 << 20;
 const THREADS_MAX: usize = 8;
-/// A section ends when its steps take this much memory, in bytes.
+/// A section ends when its steps use this much memory, in bytes.
 const SECTION_BYTES: usize = 256 << 10;
-/// A section also ends when its frames have this many bytes.
+/// A section also ends when its frames total this many bytes.
 const SECTION_FRAME_BYTES: u64 = 8 << 20;
 /// Minimum distance between two frames in [`Section::known_frames`], in bytes.
 const KNOWN_FRAME_BYTES: u64 = 256 << 10;
-/// Maximum number of sections of one segment that were read and wait for the walk.
+/// Maximum number of sections per segment that are queued for the walk.
 const SECTIONS_WAITING: usize = 48;
 
 pub(super) enum StepOp {
@@ -50,7 +50,7 @@ pub(super) struct Step {
     pub(super) from: Point,
     pub(super) frame: FramePlace,
     pub(super) frame_len: usize,
-    /// Where its record begins in the payload of the frame, in bytes.
+    /// Offset of the step's record in the frame's payload, in bytes.
     pub(super) at: usize,
     pub(super) op: StepOp,
 }
@@ -68,7 +68,7 @@ pub(super) struct Section {
     pub(super) sync_point: Sequence,
     /// The first frame, and one every [`KNOWN_FRAME_BYTES`].
     pub(super) known_frames: Vec<(Sequence, FramePlace)>,
-    /// Memory that the steps take, in bytes.
+    /// Memory used by the steps, in bytes.
     memory_bytes: usize,
 }
 
@@ -76,7 +76,7 @@ pub(super) struct Section {
 pub(super) struct Scan {
     reader: SegmentReader,
     batches: Batches,
-    /// How the scan ended; `None` while it goes on. `Ok` holds the result of [`Scan::into_end`].
+    /// How the scan ended; `None` until then. `Ok` holds the result of [`Scan::into_end`].
     end: Option<Result<(FaultKind, bool), Error>>,
 }
 
@@ -96,7 +96,8 @@ struct Batches {
 }
 
 impl Scan {
-    /// Begins at `from`, between two batches in `file`, a segment of the log `uid`.
+    /// Starts a scan at `from`, which must be a batch boundary in `file`, a segment of the log
+    /// `uid`.
     pub(super) fn starting(
         file: Arc<NamedFile>,
         uid: LogUid,
@@ -108,7 +109,7 @@ impl Scan {
         Ok(Scan { reader, batches, end: None })
     }
 
-    /// The next batches; `None` after the last one.
+    /// The next section; `None` after the last one.
     pub(super) fn next_section(&mut self) -> Result<Option<Section>, Error> {
         while self.end.is_none() {
             let place = self.reader.place();
@@ -153,8 +154,8 @@ impl Scan {
         }
     }
 
-    /// To be called after the last batch. Returns what was found instead of the next frame, and
-    /// whether an incomplete batch comes before that.
+    /// Returns what was found instead of the next frame, and whether the scan ended in the middle
+    /// of a batch. Call this after the last section.
     pub(super) fn into_end(self) -> (FaultKind, bool) {
         let end = self.end.and_then(Result::ok);
         end.unwrap_or((FaultKind::Note { found: "more frames".to_owned() }, false))
@@ -190,7 +191,7 @@ impl Batches {
         }
         self.section.to.place.offset += self.frame_bytes;
         self.section.to.head = self.head;
-        // `self.frames` is 0 for a filler: a frame without records, which is in no batch.
+        // `self.frames` is 0 for a filler, a frame that has no records and belongs to no batch.
         self.section.frames += u64::from(self.frames.max(1));
         self.section.frame_bytes += self.frame_bytes;
         (self.frames, self.frame_bytes, self.complete_steps) = (0, 0, self.section.steps.len());
@@ -212,9 +213,9 @@ impl Batches {
                 self.add_step(place, frame, at, StepOp::Record(bytes));
                 continue;
             };
-            // Entries that continue those of the previous step join it, but only if this frame is a
-            // complete batch. The entries of an incomplete batch must be removed again, and that is
-            // not possible after they have joined.
+            // Merge consecutive entries into the previous step, but only if this frame is a
+            // complete batch. An incomplete batch may have to be discarded, and merged entries
+            // cannot be separated again.
             let (group, range) = (record.group, entries.range);
             let is_whole_batch = self.frames == 0 && frame.kind == FrameType::Batch;
             let continues_last = matches!(self.section.steps.last(), Some(Step {
@@ -258,15 +259,14 @@ pub(super) struct ReadAhead {
 }
 
 impl ReadAhead {
-    /// The next section of a segment, or `None` if the threads return no more of it.
+    /// The next section of a segment, or `None` if the threads have no more sections for it.
     pub(super) fn next_section(&self, number: SegmentNo) -> Option<Section> {
         self.sections.get(&number)?.recv().ok()
     }
 
-    /// Ends the reading of everything before the segment `number`. Threads take segments in order,
-    /// and each waits until the walk has taken the sections of its segment. If the walk skipped
-    /// these segments without this call, the threads would never reach the next one, and the walk
-    /// would wait forever.
+    /// Stops reading the segments before `number`. Must be called when the walk skips segments:
+    /// threads take segments in order and block until the walk consumes their sections, so they
+    /// would never reach `number`, and the walk would wait forever.
     pub(super) fn skip_before(&mut self, number: SegmentNo) {
         self.sections = self.sections.split_off(&number);
     }
@@ -294,7 +294,7 @@ pub(super) fn read_ahead<T>(
     if bytes < PARALLEL_BYTES {
         return work(ReadAhead::default());
     }
-    // This is checked last, because the query takes longer than reading a small log.
+    // Checked last, because `available_parallelism` takes longer than reading a small log.
     let threads = thread::available_parallelism().map_or(1, usize::from).min(segments.len());
     if threads < 2 {
         return work(ReadAhead::default());
@@ -321,8 +321,8 @@ fn read_ahead_with<T>(
         let next = queue.lock().unwrap_or_else(PoisonError::into_inner).next();
         let Some((number, sender)) = next else { return };
         let Some(mut scan) = scan_of(files, uid, number) else { continue };
-        // An error only ends this scan. The walk reads the segment from there on itself, so it
-        // finds the same error and reports it.
+        // An error only ends this scan. The walk then reads the rest of the segment itself, hits
+        // the same error and reports it.
         while !stop.load(Ordering::Relaxed)
             && let Ok(Some(section)) = scan.next_section()
             && sender.send(section).is_ok()
@@ -338,7 +338,8 @@ fn read_ahead_with<T>(
     })
 }
 
-/// A scan from the first frame of a segment; `None` if its header is invalid or foreign.
+/// A scan from the first frame of a segment; `None` if the header is invalid or belongs to another
+/// log or segment.
 fn scan_of(files: &Files, uid: LogUid, number: SegmentNo) -> Option<Scan> {
     let file = files.segment(number).ok()?;
     let header = file.header().ok()?.ok()?;

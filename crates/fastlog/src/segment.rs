@@ -1,5 +1,5 @@
-//! The files of a log. [`Files`] lists, opens and renames them, and [`SegmentReader`] reads one
-//! file frame by frame.
+//! The files of a log: the segments, and the anchor file that records which segments are in use.
+//! [`Files`] lists, opens and renames them, and [`SegmentReader`] reads a segment frame by frame.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -18,11 +18,11 @@ use raftlog_model::bytes::first_nonzero;
 use raftlog_model::{IoError, Place};
 use raftlog_vfs::{Held, LockError, LockMode, OpenMode, Vfs, VfsFile};
 
-/// Number of bytes that are read at once from a segment. They are few enough to stay in the
-/// processor's cache until their checksums are computed.
+/// Number of bytes read from a segment at once. Small enough for the data to stay in the CPU cache
+/// until it is checksummed.
 pub(super) const READ_BYTES: usize = 256 << 10;
-/// Buffers for large frames are a multiple of this size. So there is often room for the next frame,
-/// even if it is slightly larger.
+/// Buffer sizes for large frames are rounded up to a multiple of this, so that a slightly larger
+/// frame often fits without reallocating.
 const BUFFER_STEP_BYTES: usize = 64 << 10;
 pub(super) const SYNC_SLOT_OFFSETS: [u64; 2] =
     [SYNC_PAGE_OFFSET, SYNC_PAGE_OFFSET + SECTOR_BYTES as u64];
@@ -42,7 +42,7 @@ pub struct FramePlace {
 pub(super) struct NamedFile {
     pub(super) path: Arc<Path>,
     pub(super) file: Box<dyn VfsFile>,
-    /// The byte ranges of [`Files::split_places`] in this file, ascending.
+    /// The byte ranges of [`Files::split_places`] in this file, in ascending order.
     split_ranges: Vec<Range<u64>>,
 }
 
@@ -88,7 +88,7 @@ impl NamedFile {
         self.file.write_at(offset, bytes).map_err(self.error_at("write", offset))
     }
 
-    /// Writes `pieces` one after the other with one call.
+    /// Writes `pieces` contiguously in a single call.
     pub(super) fn write_pieces(&self, offset: u64, pieces: &[&[u8]]) -> Result<(), IoError> {
         self.file.write_pieces_at(offset, pieces).map_err(self.error_at("write", offset))
     }
@@ -104,7 +104,8 @@ impl NamedFile {
         Ok(head.get(..read).is_none_or(|head| first_nonzero(head).is_none()))
     }
 
-    /// Whether the header of the frame `sequence` seems to be at `offset`. Checks no checksum.
+    /// Whether the header of the frame `sequence` seems to be at `offset`. Does not verify the
+    /// checksum.
     pub(super) fn has_frame_header(
         &self,
         offset: u64,
@@ -127,7 +128,7 @@ impl NamedFile {
     }
 }
 
-/// The directory of a log, with a cache of open segments.
+/// The log directory, with a cache of open segments.
 pub(super) struct Files {
     pub(super) vfs: Arc<dyn Vfs>,
     pub(super) dir: PathBuf,
@@ -139,7 +140,7 @@ pub(super) struct Files {
     /// The segments that are read from the archive, with their paths there.
     pub(super) archived: BTreeMap<SegmentNo, PathBuf>,
     /// Byte ranges in which each frame is treated as a batch of its own, because other frames of
-    /// its batch were lost. They are in the order of the log.
+    /// its batch were lost. The ranges are in log order.
     pub(super) split_places: Vec<Place>,
 }
 
@@ -176,7 +177,7 @@ impl Files {
         Ok(NamedFile { path: Arc::from(path), file, split_ranges: Vec::new() })
     }
 
-    /// The segments in the directory, ascending.
+    /// The segments in the directory, in ascending order.
     pub(super) fn segments(&self) -> Result<Vec<SegmentNo>, IoError> {
         let paths = self.vfs.list(&self.dir).map_err(|e| IoError::new("list", &self.dir, e))?;
         let number = |path: &PathBuf| SegmentNo::from_file_name(path.file_name()?.to_str()?);
@@ -185,7 +186,7 @@ impl Files {
         Ok(found)
     }
 
-    /// A segment, opened for reading once and then shared.
+    /// Opens a segment for reading, or returns the cached handle.
     pub(super) fn segment(&self, number: SegmentNo) -> Result<Arc<NamedFile>, IoError> {
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(file) = open.get(&number) {
@@ -231,7 +232,7 @@ impl Files {
         })
     }
 
-    /// Whether a segment was purged while the log was open. Then its file may have other content.
+    /// Whether a segment was purged while the log was open. If so, its file may have been reused.
     pub(super) fn is_purged(&self, number: SegmentNo) -> bool {
         number.0 < self.oldest.load(Ordering::Acquire)
     }
@@ -264,7 +265,7 @@ impl Files {
     }
 }
 
-/// Reads one segment from front to back in large pieces.
+/// Reads one segment sequentially, in large chunks.
 pub(super) struct SegmentReader {
     file: Arc<NamedFile>,
     number: SegmentNo,
@@ -284,7 +285,7 @@ pub(super) struct SegmentReader {
 }
 
 impl SegmentReader {
-    /// Begins at `place`, which is in `file`, a segment of the log `uid`.
+    /// Starts reading at `place` in `file`, a segment of the log `uid`.
     pub(super) fn new(
         file: Arc<NamedFile>,
         uid: LogUid,
@@ -362,23 +363,23 @@ impl SegmentReader {
         self.next += frame.len_bytes() as u64;
     }
 
-    /// The bytes from the next frame on that are in the buffer.
+    /// The buffered bytes, starting at the next frame.
     fn buffered(&self) -> &[u8] {
         let Some(skip) = self.next.checked_sub(self.start) else { return &[] };
         let skip = usize::try_from(skip).unwrap_or(usize::MAX);
         self.buffer.get(skip.min(self.filled)..self.filled).unwrap_or_default()
     }
 
-    /// Reads at least `len` bytes from the next frame on into the buffer. The caller has checked
-    /// that the file is long enough. If it has become shorter since, this is an error.
+    /// Fills the buffer with at least `len` bytes, starting at the next frame. The caller has
+    /// checked that the file is long enough, so this fails if the file has since shrunk.
     fn fill(&mut self, len: usize) -> Result<(), IoError> {
         let kept = self.buffered().len();
         let from = self.filled - kept;
         if kept > 0 {
             self.buffer.copy_within(from..self.filled, 0);
         }
-        // A large frame is read together with the header of the next frame, and no more. All bytes
-        // after the frame are moved to the beginning of the buffer later.
+        // For a large frame, read ahead only as far as the next frame's header, because any bytes
+        // after the frame must later be moved to the start of the buffer.
         let is_large = len > READ_BYTES / 2;
         let want = if is_large { len.saturating_add(FRAME_HEADER_BYTES) } else { self.read_bytes };
         let want = usize::try_from(self.remaining()).unwrap_or(usize::MAX).min(want).max(len);

@@ -1,8 +1,8 @@
-//! Keeps spares, so that writers do not wait for a new file. A spare is the file of a future
-//! segment: either it was created in advance, or it is a purged segment that is recycled.
+//! Manages spares, so that writers do not wait for a new file. A spare is the file for a future
+//! segment: either a new file created in advance, or a recycled purged segment.
 //!
-//! A spare has the name of a future segment, and its first pages are zeros. This is how a program
-//! that opens the log recognizes spares. It may remove them.
+//! A spare has the name of a future segment, and its first pages are zeros. A program that opens
+//! the log recognizes spares by those zeros, and may remove the files.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -18,15 +18,15 @@ use raftlog_vfs::OpenMode;
 
 /// Maximum number of spares at the same time: one created in advance, and one that a purge left.
 const SPARES_MAX: usize = 2;
-/// Maximum number of bytes that are written and synced at once, so that no sync is long.
+/// Maximum number of bytes that are written and synced at once, to keep each sync short.
 const PIECE_BYTES: u64 = 1 << 20;
 
 /// The file of a future segment.
 pub(super) struct Spare {
     pub(super) file: Arc<NamedFile>,
-    /// Offset up to which it was written.
+    /// Offset up to which the file has been written.
     pub(super) filled: u64,
-    /// Whether it may still have frames of an earlier segment.
+    /// Whether the file may still contain frames from an earlier segment.
     pub(super) recycled: bool,
     /// Whether its directory entry is known to be durable.
     pub(super) name_synced: bool,
@@ -43,18 +43,18 @@ pub(super) struct Spares {
 
 struct State {
     next: SegmentNo,
-    /// The complete spares. The first one has the number `next`, and the others follow.
+    /// The finished spares, numbered consecutively from `next`.
     ready: VecDeque<Spare>,
     /// If another spare is requested, the size up to which it will be filled with zeros.
     requested: Option<u64>,
-    /// A spare that is partly written, and the size up to which it will be filled. Its number is
-    /// `next`, because it is only begun if there is no other spare.
+    /// A partly written spare, and the size up to which it will be filled. Its number is `next`,
+    /// because a spare is only created when there is no other.
     unfinished: Option<(Spare, u64)>,
 }
 
 impl Spares {
-    /// No spares; `next` is the number of the next segment. Spares are written in pieces of
-    /// `piece_bytes`, but at most [`PIECE_BYTES`]; 0 means [`PIECE_BYTES`].
+    /// Starts with no spares; `next` is the next segment number. Spares are written in pieces of
+    /// `piece_bytes`, capped at [`PIECE_BYTES`]; 0 means [`PIECE_BYTES`].
     pub(super) fn new(files: Arc<Files>, next: SegmentNo, piece_bytes: u64) -> Spares {
         let piece_bytes = if piece_bytes == 0 { PIECE_BYTES } else { piece_bytes.min(PIECE_BYTES) };
         let state = State { next, ready: VecDeque::new(), requested: None, unfinished: None };
@@ -118,8 +118,8 @@ impl Spares {
         let _stays_and_is_ignored = self.files.remove(number);
     }
 
-    /// The file of the next segment, whose number is `number`: a spare, a partly written one, or a
-    /// new file.
+    /// Returns the file for the next segment, `number`: a finished spare, a partly written spare,
+    /// or a new file.
     pub(super) fn take(&self, number: SegmentNo) -> Result<Spare, IoError> {
         // If another thread is writing a piece of a spare, this waits until the piece is written.
         // After that, no other thread writes to the file.
@@ -130,7 +130,7 @@ impl Spares {
             return Ok(spare);
         }
         match self.create(number) {
-            // This is a spare that could not be removed.
+            // The existing file is a spare that could not be removed earlier.
             Err(error) if error.source.kind() == std::io::ErrorKind::AlreadyExists => {
                 self.files.remove(number)?;
                 self.create(number)
@@ -139,8 +139,8 @@ impl Spares {
         }
     }
 
-    /// Removes all spares, and the segment `number`, which could not be begun because of an error.
-    /// The next segment gets the same number.
+    /// Removes all spares and the segment `number`, after an error in starting that segment. The
+    /// next segment reuses the number.
     pub(super) fn discard(&self, number: SegmentNo) {
         self.clear();
         self.remove(number);
@@ -166,7 +166,7 @@ impl Spares {
         // would remove the file. But with durable zeros, tools that only read the log see a spare.
         file.sync().ok()?;
         drop(file);
-        // This spare is complete, so it replaces the one that is still being created.
+        // The recycled spare is ready for use, so it replaces any unfinished spare.
         if state.unfinished.take().is_some() {
             self.remove(number);
         }

@@ -1,9 +1,9 @@
-//! What threads share under one lock: the state that readers see, the batches that wait to be
-//! written, and the progress of every operation.
+//! The data that threads share under one lock: the state visible to readers, the write queue, and
+//! the progress of every operation.
 //!
 //! An operation is a batch that a caller submits. It is first accepted, then written, then durable.
-//! Each of these stages is called a mark ([`Ack`]). A flush writes all batches that wait. Readers
-//! see an operation when it has reached the mark [`Promise::visible`].
+//! Each of these stages is called a mark ([`Ack`]). A flush writes all queued batches. Readers see
+//! an operation once it has reached the mark [`Promise::visible`].
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -29,13 +29,13 @@ use raftlog_model::{Durability, GroupId, HardState, LogIndex};
 use raftlog_vfs::Held;
 use raftlog_vfs::os::processors;
 
-/// Time for which batches wait so that several are written together. This is only done at level -1
-/// with memory first, where a crash may lose acknowledged entries of any age.
+/// How long batches are held back so that several can be written together. This is only done at
+/// level -1 in memory-first mode, where a crash may lose acknowledged entries of any age.
 const COLLECT_TIME: Duration = Duration::from_millis(1);
-/// If this many bytes wait, they are written at once, and not after [`COLLECT_TIME`].
+/// Once this many bytes are queued, they are written without waiting for [`COLLECT_TIME`].
 const COLLECT_BYTES: u64 = 1 << 20;
-/// If the last batch of a flush has at least this size, the flushing thread keeps its buffer. The
-/// thread's next batch then uses memory that is still in the processor's cache.
+/// If the last batch of a flush is at least this large, the flushing thread keeps the batch's
+/// buffer. The thread's next batch then uses memory that is still in the CPU cache.
 const LARGE_BYTES: usize = 16 << 10;
 
 /// The error slot shared by all operations since the previous failed flush. A failing flush stores
@@ -77,8 +77,8 @@ struct Amount {
 }
 
 impl Amount {
-    /// A batch without entries counts as one entry, so that the number of such batches is limited,
-    /// too.
+    /// A batch without entries counts as one entry, so that the queue limit also applies to such
+    /// batches.
     fn of(batch: &Batch) -> Amount {
         Amount { entries: batch.entries.max(1).into(), bytes: batch.payload.bytes().len() as u64 }
     }
@@ -100,7 +100,7 @@ pub(super) struct Pending {
     hard: Option<Arc<HardState>>,
     /// The last operation that added, removed or replaced entries.
     entries_op: OpNo,
-    /// The last operation that changed its term, its vote or a stable key.
+    /// The last operation that changed the group's term, its vote or one of its stable keys.
     vote_op: OpNo,
 }
 
@@ -109,7 +109,7 @@ struct Rules {
     promise: Promise,
     /// How much may wait to be written.
     queue_max: Amount,
-    /// When this much waits, a flush begins at once. Otherwise it begins after `flush_delay`.
+    /// When this much is queued, a flush begins at once. Otherwise it begins after `flush_delay`.
     flush_at: Amount,
     flush_delay: Duration,
     entry_bytes_max: u64,
@@ -145,12 +145,12 @@ impl Rules {
 /// Accumulates the results of checking the effects of one batch.
 #[derive(Default)]
 struct Checked {
-    /// Whether its acknowledgement must wait like that of a vote: it changes a term, a vote or a
-    /// stable key, or repeats one that is not durable yet.
+    /// Whether the batch is acknowledged like a vote. True if it changes a term, a vote or a stable
+    /// key, or repeats a term or vote that is not durable yet.
     is_vote: bool,
     added: u64,
     removed: u64,
-    /// For each name that the batch assigns or frees: the group that then has this name.
+    /// For each name that the batch assigns or frees: its new owner, or `None` if freed.
     owners: Option<BTreeMap<GroupId, Option<GroupNo>>>,
 }
 
@@ -171,23 +171,23 @@ pub(super) struct State {
     in_flight: Amount,
     /// When the oldest waiting batch was accepted. Only set if flushes are delayed.
     waiting_since: Duration,
-    /// Whether a caller waits longer than the mode usually requires, as for a vote. Its batch is
-    /// flushed without delay.
+    /// Whether a queued batch needs a later mark than the mode usually requires, as a vote does. If
+    /// so, the queue is flushed without delay.
     urgent: bool,
-    /// Flushed batches whose memory can be used again.
+    /// Flushed batches whose memory can be reused.
     reusable: Vec<Accepted>,
     /// The end of the last batch that was accepted.
     pub(super) tail: Tail,
     /// A copy of [`Writer::oldest_file`].
     pub(super) oldest_file: SegmentNo,
-    /// The last operation from `submit` that removes entries. Its caller may not have waited for
-    /// it.
+    /// The last entry-removing operation that came from `submit`, whose caller may not have waited
+    /// for it.
     pub(super) submitted_removal: OpNo,
     /// The last operation whose ticket was dropped before the operation was written.
     pub(super) abandoned: OpNo,
-    /// The error of such an operation. The next `sync` or `close` returns it.
+    /// The error of an operation whose ticket was dropped. The next `sync` or `close` returns it.
     pub(super) unreported: Option<Error>,
-    /// For each group, its pending state and the operations from which its watermarks follow.
+    /// For each group, its pending state and the operations that determine its watermarks.
     pub(super) groups: BTreeMap<GroupNo, (Pending, GroupOps)>,
     /// Groups whose removal may not be durable yet.
     removed_groups: Vec<GroupNo>,
@@ -215,9 +215,9 @@ pub(super) struct State {
     /// exclusively.
     pub(super) pauses: u32,
     pub(super) closed: bool,
-    /// For each thread of the log, until when it sleeps; `None` if it does not sleep.
+    /// When each background thread is due to wake up; `None` if it is not sleeping.
     pub(super) sleeping_until: [Option<Duration>; Chore::ALL.len()],
-    /// Whether the log's threads must end.
+    /// Whether the background threads must exit.
     pub(super) stopping: bool,
     /// Keeps other processes from opening the log.
     pub(super) lock: Option<Box<dyn Held>>,
@@ -279,13 +279,13 @@ impl State {
         known.map(|(_, ops)| ops.watermarks(&self.marks)).unwrap_or_default()
     }
 
-    /// Whether a batch can be accepted now. A batch that is larger than the limits is accepted when
-    /// nothing else waits.
+    /// Whether a batch can be accepted now. A batch that exceeds the limits on its own is accepted
+    /// once the queue is empty.
     pub(super) fn has_room(&self, batch: &Batch) -> bool {
         let (before, queue_max) = (self.queued.plus(self.in_flight), self.rules.queue_max);
-        let now = before.plus(Amount::of(batch));
+        let after = before.plus(Amount::of(batch));
         let fits = before.entries == 0
-            || (now.entries <= queue_max.entries && now.bytes <= queue_max.bytes);
+            || (after.entries <= queue_max.entries && after.bytes <= queue_max.bytes);
         fits && !self.needs_pending_term(batch)
     }
 
@@ -305,11 +305,11 @@ impl State {
         }
     }
 
-    /// Assigns a batch its operation number and its position in the log, and with memory first
-    /// makes it visible to readers.
+    /// Assigns a batch its operation number and its position in the log. In memory-first mode, also
+    /// makes the batch visible to readers.
     ///
     /// # Errors
-    /// `Refused`, and nothing was changed; `Poisoned` when the batch cannot be applied.
+    /// `Refused` (nothing was changed); `Poisoned` if the batch cannot be applied.
     pub(super) fn accept(&mut self, batch: &mut Batch) -> Result<Receipt, Error> {
         let op = OpNo(self.marks.accepted.0 + 1);
         let is_vote = self.check(batch, op)?;
@@ -444,8 +444,8 @@ impl State {
         Ok(())
     }
 
-    /// Whether a batch must wait until earlier batches are visible. A compaction contains the term
-    /// of an entry, and only the terms of visible entries can be compared with it.
+    /// Whether a batch must wait until earlier batches are visible. A compaction names the term of
+    /// an entry, and that term can only be checked once the entry is visible.
     fn needs_pending_term(&self, batch: &Batch) -> bool {
         let visible = self.marks.at(self.rules.promise.visible);
         batch.effects.as_slice().iter().any(|effect| {
@@ -457,21 +457,22 @@ impl State {
         })
     }
 
-    /// Whether a purge must flush first. Its caller may have submitted a compaction without waiting
-    /// for it. A purge also flushes waiting batches if no other thread is about to do that.
+    /// Whether a purge must flush first. It must if its caller may have submitted a compaction
+    /// without waiting for it, or if batches are queued and no other thread is about to flush them.
     pub(super) fn purge_must_flush(&self) -> bool {
         let nobody_flushes = self.writer.is_some() && self.waiting_submitters == 0;
         self.submitted_removal > self.marks.at(self.rules.promise.visible)
             || (nobody_flushes && !self.waiting.is_empty())
     }
 
-    /// Accepts the base of a purge. It gets the operation number 0.
+    /// Accepts a base, the copy of every group's state that a purge writes. A base has the
+    /// operation number 0.
     pub(super) fn accept_base(&mut self, payload: Payload) -> Result<(), Error> {
         check_size(&payload)?;
         self.queue(payload, Amount::default(), (OpNo(0), Ack::Written))
     }
 
-    /// Assigns a batch its position in the log, and adds it to the waiting ones.
+    /// Assigns a batch its position in the log, and adds it to the queue.
     #[inline(always)]
     fn queue(
         &mut self,
@@ -562,8 +563,8 @@ impl State {
         self.group_count = self.tables.groups.len() as u64;
     }
 
-    /// Keeps flushed batches for threads that submit new ones. Returns those that the caller must
-    /// free. `submits` is set if the calling thread submits batches.
+    /// Keeps flushed batches so that new ones can reuse their memory. Returns the batches that the
+    /// caller must free. `submits` is true if the calling thread submits batches.
     pub(super) fn keep_for_reuse(
         &mut self,
         mut flushed: Vec<Accepted>,
@@ -584,8 +585,8 @@ impl State {
         std::mem::replace(&mut self.reusable, flushed)
     }
 
-    /// When to flush: zero means now, and `None` means that nothing waits. The time may be in the
-    /// past.
+    /// When to flush: zero means now, and `None` means that the queue is empty. The time may be in
+    /// the past.
     pub(super) fn flush_due(&self) -> Option<Duration> {
         if self.waiting.is_empty() {
             return None;
@@ -597,7 +598,7 @@ impl State {
         Some(if is_due { Duration::ZERO } else { self.waiting_since.saturating_add(flush_delay) })
     }
 
-    /// Until when a flush that is due should wait for more batches; `None` if it should begin now.
+    /// The time until which a due flush should wait for more batches; `None` to flush now.
     pub(super) fn batches_deadline(&mut self) -> Option<Duration> {
         let until = self.group_commit.collects_until(self.waiting.len());
         until.filter(|until| self.clock.now() < *until)
@@ -615,8 +616,8 @@ impl State {
         interval.map(|interval| self.synced_at.saturating_add(interval))
     }
 
-    /// Records that a sync of everything written begins. Returns the last operation that it covers,
-    /// and the time.
+    /// Records the start of a sync of everything written so far. Returns the last operation that
+    /// the sync covers, and the current time.
     pub(super) fn begin_sync(&mut self) -> (OpNo, Duration) {
         self.synced_at = self.clock.now();
         self.syncing = self.marks.written;
@@ -637,7 +638,7 @@ impl State {
         });
     }
 
-    /// `Ok` if an operation has reached `mark`, its error if it has failed, otherwise `None`.
+    /// `Ok` if an operation has reached `mark`, its error if it has failed, and `None` otherwise.
     pub(super) fn reached(
         &self,
         op: OpNo,

@@ -1,7 +1,7 @@
 //! Syncs the files of a log, and records how far the log is synced.
 //!
-//! A sync point is the sequence of a frame up to which everything is durable. It is stored in the
-//! active segment, to which frames are appended, and in the anchor file, which also lists the
+//! A sync point is the sequence number of a frame up to which everything is durable. It is stored
+//! in the active segment (the one being appended to) and in the anchor file, which also lists the
 //! segments in use.
 //!
 //! Only one sync runs at a time. After a failed sync every call returns `Poisoned`, because a
@@ -18,9 +18,9 @@ use crate::segment::{Files, NamedFile};
 use crate::threads::{Mutex, lock};
 use raftlog_model::IoError;
 
-/// Time without a sync after which a sync point is written.
+/// How long after the last sync an idle log writes a sync point.
 const IDLE_AFTER: Duration = Duration::from_millis(100);
-/// Time between two checks of whether the log's directory is still there.
+/// Interval between checks that the log directory still exists.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A segment that the next sync will sync.
@@ -28,11 +28,11 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 pub(super) struct Unsynced {
     pub(super) number: SegmentNo,
     pub(super) file: Arc<NamedFile>,
-    /// Sequence of its last frame; `u64::MAX` until the segment is full.
+    /// Sequence number of the segment's last frame; `u64::MAX` until the segment is full.
     pub(super) last: Sequence,
-    /// The newest sync point that is stored in it.
+    /// The newest sync point stored in the segment.
     pub(super) sync_point: Sequence,
-    /// How many sync points were stored in it.
+    /// How many sync points have been written to the segment.
     pub(super) slot_counter: u64,
     /// Whether the directory entry of the file is durable.
     pub(super) name_synced: bool,
@@ -41,14 +41,14 @@ pub(super) struct Unsynced {
 pub(super) struct Syncs {
     files: Arc<Files>,
     pub(super) uid: LogUid,
-    /// Number of the last frame that was written.
+    /// Sequence number of the last frame that was written.
     written: AtomicU64,
-    /// Number of the last frame that is known to be durable.
+    /// Sequence number of the last frame known to be durable.
     durable: AtomicU64,
     /// The error after which nothing more is written or synced.
     poison: OnceLock<Arc<IoError>>,
-    /// Segments with frames that may not be durable, oldest first; the last one is the active one.
-    /// Only locked briefly.
+    /// Segments with frames that may not be durable, oldest first. The last is the active segment.
+    /// This lock is only held briefly.
     segments: Mutex<Vec<Unsynced>>,
     state: Mutex<SyncState>,
 }
@@ -60,12 +60,12 @@ struct SyncState {
     synced_at: Duration,
     /// When the directory was last checked.
     checked_at: Duration,
-    /// Whether the log is closed. Then another process may use the files.
+    /// Whether the log is closed, in which case another process may be using the files.
     closed: bool,
 }
 
 impl Syncs {
-    /// All frames up to `durable` are already durable.
+    /// `durable` is the last frame that is already durable.
     pub(super) fn new(files: Arc<Files>, anchor: AnchorFile, durable: Sequence) -> Syncs {
         let uid = anchor.current().uid;
         let state = SyncState {
@@ -85,7 +85,7 @@ impl Syncs {
         }
     }
 
-    /// Number of the last frame that was written.
+    /// Sequence number of the last frame that was written.
     pub(super) fn written(&self) -> Sequence {
         Sequence(self.written.load(Ordering::Acquire))
     }
@@ -94,7 +94,7 @@ impl Syncs {
         self.written.store(last.0, Ordering::Release);
     }
 
-    /// Number of the last frame that is known to be durable.
+    /// Sequence number of the last frame known to be durable.
     pub(super) fn durable(&self) -> Sequence {
         Sequence(self.durable.load(Ordering::Acquire))
     }
@@ -104,7 +104,7 @@ impl Syncs {
         self.poison.get().map_or(Ok(()), |cause| Err(self.error(cause)))
     }
 
-    /// Ends all writing and syncing. Later calls keep the first cause.
+    /// Stops all writing and syncing. If the log is already poisoned, the first cause is kept.
     #[cold]
     pub(super) fn poison(&self, cause: impl Into<Arc<IoError>>) -> Error {
         self.error(self.poison.get_or_init(|| cause.into()))
@@ -121,7 +121,7 @@ impl Syncs {
         Error::Poisoned { durable: self.durable(), cause: Arc::clone(cause) }
     }
 
-    /// Adds the new active segment. The previous one is full. With `keeps_full`, it stays in the
+    /// Adds the new active segment. With `keeps_full`, the previous segment, now full, stays in the
     /// list until it is synced.
     pub(super) fn begin_segment(&self, segment: Unsynced, keeps_full: bool) {
         let (mut segments, last) = (lock(&self.segments), self.written());
@@ -132,7 +132,7 @@ impl Syncs {
         segments.push(segment);
     }
 
-    /// Whether everything is synced, also the header of the active segment.
+    /// Whether everything is synced, including the active segment's header.
     pub(super) fn is_all_synced(&self) -> bool {
         let active = lock(&self.segments).last().map(|segment| segment.number);
         let newest = self.with_anchor(|anchor| anchor.current().newest);
@@ -148,7 +148,7 @@ impl Syncs {
     pub(super) fn sync_file(&self, file: &NamedFile) -> Result<(), Error> {
         let _state = lock(&self.state);
         self.check()?;
-        // This sync is not needed for safety, only to make erased bytes stay erased.
+        // This sync is not needed for safety. It only ensures that erased bytes stay erased.
         file.sync().map_err(|error| self.poison(error))
     }
 
@@ -161,8 +161,8 @@ impl Syncs {
     pub(super) fn sync_oldest(&self, now: Duration, count: usize) -> Result<(), Error> {
         let mut state = lock(&self.state);
         self.check()?;
-        // This must be read before `segments`. Then the segments contain all these frames, because
-        // a segment is added before frames are written to it.
+        // Read `written` before `segments`. A segment is listed before frames are written to it, so
+        // the list then covers every frame up to `written`.
         let written = self.written();
         let mut segments = lock(&self.segments).clone();
         let is_all = count >= segments.len();
@@ -184,19 +184,19 @@ impl Syncs {
         self.sync_names(&segments)?;
         if state.anchor.current().newest < newest.number {
             // This is not needed to survive a power cut, because a segment with a valid header is
-            // part of the log. But otherwise, damage to that header would look like a crash while
-            // the segment was being created.
+            // part of the log. But without it, damage to that header would look like a crash during
+            // the segment's creation.
             self.advance_anchor(&mut state, newest.number, through)?;
         }
         state.synced_at = now;
         self.durable.fetch_max(through.0, Ordering::Release);
-        // Unless the newest segment is full, frames may have been added to it meanwhile.
+        // Unless the newest segment is full, frames may have been added to it during the sync.
         let kept = if is_all { newest.number } else { newest.number.next() };
         lock(&self.segments).retain(|segment| segment.number >= kept);
         Ok(())
     }
 
-    /// Syncs the directory if the name of one of `segments` is not durable yet.
+    /// Syncs the directory if any of `segments` has a directory entry that is not durable yet.
     fn sync_names(&self, segments: &[Unsynced]) -> Result<(), Error> {
         if segments.iter().all(|segment| segment.name_synced) {
             return Ok(());
@@ -208,7 +208,7 @@ impl Syncs {
         Ok(())
     }
 
-    /// Raises the anchor's newest segment and sync point, and syncs it.
+    /// Advances the anchor's newest segment and sync point, and syncs the anchor.
     fn advance_anchor(
         &self,
         state: &mut SyncState,
@@ -222,7 +222,7 @@ impl Syncs {
         updated.map_err(|error| self.poison(error))
     }
 
-    /// Runs `work` with the anchor file. Syncs wait meanwhile.
+    /// Runs `work` with the anchor file. Syncs are blocked until it returns.
     pub(super) fn with_anchor<T>(&self, work: impl FnOnce(&mut AnchorFile) -> T) -> T {
         work(&mut lock(&self.state).anchor)
     }
@@ -232,9 +232,9 @@ impl Syncs {
         self.with_anchor(|anchor| anchor.update(change)).map_err(|error| self.poison(error))
     }
 
-    /// Writes `pieces` to the active segment and bypasses the page cache. After that, all frames up
-    /// to `through` are durable. The caller has checked that no earlier frame waits for a sync.
-    /// Returns `false` without writing if the file system does not support this.
+    /// Writes `pieces` to the active segment, bypassing the page cache. On success, all frames up
+    /// to `through` are durable. The caller must check that no earlier frame awaits a sync. Returns
+    /// `false` without writing if the file system cannot bypass the cache.
     ///
     /// # Errors
     /// `Poisoned`: as after a failed sync, it is unknown whether the bytes are on the disk.
@@ -289,7 +289,7 @@ impl Syncs {
         }
     }
 
-    /// The active segment, if more frames are durable than its sync point records.
+    /// The active segment, if its sync point is behind the last durable frame.
     fn outdated_active(&self, state: &SyncState) -> Option<Unsynced> {
         let active = lock(&self.segments).last().cloned()?;
         (self.durable() > active.sync_point && !state.closed).then_some(active)
@@ -319,8 +319,8 @@ impl Syncs {
         let mut state = lock(&self.state);
         let active = lock(&self.segments).last().cloned();
         if let Some(active) = &active {
-            // The anchor may only name a segment whose header and file name are durable. In a
-            // segment without frames, header and name may not be synced yet, so this syncs them.
+            // The anchor may only list a segment whose header and directory entry are durable. If
+            // the segment has no frames, they may not be synced yet, so sync them here.
             let named = state.anchor.current().newest;
             if self.durable() > active.sync_point
                 || !state.anchor.is_durable()
@@ -338,11 +338,11 @@ impl Syncs {
         sealed.map_err(|error| self.poison(error))
     }
 
-    /// Checks from time to time whether the log is still in the directory where it was opened.
+    /// Periodically checks that the log is still in the directory where it was opened.
     ///
     /// # Errors
-    /// `Poisoned` when the directory was removed, renamed or replaced: what is written after that
-    /// is durable, but nobody can find it.
+    /// `Poisoned` if the directory was removed, renamed or replaced: later writes would be durable,
+    /// but nobody could find them.
     pub(super) fn check_directory(&self, now: Duration) -> Result<(), Error> {
         let mut state = lock(&self.state);
         if state.closed || now.saturating_sub(state.checked_at) < CHECK_INTERVAL {

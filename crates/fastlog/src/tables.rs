@@ -1,6 +1,5 @@
-//! The state of every Raft group after the records that were applied so far, and where the group's
-//! entries are stored. A running log and every replay apply records with the same code, so both
-//! arrive at the same state.
+//! The state of every Raft group, and the locations of its entries, as of the last applied record.
+//! A running log and a replay apply records with the same code, so both arrive at the same state.
 //!
 //! A base is a batch of records that repeats the complete state of all groups. After it is written,
 //! older files can be removed.
@@ -28,7 +27,7 @@ pub(super) struct Group {
     snapshot: Option<SnapshotNote>,
     pub(super) bounds: Option<IndexRange>,
     pub(super) entries: EntryIndex,
-    /// The last compacted entry that is still here as history; see [`Tables::keeps_history`].
+    /// The last compacted entry that is retained as history; see [`Tables::keeps_history`].
     pub(super) history_end: Option<LogIndex>,
     /// Compacted entries that were not kept as history, because the log did not continue after
     /// them.
@@ -59,8 +58,9 @@ impl Group {
         self.bounds = first.previous().and_then(|last| IndexRange::new(bounds.first(), last));
     }
 
-    /// Removes the entries up to `through`. With `keeps_history`, they stay as history if `through`
-    /// is one of them. Otherwise the log continues after a snapshot of other entries.
+    /// Removes the entries up to `through`. With `keeps_history`, they are retained as history if
+    /// the group has an entry that matches `through` in index and term. If it has none, the
+    /// snapshot covers different entries, so the old ones are removed anyway.
     fn compact(&mut self, through: LogId, keeps_history: bool) {
         if self.compacted.is_some_and(|known| known.index > through.index) {
             return;
@@ -94,7 +94,8 @@ pub(super) enum ApplyError {
     Malformed(Malformed),
     /// A record refers to a group that was never created.
     UnknownGroup(GroupNo),
-    /// The first new entry does not follow the last entry of the group, or the last compacted one.
+    /// There is a gap between the group's last entry (or last compacted entry) and the first new
+    /// one.
     Hole { group: GroupNo, expected: LogIndex, found: LogIndex },
     /// A base refers to the entries in `bounds`, but only `present` of them exist.
     Base { group: GroupNo, bounds: IndexRange, present: u64 },
@@ -111,24 +112,25 @@ pub(super) struct Tables {
     pub(super) names: BTreeMap<GroupId, GroupNo>,
     /// The segment with which the replay begins. A base that needs an older segment is skipped.
     oldest: SegmentNo,
-    /// Whether the state is complete, because it was built from the first record or from a base on.
-    /// Otherwise earlier records are missing, so holes and unknown groups are accepted.
+    /// Whether the state is complete, that is, replayed from the first record or from a base. If
+    /// not, earlier records are missing, so holes and unknown groups are accepted.
     pub(super) is_whole: bool,
-    /// Whether compacted entries stay as history. This is used to show a log together with its
-    /// archive.
+    /// Whether compacted entries are retained as history, so that a log can be shown together with
+    /// its archive.
     pub(super) keeps_history: bool,
     /// The highest number that was ever assigned to a group.
     pub(super) highest_group: GroupNo,
     base: BaseProgress,
 }
 
-/// The progress through the batch of a base.
+/// How a base in the current batch is being applied.
 enum BaseProgress {
     /// The current batch has no base.
     None,
     /// The base is not used, so the rest of the batch is skipped.
     Skipping,
-    /// The groups as they were before the base, without those that the base has already replaced.
+    /// The base is being applied. Holds the previous state of the groups that it has not yet
+    /// replaced.
     Replacing(BTreeMap<GroupNo, Group>),
 }
 
@@ -146,8 +148,8 @@ impl Tables {
         }
     }
 
-    /// From now on, missing records are no error. If the end of a base is missing, groups that the
-    /// base did not complete stay as they were.
+    /// Stops treating missing records as errors. If the end of a base is missing, groups that the
+    /// base did not fully restore keep their previous state.
     pub(super) fn accept_missing_records(&mut self) {
         self.is_whole = false;
         let base = std::mem::replace(&mut self.base, BaseProgress::None);
@@ -241,8 +243,8 @@ impl Tables {
     #[inline]
     fn group_mut(&mut self, number: GroupNo) -> Result<&mut Group, ApplyError> {
         if !self.is_whole && !self.groups.contains_key(&number) {
-            // The first records of the group are missing, so its name is unknown. It gets a new
-            // name, so that readers find its entries.
+            // The group's first records are missing, so its name is unknown. Give it a placeholder
+            // name, so that readers can find its entries.
             self.name_lost_group(number);
         }
         self.groups.get_mut(&number).ok_or(ApplyError::UnknownGroup(number))
@@ -255,8 +257,8 @@ impl Tables {
         self.groups.insert(number, Group { id, ..Group::default() });
     }
 
-    /// Adds the entries in `range`, which `push` puts into the index. They replace all entries of
-    /// the group from the beginning of `range` on.
+    /// Adds the entries in `range`, which `push` inserts into the index. Any existing entries at or
+    /// after the start of `range` are removed first.
     pub(super) fn append(
         &mut self,
         number: GroupNo,
@@ -307,8 +309,8 @@ impl Tables {
 
     /// Begins a base, which refers to entries in the segment `oldest_needed` and later ones.
     fn begin_base(&mut self, oldest_needed: SegmentNo) {
-        // This base is not used if that segment was removed; there is a later base then. It is not
-        // used either if the state is complete and has history, because a base contains no history.
+        // Skip the base if that segment was removed, because a later base then exists. Also skip it
+        // if the state is complete and has history, because a base contains no history.
         if oldest_needed < self.oldest || (self.keeps_history && self.is_whole) {
             self.base = BaseProgress::Skipping;
             return;
@@ -317,8 +319,8 @@ impl Tables {
         self.base = BaseProgress::Replacing(std::mem::take(&mut self.groups));
     }
 
-    /// Applies the last record that a base has for a group. Of the entries that the group had
-    /// before the base, those in `bounds` stay.
+    /// Applies a group's bounds, the last record for that group in a base. The group keeps only
+    /// those of its earlier entries that are within `bounds`.
     fn apply_bounds(
         &mut self,
         number: GroupNo,

@@ -17,15 +17,16 @@ use crate::writer::Writer;
 
 /// An accepted batch with its position in the log.
 pub(super) struct Accepted {
-    /// Where its first frame begins.
+    /// Where the batch's first frame begins.
     pub(super) place: FramePlace,
-    /// Its frames, as they are written.
+    /// The batch's frames, as they are written to the file.
     pub(super) bytes: Arc<Vec<u8>>,
     /// Where each frame but the first begins, as offsets into `bytes`.
     pub(super) later_starts: Vec<usize>,
     /// The end of the log after this batch.
     pub(super) end: Point,
-    /// Its number; 0 for a base and for batches of the bulk writer.
+    /// The operation number; 0 for a base (the copy of all group state that a purge writes) and for
+    /// the bulk writer's batches.
     pub(super) op: OpNo,
     pub(super) ack: Ack,
 }
@@ -33,7 +34,7 @@ pub(super) struct Accepted {
 /// The end of a log, where the next batch is placed.
 pub(super) struct Tail {
     pub(super) end: Point,
-    /// The salt of the segment in which the log ends.
+    /// The checksum seed of the segment in which the log ends.
     salt: Salt,
     segment_bytes: u64,
 }
@@ -48,7 +49,7 @@ impl Tail {
 
     /// Adds a batch and completes the headers of its frames. The batch goes into the current
     /// segment if it fits, otherwise into the next one. A batch that is larger than a segment gets
-    /// a segment of its own. `flushed` is an earlier batch whose memory can be used again.
+    /// a segment of its own. `flushed` is an earlier batch whose memory can be reused.
     #[inline]
     pub(super) fn add(
         &mut self,
@@ -73,8 +74,8 @@ impl Tail {
     }
 }
 
-/// Puts `bytes` into an `Arc`. If no reader shares `old`, its `Arc` is used again, and its buffer
-/// is kept for this thread's next batch.
+/// Wraps `bytes` in an `Arc`. If no reader shares `old`, reuses that `Arc` and keeps its buffer for
+/// this thread's next batch.
 fn share(bytes: Vec<u8>, old: Option<Arc<Vec<u8>>>) -> Arc<Vec<u8>> {
     if let Some(mut shared) = old
         && let Some(unused) = Arc::get_mut(&mut shared)

@@ -1,5 +1,5 @@
-//! Searches for valid frames after the offset at which the replay of a log stopped. They show
-//! whether the log has a torn tail or damage, and where reading can resume.
+//! Searches for valid frames after the offset at which the replay of a log stopped. Any such frames
+//! help tell a torn tail from damage, and show where reading can resume.
 
 use std::ops::ControlFlow;
 
@@ -11,15 +11,15 @@ use crate::segment::{FramePlace, NamedFile, SegmentReader};
 use crate::walk::{Head, Stop, Walk, WalkedSegment};
 use raftlog_model::{FaultKind, IoError};
 
-/// A search stops when it has checksummed too many bytes that only looked like frames: more than
-/// this number plus four times the number of searched bytes.
+/// A search stops when it has checksummed too many bytes that only looked like frames. The limit is
+/// this number plus four times the size of the searched range.
 const SEARCH_EXTRA_BYTES: u64 = 64 << 20;
 /// Number of bytes that [`end_of_data`] reads at once.
 const SEARCH_BYTES: usize = 256 << 10;
 
 impl Walk<'_> {
-    /// Counts the valid frames from `place` on and in all segments that were not read yet. Also
-    /// returns the place of the first one. Raises `sync_point` if a higher one is found there.
+    /// Counts the valid frames from `place` onward, including those in unread segments. Also
+    /// returns the position of the first one. Raises `sync_point` if the search finds a higher one.
     pub(super) fn count_frames_after(
         &mut self,
         place: Option<FramePlace>,
@@ -63,7 +63,7 @@ impl Walk<'_> {
         Ok(None)
     }
 
-    /// Number of bytes from `place` through the last byte in its segment that is not zero.
+    /// Number of bytes from `place` through the last nonzero byte in its segment.
     pub(super) fn bytes_after(&mut self, place: FramePlace) -> Result<u64, Error> {
         let end = match self.data_ends.get(&place.segment) {
             Some(end) => *end,
@@ -77,14 +77,14 @@ impl Walk<'_> {
         Ok(end.saturating_sub(place.offset))
     }
 
-    /// Whether the bytes at `place`, which are no valid frame, begin like the header of the next
-    /// frame. Otherwise they may be old data in a recycled file.
+    /// Whether the invalid bytes at `place` begin like the header of the expected frame. If not,
+    /// they may be stale data in a recycled file.
     pub(super) fn has_next_header_at(&self, place: FramePlace) -> Result<bool, Error> {
         Ok(self.files.segment(place.segment)?.has_frame_header(place.offset, self.head.next)?)
     }
 
-    /// Calls `visit` for every valid frame from `place` on and in all segments that were not read
-    /// yet, until `visit` returns `Break`. The frame is `None` if a newer version wrote it.
+    /// Calls `visit` for every valid frame from `place` onward, including those in unread segments,
+    /// until `visit` returns `Break`. The frame is `None` if a newer version wrote it.
     fn search(
         &mut self,
         place: Option<FramePlace>,
@@ -99,15 +99,15 @@ impl Walk<'_> {
             let size = self.files.segment(place.segment)?.size()?;
             searched_bytes = searched_bytes.saturating_add(size.saturating_sub(place.offset));
         }
-        // Limits how many bytes this search may checksum without finding a frame. There is a search
-        // after each damaged place, so all searches together are limited, too. Otherwise a crafted
-        // file could take hours.
+        // Limit how many bytes this search may checksum without finding a frame. Each damaged
+        // region starts a new search, so the total over all searches is limited too. Without these
+        // limits, a crafted file could take hours.
         let limit =
             |times: u64| searched_bytes.saturating_mul(times).saturating_add(SEARCH_EXTRA_BYTES);
         let total_budget = self.search_budget.unwrap_or_else(|| limit(64));
         let granted = limit(4).min(total_budget);
         let mut budget = granted;
-        // Maximum number of frames for which there is room.
+        // The most frames that the searched bytes could hold.
         let frames_max = searched_bytes / FRAME_HEADER_BYTES as u64;
         let range = self.head.next..=Sequence(self.head.next.0.saturating_add(frames_max));
         'places: for place in places {
@@ -129,7 +129,7 @@ impl Walk<'_> {
         Ok(())
     }
 
-    /// The first valid frame after the stop that begins a batch. The walk can resume there after
+    /// The first valid frame after the stop that begins a batch. Replay can resume there after
     /// damage.
     pub(super) fn find_next_batch(
         &mut self,
@@ -147,8 +147,8 @@ impl Walk<'_> {
         Ok(next_batch)
     }
 
-    /// Makes the next [`Walk::run`] continue with `frame`, which is at `place`. The checksum of the
-    /// previous frame is taken from `frame` unverified, because that frame is damaged or missing.
+    /// Makes the next [`Walk::run`] continue with `frame`, which is at `place`. The previous frame
+    /// is damaged or missing, so the copy of its checksum in `frame` is taken on trust.
     pub(super) fn resume_at(&mut self, place: FramePlace, frame: &Frame) -> Result<(), Error> {
         self.tables.accept_missing_records();
         self.head = Head { next: frame.sequence, previous: frame.previous };
@@ -161,8 +161,7 @@ impl Walk<'_> {
     }
 }
 
-/// The offset after the last byte that is not zero, or `from` if there are only zeros from there
-/// on.
+/// The offset just past the last nonzero byte, or `from` if the rest of the file is all zeros.
 fn end_of_data(file: &NamedFile, from: u64) -> Result<u64, IoError> {
     let len = usize::try_from(file.size()?.saturating_sub(from)).unwrap_or(usize::MAX);
     let mut buffer = vec![0; len.clamp(1, SEARCH_BYTES)];
@@ -174,7 +173,7 @@ fn end_of_data(file: &NamedFile, from: u64) -> Result<u64, IoError> {
             return Ok(end);
         }
         let mut rest = bytes;
-        // Whole sectors of zeros are skipped first, because that is faster than single bytes.
+        // Skip all-zero sectors first, which is faster than checking single bytes.
         while let Some((before, sector)) = rest.split_last_chunk::<SECTOR_BYTES>()
             && *sector == [0; SECTOR_BYTES]
         {

@@ -1,5 +1,5 @@
-//! Tests of a whole log, in a temporary directory or on a simulated disk. The modules below share
-//! the helpers of this file.
+//! Tests of a whole log, in a temporary directory or on a simulated disk. The submodules share this
+//! file's helpers.
 
 mod anchors;
 mod batches;
@@ -30,8 +30,8 @@ use raftlog_vfs::sim::{
 };
 use raftlog_vfs::{Clock, OpenMode, Vfs, read_exact_at};
 
-/// Options for small segments, so that a few entries fill several segments. The log has no threads:
-/// the test itself does their work.
+/// Options with small segments, so that a few entries fill several of them. The log has no
+/// background threads: the test does their work.
 fn options() -> Options {
     Options {
         segment_bytes: Some(16 << 10),
@@ -199,7 +199,7 @@ fn readers_see_an_operation_only_when_it_is_durable() {
     let (_fs, log, group) = fresh(&options());
     let ticket = log.submit(appended(group, &[entry(1, 1, 5)])).expect("accepted");
     let marks = log.watermarks();
-    // Operation 1 has created the group.
+    // Operation 1 created the group.
     assert_eq!((marks.accepted, marks.durable), (OpNo(2), OpNo(1)));
     assert_eq!(log.read(group, LogIndex(1)).expect("reads"), None);
     assert!(ticket.outcome().is_none());
@@ -246,10 +246,10 @@ fn a_batch_flush_begins_at_its_threshold_or_after_its_interval() {
 }
 
 #[test]
-fn after_a_failed_sync_a_log_takes_no_writes_until_it_is_opened_again() {
+fn after_a_failed_sync_a_log_refuses_writes_until_it_is_reopened() {
     let (fs, log, group) = fresh(&options());
     log.write(appended(group, &[entry(1, 1, 10)])).expect("written");
-    // The next call is the write, and the one after it the sync.
+    // The next call is the write, and the one after it is the sync.
     let sync = CallNo(fs.calls().0 + 1);
     fs.set_faults(FaultPlan::new().at(sync, Fault::SyncFails { read_old: false }));
     let failed = log.write(appended(group, &[entry(2, 1, 10)]));
@@ -284,7 +284,7 @@ fn a_failed_write_is_undone_and_the_log_stays_usable() {
 }
 
 #[test]
-fn the_error_of_a_ticket_that_was_dropped_unread_goes_to_the_next_sync_or_close() {
+fn the_next_sync_or_close_reports_the_error_of_an_unchecked_dropped_ticket() {
     let (fs, log, group) = fresh(&options());
     let submit = || {
         fs.set_faults(FaultPlan::new().at(fs.calls(), Fault::Fails(DiskRefusal::Enospc)));
@@ -326,7 +326,8 @@ fn group_or_create_returns_a_group_that_another_caller_is_creating() {
     assert_eq!(log.group_or_create(&id).expect("found"), GroupNo(7));
 }
 
-/// Sets an undefined bit in the byte `field` of a sector, and corrects the checksum.
+/// Makes a sector look as if a newer version wrote it: sets an undefined bit in the byte at offset
+/// `field`, and corrects the checksum.
 fn make_newer(fs: &SimFs, path: &str, offset: u64, field: usize) {
     let file = fs.open(Path::new(path), OpenMode::ReadWrite).expect("opens");
     let mut sector = [0; 512];
@@ -376,8 +377,8 @@ fn a_failure_to_write_zeros_in_advance_loses_no_entry() {
         log.sync().expect("synced");
         let disk_full = Fault::WriteFails { refusal: DiskRefusal::Enospc, written_bytes: 700 };
         fs.set_faults(FaultPlan::new().at(CallNo(fs.calls().0 + 1), disk_full));
-        // The entry uses up all zeros that were written in advance. So the log writes the next
-        // zeros after the entry, and that fails.
+        // The entry overwrites all the zero-filled space, so the log fills more space after it.
+        // That write fails.
         log.write(appended(group, &[entry(2, 1, 5000)])).expect("written");
         log.sync().expect("synced");
         assert_eq!(fs.faults_hit(), 1, "{strategy:?}");
@@ -389,7 +390,7 @@ fn a_failure_to_write_zeros_in_advance_loses_no_entry() {
 }
 
 #[test]
-fn failed_writes_free_their_room_in_the_queue() {
+fn failed_writes_free_their_queue_space() {
     let (fs, log, group) = fresh(&Options { queue_entries: 4, ..options() });
     let disk_full = Fault::WriteFails { refusal: DiskRefusal::Enospc, written_bytes: 0 };
     for _ in 0..6 {
@@ -426,7 +427,7 @@ fn a_reader_of_a_truncated_range_gets_an_error() {
 }
 
 #[test]
-fn threads_that_write_at_the_same_time_lose_nothing() {
+fn concurrent_writers_lose_nothing() {
     let dir = tempfile::tempdir().expect("a directory");
     let dir = dir.path().join("log");
     let log = open(&dir);
@@ -483,8 +484,8 @@ fn another_version_and_an_unknown_record_are_not_reported_as_damage() {
     check_unsupported("00000001.seg", &|bytes| set_version(&mut bytes[..512], 9, 1));
     check_unsupported("00000001.seg", &|bytes| {
         let record = FRAMES_OFFSET as usize + FRAME_HEADER_BYTES;
-        // No record has the type 77. The first frame begins at byte 8192 with its checksum, and
-        // then has the length of its payload.
+        // No record has the type 77. The first frame begins at byte 8192 with its checksum,
+        // followed by its payload length.
         bytes[record] = 77;
         let len = u32::from_le_bytes(bytes[8196..8200].try_into().expect("four")) as usize;
         let salt = Salt::new(uid, SegmentNo(1));
@@ -520,8 +521,8 @@ fn a_view_continues_after_damage_and_reports_what_is_missing() {
     assert_eq!(damaged_records, 1);
 }
 
-/// For each entry, the name of its file and the range of bytes of its frame. Every frame must have
-/// exactly one entry.
+/// For each entry, its file name and the byte range of its frame. Every frame must have exactly one
+/// entry.
 fn frames_of(view: &LogView) -> Vec<(String, std::ops::Range<u64>)> {
     let mut frames: Vec<(String, std::ops::Range<u64>)> = Vec::new();
     for head in view.heads(&GroupId::Unnamed, IndexRange::ALL) {
@@ -534,10 +535,10 @@ fn frames_of(view: &LogView) -> Vec<(String, std::ops::Range<u64>)> {
     frames
 }
 
-/// Every second frame is damaged, and its payload looks like the header of a long frame. A search
-/// for the next valid frame must not compute the checksum of each of these long frames.
+/// Every other frame is damaged, and its payload looks like the header of a long frame. The search
+/// for the next valid frame must not checksum all of these long frames.
 #[test]
-fn a_view_does_not_checksum_the_same_bytes_again_and_again() {
+fn a_view_does_not_checksum_the_same_bytes_repeatedly() {
     let (fs, log, group) = fresh(&Options { segment_bytes: Some(1 << 20), ..options() });
     let mut payload = vec![0; 1000];
     let (len, frame_type, sequence) = (500_000u32, 1, 10_000u64);
@@ -564,7 +565,7 @@ fn a_view_does_not_checksum_the_same_bytes_again_and_again() {
 }
 
 #[test]
-fn each_of_several_damages_in_different_segments_is_one_fault() {
+fn each_damaged_region_is_reported_as_one_fault() {
     let (fs, log, group) = fresh(&options());
     for index in 1..=240 {
         log.write(appended(group, &[entry(index, 1, 500)])).expect("written");
@@ -630,7 +631,7 @@ fn records_show_whether_they_are_still_in_use() {
     log.write(batch).expect("written");
     drop(log);
     let segment = fs.open(Path::new("/log/00000001.seg"), OpenMode::ReadWrite).expect("there");
-    // There are more zeros before these bytes than one read returns.
+    // The run of zeros before these bytes is longer than one read.
     segment.write_at(600_000, b"rest of a write").expect("written");
     let view = LogView::open(Arc::new(fs), Path::new("/log")).expect("opens");
     let mut found = Vec::new();
@@ -658,6 +659,6 @@ fn records_show_whether_they_are_still_in_use() {
     );
     let torn = view.torn().expect("torn");
     assert_eq!((torn.frames_behind, torn.segments_behind), (0, 0));
-    // R114 is a torn end of the log.
+    // R114 is a torn tail.
     assert_eq!(view.faults().iter().map(|fault| fault.code).collect::<Vec<_>>(), [Code::R114]);
 }

@@ -1,4 +1,4 @@
-//! A log is read with the same result whether or not threads read in advance.
+//! Checks that reading a log produces the same result with and without read-ahead threads.
 
 use std::path::Path;
 
@@ -30,7 +30,7 @@ fn entry(index: u64, term: u64, len: usize) -> Entry {
 /// A disk with a log of three groups in segments of 64 KiB. It contains single entries, long
 /// batches of many frames, replaced entries, truncations, compactions and a purge. If the log is
 /// not closed, only its last frame shows how far it was synced.
-fn busy_log(closing: bool) -> Disk {
+fn busy_log(close: bool) -> Disk {
     let fs = SimFs::new(Profile::StrictPosix);
     let clock = Arc::new(SimClock::new());
     let options =
@@ -51,8 +51,8 @@ fn busy_log(closing: bool) -> Disk {
         for index in first..first + 5 {
             write(&|batch| batch.append(b, &[entry(index, 2 + round, 700)]).expect("fits"));
         }
-        // The next batch replaces the last of these entries. In every second round, a truncation
-        // removes it before that.
+        // The next batch replaces the last of these entries. In every other round, a truncation
+        // removes that entry first.
         if round.is_multiple_of(2) {
             write(&|batch| batch.truncate(b, LogIndex(first + 4)));
         }
@@ -76,7 +76,7 @@ fn busy_log(closing: bool) -> Disk {
             assert!(log.purge().expect("purged").segments > 2);
         }
     }
-    if closing {
+    if close {
         log.close().expect("closed");
     }
     fs.disk()
@@ -87,7 +87,7 @@ struct WalkResult {
     stop: Option<(Option<FramePlace>, FaultKind, bool)>,
     head: Head,
     sync_point: Sequence,
-    /// Number and bytes of the frames.
+    /// Number of frames, and their total size in bytes.
     frames: (u64, u64),
     /// Each segment with its end and the counter of its newest sync slot.
     walked: Vec<(SegmentNo, u64, u64)>,
@@ -118,8 +118,8 @@ fn walk_result(walk: &mut Walk<'_>) -> WalkResult {
     }
 }
 
-/// Reads the log on a disk without other threads, and with two threads that read in advance.
-/// Returns both results, and the number of sections that such threads read.
+/// Reads the log twice: single-threaded, and with two read-ahead threads. Returns both results, and
+/// the number of sections that read-ahead produces.
 fn read_both_ways(disk: Disk) -> (WalkResult, WalkResult, usize) {
     let files = Files::new(Arc::new(SimFs::on(disk)), Path::new(DIR));
     let anchor = AnchorSlots::open_file(&files, OpenMode::Read).expect("opened").expect("there");
@@ -127,42 +127,42 @@ fn read_both_ways(disk: Disk) -> (WalkResult, WalkResult, usize) {
     let anchor = slots.newest().expect("sound");
     let segments = files.segments().expect("listed");
     let walk = || Walk::new(&files, anchor.uid, anchor.oldest, &segments, Some(&slots));
-    let alone = walk_result(&mut walk());
+    let serial = walk_result(&mut walk());
     let needed: Vec<SegmentNo> = walk().unread.clone();
-    let together = read_ahead_with(2, &files, anchor.uid, &needed, |ahead| {
+    let parallel = read_ahead_with(2, &files, anchor.uid, &needed, |ahead| {
         let mut walk = walk();
         walk.read_ahead = ahead;
-        let together = walk_result(&mut walk);
+        let parallel = walk_result(&mut walk);
         walk.read_ahead = ReadAhead::default();
-        together
+        parallel
     });
     let sections = read_ahead_with(1, &files, anchor.uid, &needed, |ahead| {
         let sections =
             |number: &SegmentNo| std::iter::from_fn(|| ahead.next_section(*number)).count();
         needed.iter().map(sections).sum()
     });
-    (alone, together, sections)
+    (serial, parallel, sections)
 }
 
 #[test]
-fn threads_that_read_in_advance_do_not_change_the_result() {
-    let (alone, together, _) = read_both_ways(busy_log(false));
-    assert_eq!(alone, together);
-    let (alone, together, sections) = read_both_ways(busy_log(true));
-    assert_eq!(alone, together);
-    assert!(alone.stop.is_some());
+fn read_ahead_threads_do_not_change_the_result() {
+    let (serial, parallel, _) = read_both_ways(busy_log(false));
+    assert_eq!(serial, parallel);
+    let (serial, parallel, sections) = read_both_ways(busy_log(true));
+    assert_eq!(serial, parallel);
+    assert!(serial.stop.is_some());
     assert!(
-        sections >= alone.walked.len(),
+        sections >= serial.walked.len(),
         "{sections} sections of {} segments",
-        alone.walked.len()
+        serial.walked.len()
     );
-    let entries: usize = alone.groups.iter().map(|(_, _, spans)| spans.len()).sum();
+    let entries: usize = serial.groups.iter().map(|(_, _, spans)| spans.len()).sum();
     assert_eq!(entries, 1000, "the last 500 of `a` and of `b`");
-    assert!(alone.groups.iter().all(|(_, _, spans)| spans.iter().all(Option::is_some)));
+    assert!(serial.groups.iter().all(|(_, _, spans)| spans.iter().all(Option::is_some)));
 }
 
 #[test]
-fn threads_that_read_in_advance_stop_at_the_same_damage() {
+fn read_ahead_threads_stop_at_the_same_damage() {
     let disk = busy_log(true);
     let files = Files::new(Arc::new(SimFs::on(disk.clone())), Path::new(DIR));
     let segments = files.segments().expect("listed");
@@ -175,8 +175,8 @@ fn threads_that_read_in_advance_stop_at_the_same_damage() {
         let header = Damage::FlippedBit { offset_bytes: 44, bit: 0 };
         for damage in flips.chain([cut, header, Damage::Missing]) {
             let damaged = disk.damaged(&path, &damage).expect("a file");
-            let (alone, together, _) = read_both_ways(damaged);
-            assert_eq!(alone, together, "{} {damage:?}", path.display());
+            let (serial, parallel, _) = read_both_ways(damaged);
+            assert_eq!(serial, parallel, "{} {damage:?}", path.display());
         }
     }
 }

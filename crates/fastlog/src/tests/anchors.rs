@@ -1,4 +1,4 @@
-//! When a log writes its anchor and its sync points, and where damage to them is reported.
+//! Tests of when a log writes its anchor and sync points, and of how damage to them is reported.
 //!
 //! The anchor is a small file that lists the segments in use. A sync point records how far the log
 //! was synced; each segment has two slots for it.
@@ -35,15 +35,15 @@ fn opening_a_closed_log_writes_nothing() {
 }
 
 #[test]
-fn a_log_without_writes_stays_closed() {
+fn a_log_reopened_without_writes_stays_clean() {
     let (fs, log, _) = log_of_several_segments(&options());
     log.close().expect("closed");
     drop(sim_log(&fs, &options()).expect("opens"));
     assert!(sim_log(&fs, &options()).expect("opens").recovery().clean);
 }
 
-/// A bulk writer, which makes copies of logs, syncs only at the end. The anchor names the segment,
-/// so the segment must be there after a power cut, even without entries.
+/// A bulk writer, which is used to copy logs, syncs only at the end. The anchor lists the segment,
+/// so the segment must survive a power cut even if it has no entries.
 #[test]
 fn an_empty_copy_survives_a_power_cut() {
     let fs = SimFs::new(Profile::StrictPosix);
@@ -73,10 +73,10 @@ fn every_segment_of_a_copy_survives_a_power_cut() {
     }
 }
 
-/// At level 0 (`Mid`), a killed process leaves segments whose names are not durable. When the log
-/// is opened again, its anchor names the newest of them.
+/// At level 0 (`Mid`), a killed process leaves segments whose directory entries are not durable.
+/// Reopening the log records the newest of these segments in the anchor.
 #[test]
-fn a_segment_that_was_found_after_a_kill_survives_a_power_cut() {
+fn a_segment_recovered_after_a_kill_survives_a_power_cut() {
     let options = Options { spares: false, ..at_level(Durability::Mid) };
     let (fs, _killed, _) = log_of_several_segments(&options);
     let fs = SimFs::on(fs.disk());
@@ -113,7 +113,7 @@ fn at_level_0_only_the_first_sync_of_a_segment_writes_the_anchor() {
 }
 
 #[test]
-fn a_damaged_sync_slot_is_reported_with_its_place() {
+fn a_damaged_sync_slot_is_reported_with_its_location() {
     let (fs, log, group) = fresh(&options());
     for index in 1..=2 {
         log.write(appended(group, &[entry(index, 1, 10)])).expect("written");

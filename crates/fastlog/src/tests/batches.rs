@@ -5,7 +5,7 @@ use super::*;
 use crate::format::TooLarge;
 use raftlog_model::{AppendInstant, AppendTime, TimeForm, Zone};
 
-/// An entry whose append time has these nanoseconds. They must be below 1,000,000,000.
+/// An entry with the given nanoseconds in its append time. Valid values are below 1,000,000,000.
 fn entry_appended_at(index: u64, nanoseconds: u32) -> Entry {
     let instant =
         AppendInstant { unix_seconds: 7, nanoseconds, form: TimeForm::Old, zone: Zone::Utc };
@@ -22,7 +22,7 @@ fn an_invalid_append_time_is_refused_and_leaves_the_batch_unchanged() {
     assert_eq!((size.what, size.len), (TooLarge::NANOSECONDS, 1_000_000_000));
     assert!(size.to_string().contains("1000000000 nanoseconds"), "{size}");
     log.write(batch).expect("the batch keeps what was added before");
-    log.write(appended(group, &[entry(2, 1, 10)])).expect("the log goes on");
+    log.write(appended(group, &[entry(2, 1, 10)])).expect("the log is still usable");
     drop(log);
     let log = sim_log(&fs, &options()).expect("opens");
     assert_eq!(
@@ -76,7 +76,7 @@ fn a_compaction_with_a_wrong_term_is_refused_before_and_after_its_entry_is_writt
 }
 
 #[test]
-fn the_number_of_a_removed_group_is_not_used_again() {
+fn the_number_of_a_removed_group_is_not_reused() {
     let (fs, log, first) = fresh(&options());
     let second = log.create_group(&GroupId::named("b")).expect("created");
     let mut batch = Batch::new();
@@ -136,7 +136,7 @@ fn a_log_stores_the_durability_level_that_it_was_opened_with() {
 }
 
 /// A log records how far it was synced (its sync point). Damage to a synced entry is a fault, and
-/// must not be cut off like a write that a power cut interrupted.
+/// must not be cut off like a torn write.
 #[test]
 fn damage_to_the_last_entry_is_a_fault_if_that_entry_was_synced() {
     for level in Durability::ALL {
@@ -163,7 +163,7 @@ fn damage_to_the_last_entry_is_a_fault_if_that_entry_was_synced() {
 }
 
 #[test]
-fn a_log_with_the_most_groups_allowed_can_still_change_their_notes() {
+fn a_log_at_its_group_limit_can_still_update_and_replace_groups() {
     let (_, log, first) = fresh(&Options { groups_max: 2, ..options() });
     let second = log.create_group(&GroupId::named("second")).expect("the last");
     let limit = log.create_group(&GroupId::named("third")).expect_err("full");

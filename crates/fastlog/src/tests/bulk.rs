@@ -1,4 +1,4 @@
-//! A [`BulkWriter`] refuses every call that would make its store invalid.
+//! Checks that a [`BulkWriter`] refuses every call that would make its store invalid.
 
 use std::path::Path;
 use std::sync::Arc;

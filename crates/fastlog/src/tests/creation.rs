@@ -1,4 +1,4 @@
-//! Two processes create the same log at the same time.
+//! Tests the race between two processes that create the same log.
 
 use std::io;
 use std::path::PathBuf;
@@ -7,9 +7,9 @@ use super::*;
 use raftlog_vfs::{Held, LockError, LockMode, VfsFile};
 
 /// A disk on which another process creates, uses and closes the log just before each lock.
-struct Overtaken(SimFs);
+struct RacingFs(SimFs);
 
-impl Vfs for Overtaken {
+impl Vfs for RacingFs {
     fn lock(&self, path: &Path, mode: LockMode) -> Result<Box<dyn Held>, LockError> {
         let other = sim_log(&self.0, &options()).expect("opens");
         other.group_or_create(&GroupId::named("other")).expect("created");
@@ -40,8 +40,8 @@ impl Vfs for Overtaken {
 }
 
 #[test]
-fn a_log_that_another_process_made_before_the_lock_is_not_overwritten() {
-    let disk = Arc::new(Overtaken(SimFs::new(Profile::StrictPosix)));
+fn a_log_that_another_process_created_first_is_not_overwritten() {
+    let disk = Arc::new(RacingFs(SimFs::new(Profile::StrictPosix)));
     let (clock, dir) = (Arc::new(SimClock::new()), Path::new("/log"));
     let created = FastLog::create(disk.clone(), clock, dir, &options()).map(drop);
     assert!(matches!(created, Err(Error::NotEmpty { .. })), "{created:?}");

@@ -1,9 +1,9 @@
-//! After a power cut, recovery cuts off the end of a log that was not written completely. What was
-//! cut off must not come back, even if the log writes the same bytes in front of it again.
+//! After a power cut, recovery cuts off a log's torn tail. The removed data must not come back,
+//! even if the log later rewrites the bytes that preceded it.
 
 use super::*;
 
-/// The log syncs only when a test asks for it.
+/// Options for a log that syncs only when the test asks for it.
 fn unsynced(segment_bytes: u64) -> Options {
     Options {
         level: Some(Durability::Low),
@@ -22,9 +22,9 @@ fn recovered(fs: &SimFs, options: &Options) -> (FastLog, Vec<u64>) {
     (log, indexes)
 }
 
-/// Writes three entries, of which only the first is durable. A power cut may leave different images
-/// of the disk. In each image without the second entry, writes the second entry again, and checks
-/// that the third entry does not come back, whatever a second power cut leaves.
+/// Writes three entries, of which only the first is durable, and tries the disk images that a power
+/// cut may leave. Wherever the second entry was lost, rewrites it and checks that no second power
+/// cut brings the third entry back.
 fn cut_and_write_again(options: &Options) {
     let (fs, log, group) = fresh(options);
     log.write(appended(group, &[entry(1, 1, 9_000)])).expect("written");

@@ -1,5 +1,5 @@
-//! Tests of the entries that a log keeps in memory, of the limits for entries and groups, and of
-//! readers that continue while the log changes.
+//! Tests of the in-memory entry cache, of the entry and group limits, and of reading while the log
+//! changes.
 
 use super::*;
 use crate::cache::{Block, FrameCache};
@@ -9,9 +9,9 @@ use raftlog_vfs::sim::ReadNo;
 
 /// The smallest amount of memory that the options allow.
 const BUDGET: u64 = limits::MEMORY_BYTES.least;
-/// Opening a log loads its newest entries.
+/// Loads the newest entries when the log is opened.
 const EAGER: Memory = Memory::Eager { budget_bytes: BUDGET };
-/// Entries are loaded after a reader needed them.
+/// Loads entries after a reader has asked for them.
 const LAZY: Memory =
     Memory::Lazy { budget_bytes: BUDGET, prefetch_bytes: limits::PREFETCH_BYTES.least };
 
@@ -95,7 +95,7 @@ fn written_entries_are_kept_in_memory_until_they_are_truncated_or_purged() {
 }
 
 #[test]
-fn after_a_read_from_the_file_the_next_step_loads_the_entry_and_those_after_it() {
+fn after_a_cache_miss_the_next_step_prefetches_from_that_entry() {
     let (fs, log, group) = fresh(&options());
     write(&log, group, 1..=12, 1000);
     drop(log);
@@ -119,8 +119,8 @@ fn after_a_read_from_the_file_the_next_step_loads_the_entry_and_those_after_it()
 
 #[test]
 fn memory_stays_near_its_budget_and_drops_entries_that_were_not_read() {
-    // The newest frames do not count towards the budget until they exceed 64 KiB. The last number
-    // is tolerance.
+    // The newest frames do not count towards the budget until they exceed 64 KiB. The 20,000 bytes
+    // are slack.
     let kept_max = BUDGET + (64 << 10) + 20_000;
     for memory in [EAGER, LAZY] {
         let options = Options { segment_bytes: Some(256 << 10), ..with_memory(memory) };
@@ -132,8 +132,8 @@ fn memory_stays_near_its_budget_and_drops_entries_that_were_not_read() {
             assert!(log.kept_bytes() <= kept_max, "{}", log.kept_bytes());
         }
         fail_reads(&fs);
-        assert!(log.read(group, LogIndex(3)).is_ok(), "it was read again and again");
-        assert!(log.read(group, LogIndex(100)).is_err(), "it was removed");
+        assert!(log.read(group, LogIndex(3)).is_ok(), "a frequently read entry stays");
+        assert!(log.read(group, LogIndex(100)).is_err(), "an unread entry is evicted");
         fs.set_faults(FaultPlan::new());
         assert_entries(&log, group, 1..=400, 10_000);
         finish_due_work(&log);
@@ -159,12 +159,12 @@ fn a_read_of_a_missing_frame_does_not_keep_the_block_before_it() {
     cache.insert(block(3 << 20));
     assert!(cache.find(place(2 << 20)).is_none(), "nothing is there");
     cache.insert(block(5 << 20));
-    assert!(cache.find(place(1 << 20)).is_none(), "the oldest was removed");
+    assert!(cache.find(place(1 << 20)).is_none(), "the oldest was evicted");
     assert!(cache.find(place(3 << 20)).is_some());
 }
 
-/// If a batch cannot be written, the next batch gets its offset in the file. A read at this offset
-/// must not return the failed batch from memory.
+/// If a batch cannot be written, the next batch reuses its file offset. A read at this offset must
+/// not return the failed batch from memory.
 #[test]
 fn entries_that_could_not_be_written_are_not_kept_in_memory() {
     for memory in [EAGER, LAZY] {
@@ -205,10 +205,10 @@ fn operations_above_a_limit_are_refused_and_the_log_stays_usable() {
     assert_eq!(refusal, Refusal::TooManyGroups { limit: 1 });
 }
 
-/// With memory first, readers see a new group before its creation is written. The limit must not
-/// count it twice: as a visible group and as one that waits to be written.
+/// In memory-first mode, readers see a new group before its creation is written. The group limit
+/// must not count it twice, as both visible and pending.
 #[test]
-fn groups_that_wait_to_be_written_count_once() {
+fn unwritten_groups_count_once_towards_the_limit() {
     let strategy = Some(Strategy::MemFirst);
     let (_, log, _) = fresh(&Options { groups_max: 3, strategy, ..options() });
     for name in ["2", "3"] {
@@ -237,8 +237,8 @@ fn after_opening_a_log_the_oldest_entries_leave_memory_first() {
     }
 }
 
-/// A reader looks up the positions of many entries at once. At the next lookup it must notice that
-/// entries were replaced meanwhile.
+/// A reader looks up the positions of many entries at once. At the next lookup, it must notice if
+/// entries were replaced in the meantime.
 #[test]
 fn a_reader_fails_where_its_entries_were_replaced() {
     let (_, log, group) = fresh(&options());

@@ -1,7 +1,7 @@
 //! Tests of the modes, which decide when a log writes, syncs and acknowledges. At level 1 (`High`)
 //! each flush syncs, at level 0 (`Mid`) a sync follows within about a second, and at level -1
 //! (`Low`) only on request. With the strategy `MemFirst`, an entry is visible and acknowledged
-//! before it is written. The flush policy decides how long batches wait for others.
+//! before it is written. The flush policy decides how long batches are held back to share a flush.
 //!
 //! [`FastLog::step`] does the work that is due, and returns when the next work is due.
 
@@ -45,7 +45,7 @@ fn after_power_cut(fs: &SimFs) -> FastLog {
     sim_log(&SimFs::on(image.disk), &options()).expect("opens")
 }
 
-/// A batch with a vote in this term, and with this commit index.
+/// A batch with a vote in `term` and the commit index `commit`.
 fn vote_batch(group: GroupNo, term: u64, commit: u64) -> Batch {
     let vote = Some(Vote { term: Some(Term(term)), candidate: None });
     let hard = HardState { term: Some(Term(term)), vote, commit: Some(LogIndex(commit)) };
@@ -145,7 +145,7 @@ fn level_0_syncs_once_a_second_and_at_once_for_a_vote() {
     ticket.wait().expect("durable");
     assert_eq!(log.watermarks().durable, log.watermarks().accepted);
     let ticket = log.submit(vote_batch(group, 7, 2)).expect("accepted");
-    assert_eq!(ticket.ack(), Ack::Written, "the commit index alone");
+    assert_eq!(ticket.ack(), Ack::Written, "only the commit index changed");
     let mut batch = Batch::new();
     batch.set_stable(group, b"LastVoteTerm", &StableValue::bytes(b"7")).expect("fits");
     assert_eq!(log.submit(batch).expect("accepted").ack(), Ack::Durable);
@@ -173,7 +173,7 @@ fn once_a_vote_is_durable_new_commit_indexes_need_no_sync() {
     assert_eq!(log.submit(vote_batch(group, 5, 2)).expect("accepted").ack(), Ack::Written);
 }
 
-/// If a caller repeats a vote because the first call has not returned, the second one must not be
+/// If a caller repeats a vote because the first call has not returned, the repeat must not be
 /// acknowledged before the vote is durable.
 #[test]
 fn a_repeated_vote_waits_for_the_sync_of_the_first_one() {
@@ -189,7 +189,7 @@ fn a_repeated_vote_waits_for_the_sync_of_the_first_one() {
         again.wait().expect("durable");
         assert_eq!(log.watermarks().durable, log.watermarks().accepted);
         let ack = log.submit(vote_batch(group, 7, 3)).expect("accepted").ack();
-        assert_eq!(ack, log.promise().ack, "the commit index alone");
+        assert_eq!(ack, log.promise().ack, "only the commit index changed");
     }
 }
 
@@ -284,8 +284,8 @@ fn mem_first_is_visible_when_accepted_and_written_by_the_next_step() {
     }
 }
 
-/// A reader reads the file in large pieces. If a piece was not written completely, the reader must
-/// read it again after the flush.
+/// A reader reads the file in large chunks. If it buffered a chunk before the chunk was completely
+/// written, it must read the chunk again after the flush.
 #[test]
 fn a_reader_that_began_before_a_flush_also_reads_the_flushed_entries() {
     let (_, _, log, group) =
@@ -324,7 +324,7 @@ fn with_mem_first_a_batch_above_the_queue_limit_is_acknowledged_when_it_is_durab
 }
 
 #[test]
-fn the_bytes_that_wait_to_be_written_are_limited() {
+fn queued_bytes_are_limited() {
     let options =
         Options { queue_bytes: 10_000, ..mode(Durability::Low, Strategy::MemFirst, Flush::BATCH) };
     let (_, _, log, group) = log_with_clock(&options);
@@ -496,7 +496,7 @@ fn dropping_a_log_writes_all_accepted_batches_and_unlocks_the_store() {
 
 /// The check includes batches that readers do not see yet, and earlier changes of the same batch.
 #[test]
-fn a_batch_is_checked_against_all_batches_that_were_accepted_before() {
+fn a_batch_is_checked_against_all_previously_accepted_batches() {
     let (_, _, log, group) =
         log_with_clock(&mode(Durability::High, Strategy::DiskFirst, Flush::BATCH));
     log.write(appended(group, &[entry(1, 1, 1), entry(2, 1, 1)])).expect("written");
@@ -540,7 +540,7 @@ fn callbacks_are_called_when_a_log_is_closed_or_dropped() {
         );
         assert!(
             matches!(receiver.try_recv(), Ok(Err(Error::Closed))),
-            "nobody submits operation 99 any more"
+            "operation 99 can no longer be submitted"
         );
     }
 }
@@ -557,7 +557,7 @@ fn a_purge_that_flushes_calls_the_waiting_callbacks() {
 }
 
 #[test]
-fn a_batch_flush_that_follows_the_load_does_not_delay_a_single_writer() {
+fn with_follow_load_a_batch_flush_does_not_delay_a_single_writer() {
     let default = Options::default().follow_load;
     for (follow_load, waited) in [(default, Duration::ZERO), (false, BATCH_INTERVAL * 3)] {
         let batch = mode(Durability::High, Strategy::DiskFirst, Flush::BATCH);
