@@ -1,8 +1,8 @@
 //! The trait [`Driver`], through which raftlog recognises, opens, repairs and writes a format, and
 //! the list of all drivers.
 //!
-//! Code that applies to all formats uses them through their drivers, so a new format needs only a
-//! module and a line in this list; `docs/adding-a-format.md` shows the steps.
+//! Format-independent code goes through the drivers, so a new format needs only a module and a line
+//! in this list; `docs/adding-a-format.md` shows the steps.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -47,23 +47,23 @@ macro_rules! formats {
 formats! {
     /// A redb database.
     Redb => crate::redb::RedbDriver,
-    /// A directory of FastLog, the engine of this project.
+    /// A log directory of FastLog, this project's own engine.
     FastLog => crate::fastlog::FastLogDriver,
-    /// A BoltDB file of hashicorp/raft-boltdb.
+    /// A BoltDB file written by hashicorp/raft-boltdb.
     BoltDb => crate::boltdb::BoltDbDriver,
     /// The single-file log of tidwall/raft-fastlog.
     RaftFastlog => crate::raft_fastlog::RaftFastlogDriver,
-    /// A directory of hashicorp/raft-wal.
+    /// A hashicorp/raft-wal directory.
     RaftWal => crate::raft_wal::RaftWalDriver,
     /// etcd's write-ahead log.
     EtcdWal => crate::etcd_wal::EtcdWalDriver,
-    /// A directory of raft-engine, the log of TiKV.
+    /// A raft-engine directory, as used by TiKV.
     RaftEngine => crate::raft_engine::RaftEngineDriver,
-    /// A database of RocksDB.
+    /// A RocksDB database.
     RocksDb => crate::rocksdb::RocksDbDriver,
-    /// The Raft log of Dgraph.
+    /// Dgraph's Raft log.
     Dgraph => crate::dgraph::DgraphDriver,
-    /// The file store of d-engine.
+    /// d-engine's file store.
     DEngine => crate::d_engine::DEngineDriver,
     /// Pebble, as CockroachDB uses it; recognised but not read.
     Pebble => crate::other_formats::PEBBLE,
@@ -84,7 +84,7 @@ impl Format {
         self.driver().can_follow()
     }
 
-    /// Whether the library of the format only accepts an entry whose index follows the last one.
+    /// Whether the format's library requires consecutive entry indexes.
     pub fn is_gapless(self) -> bool {
         self.driver().is_gapless()
     }
@@ -126,9 +126,9 @@ pub(crate) struct Opening<'o> {
     pub(crate) fs: &'o Arc<dyn Fs>,
     pub(crate) clock: &'o dyn Clock,
     pub(crate) options: &'o OpenOptions,
-    /// Whether to read the archive of a FastLog as well.
+    /// Whether to read a FastLog's archive as well.
     pub(crate) with_archive: bool,
-    /// Progress callback, which may cancel the opening.
+    /// Progress callback, which may cancel the open.
     pub(crate) watch: &'o mut OpeningWatch<'o>,
     /// How the store was recognised. The driver adds what it learns.
     pub(crate) description: &'o mut Description,
@@ -145,14 +145,14 @@ impl Opening<'_> {
         self.options.lock_timeout
     }
 
-    /// Waits until no process writes the file at `path`, and locks it against writers. `None` if
-    /// the file system has no locks.
+    /// Waits until no process is writing to the file at `path`, and locks it against writers.
+    /// `None` if the file system has no locks.
     pub(crate) fn lock(&self, path: &Path) -> Result<Option<Box<dyn Held>>, StoreError> {
         lock_shared(self.fs.as_ref(), self.clock, path, self.timeout())
     }
 
-    /// The path of the database `db`, in which TiKV stores what it has applied; `None` if the store
-    /// does not lie in the data directory of a TiKV.
+    /// The path of `db`, the database in which TiKV keeps its applied state; `None` if the store is
+    /// not in a TiKV data directory or is opened on its own.
     pub(crate) fn db_of_tikv(&self) -> Option<PathBuf> {
         let Description { layout, data_dir, .. } = &*self.description;
         let is_of_tikv = layout.as_ref().is_some_and(|layout| layout.product == Product::Tikv);
@@ -169,9 +169,9 @@ impl Opening<'_> {
 /// is a fault.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LogRules {
-    /// How the program encodes the members in an entry.
+    /// How the program encodes membership entries.
     pub(crate) memberships: Memberships,
-    /// Whether the program may write an entry of a lower term after one of a higher term.
+    /// Whether the program may write an entry with a lower term than the previous entry.
     pub(crate) terms_may_fall: bool,
     /// Whether the stored id of the last purged entry lets the program start without a snapshot.
     pub(crate) purge_mark: PurgeMark,
@@ -182,7 +182,7 @@ pub(crate) struct LogRules {
 /// The operations on stores of one format. The default methods describe a format that cannot be
 /// written, repaired or followed, and that no known server uses.
 pub(crate) trait Driver: Sync {
-    /// The name on the command line and in every output.
+    /// The format's name on the command line and in all output.
     fn id(&self) -> &'static str;
 
     /// How a store is recognised, for `raftlog formats`.
@@ -199,7 +199,7 @@ pub(crate) trait Driver: Sync {
     }
 
     /// Whether a program can start from a purged log of this format without a snapshot.
-    /// `for_program` is the answer in the [`LogRules`] of the program that wrote the log; a format
+    /// `for_program` is the [`LogRules::purge_mark`] of the program that wrote the log; a format
     /// may override it.
     fn purge_mark(&self, for_program: PurgeMark, _state: &LogState) -> PurgeMark {
         for_program
@@ -215,7 +215,7 @@ pub(crate) trait Driver: Sync {
         Some("this format frees its unused space by itself")
     }
 
-    /// Whether a store is a directory. Otherwise it is a file.
+    /// Whether a store is a directory rather than a file.
     fn is_directory(&self) -> bool {
         false
     }
@@ -234,8 +234,8 @@ pub(crate) trait Driver: Sync {
         Ok(None)
     }
 
-    /// Recognises the directory `dir` with these `names` as a store. Returns the evidence, one line
-    /// each.
+    /// Recognises the directory `dir`, whose listing is `names`, as a store. Returns the evidence
+    /// as lines of text.
     ///
     /// # Errors
     /// Only when a file cannot be read.
@@ -248,12 +248,12 @@ pub(crate) trait Driver: Sync {
         Ok(None)
     }
 
-    /// Files of the store `dir` that lie in directories below it.
+    /// The store's files in subdirectories of `dir`.
     fn files_below(&self, _dir: &Path) -> Vec<PathBuf> {
         Vec::new()
     }
 
-    /// Whether snapshots of hashicorp/raft can lie beside a store.
+    /// Whether a store can have hashicorp/raft snapshots next to it.
     fn has_snapshots(&self) -> bool {
         true
     }
@@ -268,8 +268,8 @@ pub(crate) trait Driver: Sync {
         false
     }
 
-    /// The data directory of the server whose log is `store`, derived from the names of the
-    /// directories above it.
+    /// The data directory of the server whose log is `store`, derived from the names of its parent
+    /// directories.
     fn data_dir(&self, store: &Path) -> Option<PathBuf> {
         usual_data_dir(store)
     }
@@ -282,7 +282,7 @@ pub(crate) trait Driver: Sync {
         }
     }
 
-    /// Whether a check of the store also covers `path`, which lies beside it.
+    /// Whether a check of the store also covers `path`, a file outside the store.
     fn owns(&self, _store: &Path, _path: &Path) -> bool {
         false
     }
@@ -314,7 +314,7 @@ pub(crate) trait Driver: Sync {
         false
     }
 
-    /// Opens a damaged store and reads all data that can be proven to be correct.
+    /// Opens a damaged store and reads all data that is provably correct.
     ///
     /// # Errors
     /// As [`Driver::open`], but damage is not an error.
@@ -331,7 +331,7 @@ pub(crate) trait Driver: Sync {
         false
     }
 
-    /// Estimates the disk space of a target.
+    /// Estimates the disk space that a target needs.
     fn target_room(&self, _options: &SinkOptions) -> Room {
         Room::of_records()
     }

@@ -1,10 +1,10 @@
-//! The Raft log of Dgraph. An Alpha, which is a server with data, keeps it in the directory `w`. A
-//! Zero, which coordinates the Alphas, keeps it in `zw`. `format` describes the layout.
+//! Dgraph's Raft log. An Alpha (a data server) keeps it in the directory `w`, and a Zero (which
+//! coordinates the Alphas) in `zw`. `format` describes the layout.
 //!
 //! Opening a log reads every slot (the fixed-size header of an entry) and every length field, and
 //! keeps 40 bytes for each entry. The format has no checksums, so each entry is checked against its
-//! neighbours: its contents must end where those of the next one begin. Proposals to restore a
-//! backup contain credentials, which raftlog never returns.
+//! neighbours: its contents must end where the next entry's contents begin. Backup restore
+//! proposals contain credentials, which raftlog never returns.
 
 mod check;
 mod driver;
@@ -22,16 +22,16 @@ pub use source::DgraphStore;
 
 /// The default log directory of an Alpha.
 pub(crate) const LOG_OF_ALPHA: &str = "w";
-/// The stable key for the Raft id of the node.
+/// The stable key for the node's Raft id.
 pub const NODE_ID_KEY: &[u8] = b"dgraph.raft_id";
-/// The stable key for the group of the node; 0 for a Zero.
+/// The stable key for the node's group; 0 for a Zero.
 pub const GROUP_ID_KEY: &[u8] = b"dgraph.group_id";
 /// The stable key for the last index that an Alpha has applied.
 pub const CHECKPOINT_KEY: &[u8] = b"dgraph.checkpoint";
 /// The stable key for Dgraph's own message in the snapshot.
 pub const SNAPSHOT_KEY: &[u8] = b"dgraph.snapshot";
 
-/// The server that wrote a log, even if the log was converted to another format since.
+/// The server that wrote a log, even if the log has since been converted to another format.
 pub fn product_of(state: &LogState) -> Option<Product> {
     let group = state.stable.get(GROUP_ID_KEY)?.as_u64()?;
     Some(if group == 0 { Product::DgraphZero } else { Product::DgraphAlpha })
@@ -39,7 +39,7 @@ pub fn product_of(state: &LogState) -> Option<Product> {
 
 /// What a Dgraph log can hold.
 static PROFILE: Profile = profile(&[EntryKind::ConfChange, EntryKind::ConfChangeV2]);
-/// What an encrypted Dgraph log can hold. Changes of members cannot be decoded in it.
+/// What an encrypted Dgraph log can hold. Its membership changes cannot be decoded.
 static ENCRYPTED: Profile = profile(&[]);
 
 const fn profile(memberships: &'static [EntryKind]) -> Profile {

@@ -1,4 +1,4 @@
-//! Opens a log of Dgraph, and reads its entries and its state.
+//! Opens a Dgraph log and reads its entries and state.
 
 use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
@@ -27,24 +27,24 @@ use raftlog_model::{
 };
 use raftlog_vfs::{Fs, Writers};
 
-/// Smallest size of `wal.meta`. The file doubles when it is full.
+/// Smallest size of `wal.meta`. The file doubles in size when it is full.
 const META_BYTES_MIN: u64 = 1 << 20;
 
-/// A log of Dgraph, opened read-only. The format has no lock, so the server may write at the same
+/// A Dgraph log, opened read-only. The format has no lock, so the server may write at the same
 /// time.
 pub struct DgraphStore {
     pub(super) dir: PathBuf,
-    /// `None` if the file is missing.
+    /// `wal.meta`; `None` if it is missing.
     pub(super) meta_file: Option<Source>,
     pub(super) meta: Meta,
-    /// The files with entries in their order, followed by those without entries.
+    /// The entry files in log order, with the empty ones last.
     files: Vec<File>,
     pub(super) log: Log,
     /// Number of entries with encrypted contents.
     pub(super) encrypted_entries: u64,
     /// The faults found while opening.
     faults: Vec<Fault>,
-    /// `wal.meta` and the files with entries.
+    /// `wal.meta` and the entry files.
     store_files: Vec<StoreFile>,
     /// A message about whether a process may be writing the log.
     pub(super) writers_note: String,
@@ -61,7 +61,7 @@ pub(super) fn is_meta_size(size_bytes: u64) -> bool {
     size_bytes >= META_BYTES_MIN && size_bytes.is_power_of_two()
 }
 
-/// Raft id and group of the node, if `wal.meta` contains them.
+/// The node's Raft id and group, if `wal.meta` contains them.
 pub fn node(fs: &dyn Fs, dir: &Path) -> Option<(u64, u64)> {
     let source = Source::open(fs, &dir.join(META_FILE)).ok()?;
     let meta = Meta::read(&mut Window::new(&source)).ok()?;
@@ -73,7 +73,7 @@ impl DgraphStore {
     ///
     /// # Errors
     /// Only when the files cannot be read. Damage is not an error: [`Store::opening_faults`] and
-    /// the iterators over entries return it.
+    /// the entry iterators report it.
     pub fn open(
         fs: &Arc<dyn Fs>,
         dir: &Path,
@@ -244,7 +244,7 @@ impl RecordScan for DgraphStore {
                 records.push(state);
             }
             if let Some(snapshot) = &self.meta.snapshot {
-                // Index, term and a length come first.
+                // The 20-byte header holds the index, the term and a length.
                 let len = 20 + (snapshot.data.len() + snapshot.members.len()) as u64;
                 let mut found = Record::new(source.place(SNAPSHOT_INDEX_AT, len), "snapshot");
                 found.range = Some(IndexRange::single(LogIndex(snapshot.index)));
@@ -308,8 +308,8 @@ impl Store for DgraphStore {
         &self.faults
     }
 
-    /// Both levels report the same: every slot and every length was already checked when the log
-    /// was opened, and the format has no checksums.
+    /// The level makes no difference: every slot (entry header) and every length was already
+    /// checked when the log was opened, and the format has no checksums.
     fn check(
         &self,
         _level: Level,
@@ -349,13 +349,13 @@ impl Store for DgraphStore {
         self.unfinished_write_fault()?.index
     }
 
-    /// An Alpha records the last entry that it has applied. For a Zero, it is the last entry in its
-    /// snapshot.
+    /// An Alpha records the last entry that it has applied. For a Zero, the last entry in its
+    /// snapshot is used.
     fn applied(&self) -> Option<LogIndex> {
         Some(LogIndex(self.meta.checkpoint.max(self.snapshot_index()))).filter(|at| at.0 > 0)
     }
 
-    /// The members in the snapshot. Empty if an applied entry changes them.
+    /// The members in the snapshot. Empty if a membership change has been applied since.
     fn applied_members(&self) -> Vec<Server> {
         let Some(snapshot) = &self.meta.snapshot else { return Vec::new() };
         let applied = self.log.within(0, self.meta.checkpoint);

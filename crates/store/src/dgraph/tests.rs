@@ -1,4 +1,4 @@
-//! Tests with logs that are created as Dgraph writes them.
+//! Tests the Dgraph reader on synthetic logs.
 
 use std::fs;
 use std::path::PathBuf;
@@ -18,9 +18,9 @@ struct TestLog {
     dir: tempfile::TempDir,
     /// The contents of `wal.meta`.
     meta: Vec<u8>,
-    /// The contents of the files with entries.
+    /// The contents of the entry files.
     files: Vec<Vec<u8>>,
-    /// Number of used slots in the last file.
+    /// Number of used slots (entry headers) in the last file.
     slots: usize,
 }
 
@@ -34,7 +34,7 @@ fn message(fields: &[(u64, u64)]) -> Vec<u8> {
     out
 }
 
-/// A protobuf field with bytes.
+/// A length-delimited protobuf field.
 fn field(number: u64, bytes: &[u8]) -> Vec<u8> {
     let mut out = Vec::new();
     put_varint(&mut out, number << 3 | 2);
@@ -42,7 +42,7 @@ fn field(number: u64, bytes: &[u8]) -> Vec<u8> {
     [out, bytes.to_vec()].concat()
 }
 
-/// A proposal with a single field, which has this number.
+/// A proposal: an 8-byte id followed by a message with the single field `number`.
 fn proposal(number: u64, bytes: &[u8]) -> Vec<u8> {
     [vec![0, 1, 2, 3, 4, 5, 6, 7], field(number, bytes)].concat()
 }
@@ -52,7 +52,7 @@ fn put(bytes: &mut [u8], at: usize, part: &[u8]) {
 }
 
 impl TestLog {
-    /// A log of node 1 in group 1 without entries.
+    /// An empty log for node 1 in group 1.
     fn new() -> TestLog {
         let mut meta = vec![0; 1 << 20];
         put(&mut meta, 0, &[1u64, 1].map(u64::to_be_bytes).concat());
@@ -64,7 +64,7 @@ impl TestLog {
     fn through(last: u64) -> TestLog {
         let mut log = TestLog::new();
         log.begin_file();
-        // A ConfChange with the id 5 and the type 0, which adds node 1.
+        // A ConfChange with id 5 and type 0, which adds node 1.
         log.add_entry(1, 1, 1, &message(&[(1, 5), (2, 0), (3, 1)]));
         log.add_entry(1, 2, 0, &[]);
         (3..=last).for_each(|index| log.add_entry(1, index, 0, &proposal(2, &message(&[(1, 1)]))));
@@ -72,7 +72,7 @@ impl TestLog {
         log
     }
 
-    /// Begins a new file.
+    /// Starts a new entry file.
     fn begin_file(&mut self) {
         self.files.push(vec![0; DATA_AT as usize]);
         self.slots = 0;
@@ -123,7 +123,7 @@ impl TestLog {
     }
 }
 
-/// The warnings and errors of a store, and its entries without faults.
+/// The warnings and errors of a store, and its intact entries.
 fn read_all(store: &DgraphStore) -> (Vec<Fault>, Vec<Entry>) {
     let checked = store.check(Level::Full, &mut |_| std::ops::ControlFlow::Continue(())).unwrap();
     let mut faults: Vec<Fault> =
@@ -140,7 +140,7 @@ fn read_all(store: &DgraphStore) -> (Vec<Fault>, Vec<Entry>) {
     (faults, entries)
 }
 
-/// The codes of all warnings and errors, and the indexes of the entries without faults.
+/// The codes of all warnings and errors, and the indexes of the intact entries.
 fn codes(store: &DgraphStore) -> (Vec<Code>, Vec<u64>) {
     let (faults, entries) = read_all(store);
     let codes = faults.iter().map(|fault| fault.code).collect();
@@ -165,7 +165,7 @@ fn a_sound_log_is_read_with_its_state() {
 }
 
 #[test]
-fn a_store_without_an_entry_is_recognised_by_its_state() {
+fn an_empty_log_is_recognised_by_its_meta_file() {
     let mut log = TestLog::new();
     log.begin_file();
     let store = log.store();
@@ -187,7 +187,7 @@ fn files_are_sorted_by_their_first_index() {
 }
 
 #[test]
-fn the_log_may_jump_after_an_installed_snapshot() {
+fn an_installed_snapshot_may_leave_a_gap_in_the_indexes() {
     let mut log = TestLog::through(5);
     log.add_entry(3, 21, 0, &[]);
     log.add_entry(3, 22, 0, &[]);
@@ -198,13 +198,13 @@ fn the_log_may_jump_after_an_installed_snapshot() {
 
 #[test]
 fn damage_to_one_entry_is_reported_only_for_that_entry() {
-    // A slot consists of term, index, position and kind, with eight bytes each.
+    // A slot consists of term, index, offset and kind, eight bytes each.
     let slot = |index: usize, at: usize| (index - 1) * SLOT_BYTES + at;
     let log = TestLog::through(12);
-    let whole = log.files[0].clone();
+    let intact = log.files[0].clone();
     // Offset of the 4-byte length prefix of entry 6. It is followed by eight bytes that identify
     // the proposal, and then the message.
-    let length = number(&whole, slot(6, 16)) as usize;
+    let length = be_u64_at(&intact, slot(6, 16)) as usize;
     let cases = [
         ("length", length + 3, Code::R115, 6),
         ("length above 64 MiB", length, Code::R115, 6),
@@ -219,7 +219,7 @@ fn damage_to_one_entry_is_reported_only_for_that_entry() {
     put(&mut lost.files[0], 0, &[0; SLOT_BYTES]);
     assert!(codes(&lost.store()).0.contains(&Code::R115), "after an empty slot");
     for (what, at, code, index) in cases {
-        let mut bytes = whole.clone();
+        let mut bytes = intact.clone();
         bytes[at] ^= 4;
         let file = log.path("00001.wal");
         let _written = log.store();
@@ -229,7 +229,7 @@ fn damage_to_one_entry_is_reported_only_for_that_entry() {
     }
 }
 
-fn number(bytes: &[u8], at: usize) -> u64 {
+fn be_u64_at(bytes: &[u8], at: usize) -> u64 {
     u64::from_be_bytes(bytes[at..at + 8].try_into().unwrap())
 }
 
@@ -245,7 +245,7 @@ fn reasons_why_dgraph_does_not_start_are_reported() {
     log.set_snapshot(4, 1);
     let last_byte_of_index = 1031;
     log.meta[last_byte_of_index] = 3;
-    assert_eq!(codes(&log.store()).0, [Code::R125], "the two places with the snapshot differ");
+    assert_eq!(codes(&log.store()).0, [Code::R125], "the snapshot's two indexes differ");
     let log = TestLog::through(8);
     let _written = log.store();
     fs::write(log.path("copy.wal"), "").unwrap();
@@ -257,13 +257,13 @@ fn reasons_why_dgraph_does_not_start_are_reported() {
 }
 
 #[test]
-fn the_place_of_a_fault_in_the_state_covers_the_longest_state() {
+fn a_hard_state_fault_spans_even_the_longest_encoding() {
     let mut log = TestLog::through(8);
     log.set_state(u64::MAX, u64::MAX, u64::MAX);
     let (faults, _) = read_all(&log.store());
     let fault = faults.iter().find(|fault| fault.code == Code::R121).unwrap();
     let place = fault.place.as_ref().unwrap();
-    // The state begins at 512 with its length, which has 4 bytes.
+    // The state begins at offset 512 with a 4-byte length prefix.
     let len_bytes = 4 + message(&[(1, u64::MAX), (2, u64::MAX), (3, u64::MAX)]).len() as u64;
     assert_eq!((place.offset_bytes, place.len_bytes), (512, len_bytes));
 }
@@ -285,15 +285,14 @@ fn credentials_never_leave_the_store() {
     assert_eq!(lengths, shown);
     let shows_secret = |store: &DgraphStore| {
         let entries = store.entries(&GroupId::Unnamed, IndexRange::ALL).unwrap();
-        // Damaged entries count too.
+        // Search damaged entries too.
         entries
             .flatten()
             .any(|located| located.entry.payload_bytes().windows(5).any(|part| part == b"SECRE"))
     };
     assert!(!shows_secret(&store));
-    // A damaged restore is hidden too, whatever type its field claims to have. 0x62 is the tag of
-    // the restore field. It is followed by the length of the request, the request and the length of
-    // entry 6.
+    // A damaged restore proposal is hidden too, whichever bit of its field tag (0x62) is flipped.
+    // The tag is followed by the request's length, the request, and the length prefix of entry 6.
     let at = log.files[0].len() - 4 - request.len() - 2;
     for tag in (0..8).map(|bit| 0x62 ^ 1 << bit) {
         let mut other = TestLog::through(4);
@@ -305,7 +304,7 @@ fn credentials_never_leave_the_store() {
         assert!(!read_all(&store).0.is_empty(), "{tag:x}");
         assert!(!shows_secret(&store), "{tag:x}");
     }
-    // So is a restore without its last byte.
+    // A restore proposal that lacks its last byte is also hidden.
     let at = log.files[0].len() - 5;
     log.files[0].truncate(at);
     let store = log.store();
@@ -317,7 +316,7 @@ fn credentials_never_leave_the_store() {
 fn emptied_entries_are_damage_unless_dgraphs_tool_emptied_them() {
     let mut log = TestLog::through(12);
     let remove_contents = |log: &mut TestLog, index: usize| {
-        let length = number(&log.files[0], (index - 1) * SLOT_BYTES + 16) as usize;
+        let length = be_u64_at(&log.files[0], (index - 1) * SLOT_BYTES + 16) as usize;
         put(&mut log.files[0], length, &[0; 4]);
     };
     (3..8).for_each(|index| remove_contents(&mut log, index));
@@ -339,7 +338,7 @@ fn encrypted_logs_show_everything_but_contents() {
     let proposal_bytes = proposal(2, &message(&[(1, 1)])).len() as u64;
     assert_eq!(store.withheld_bytes(entries[2].index), Some(proposal_bytes));
     assert_eq!(store.withheld_bytes(entries[1].index), None, "a no-op has no contents");
-    // Of two entries, the second one is a no-op.
+    // The second of these two entries is a no-op, so only one has contents to encrypt.
     let mut log = TestLog::through(2);
     log.files[0][key + 7] = 1;
     let evidence = log.store().evidence().join("\n");
@@ -353,7 +352,7 @@ fn an_unacknowledged_write_at_the_end_is_not_damage() {
     let end = log.files[0].len() - 2;
     log.files[0].truncate(end);
     assert_eq!(codes(&log.store()), (vec![Code::R114], (1..8).collect()));
-    // Dgraph writes the state after the entries. Here it does not record term 2 yet.
+    // Dgraph writes the state after the entries. Here the state does not record term 2 yet.
     let mut log = TestLog::through(8);
     log.add_entry(2, 9, 0, &[]);
     assert_eq!(codes(&log.store()), (vec![Code::R114], (1..10).collect()));

@@ -1,15 +1,14 @@
-//! etcd's key-value store beside its log: `snap/db`, a BoltDB file. raftlog checks its pages and
-//! compares the last applied entry with the log. etcd reads the members from this file when it
-//! starts.
+//! etcd's key-value store, the BoltDB file `snap/db`. raftlog checks its pages and compares the
+//! last applied entry with the log. etcd reads the members from this file when it starts.
 //!
 //! | bucket | key | value |
 //! |---|---|---|
 //! | `meta` | `consistent_index` | the last applied entry, u64, big-endian |
 //! | `meta` | `storageVersion` | the release whose layout this file has; only written since 3.6 |
 //! | `cluster` | `clusterVersion` | the lowest release among the members |
-//! | `members` | id in hexadecimal digits | the member as JSON |
+//! | `members` | id in hexadecimal | the member as JSON |
 //! | `members_removed` | id | any value: this id was removed and can never be a member again |
-//! | `key` | revision, u64, big-endian, then `_` and more | a change of a key |
+//! | `key` | revision, u64, big-endian, then `_` and more | a change to a key |
 
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -27,19 +26,18 @@ use raftlog_model::bytes::{Field, fields};
 use raftlog_model::{Code, EntryKind, Fault, LogIndex, Server, Severity, Suffrage};
 use raftlog_vfs::{FileKind, Fs, OpenMode};
 
-/// The name of the file, which lies beside the snapshots.
+/// The name of the file in the snapshot directory.
 pub const NAME: &str = "db";
-/// After this many rows of a bucket, no further page of it is read. A cluster has fewer than ten
-/// members.
+/// Reading a bucket stops once it has yielded this many rows. A cluster has fewer than ten members.
 const ROWS_MAX: usize = 4_096;
 /// Maximum number of members that a fault lists.
-const MEMBERS_NAMED: usize = 8;
+const MEMBERS_LISTED_MAX: usize = 8;
 /// How many entries at the start of a log are searched for the changes that add the initial
 /// members.
 const FIRST_ENTRIES: u64 = 64;
 /// The bucket of former members. Only etcd has a bucket with this name.
 const REMOVED: &str = "members_removed";
-/// How many pages are searched for keys of etcd if the root bucket is damaged.
+/// How many pages are searched for etcd's keys if the root bucket is damaged.
 const PAGES_SEARCHED: u64 = 64;
 
 /// An opened key-value store.
@@ -70,8 +68,8 @@ pub fn open(fs: &dyn Fs, snap: &Path) -> Result<Option<Result<Database, Box<Faul
     }
 }
 
-/// Whether the directory `snap` has the key-value store that a leader sent with its snapshot up to
-/// `index`.
+/// Whether the directory `snap` contains the key-value store that a leader sent with the snapshot
+/// at `index`.
 pub fn was_received(fs: &dyn Fs, snap: &Path, index: u64) -> Result<bool, StoreError> {
     Ok(metadata(fs, &snap.join(format!("{index:016x}.snap.db")))?.is_some())
 }
@@ -104,7 +102,7 @@ fn open_file(fs: &dyn Fs, path: &Path) -> Result<Result<Database, Box<Fault>>, S
     }
 }
 
-/// What raftlog reads from a copy of the key-value store that `etcdctl snapshot save` made.
+/// What raftlog reads from a backup made by `etcdctl snapshot save`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Saved {
     /// The newest revision of all keys.
@@ -115,7 +113,7 @@ pub struct Saved {
     pub used_bytes: u64,
 }
 
-/// Reads the copy at `path`; `None` if another program wrote the file.
+/// Reads the `etcdctl snapshot save` backup at `path`; `None` if another program wrote the file.
 ///
 /// # Errors
 /// When it cannot be read.
@@ -130,8 +128,8 @@ pub fn saved(fs: &dyn Fs, path: &Path) -> Result<Option<Saved>, StoreError> {
     Ok(Some(Saved { revision, members, used_bytes }))
 }
 
-/// Whether a BoltDB file with these buckets belongs to etcd. If the root bucket is damaged, the
-/// form of the keys decides.
+/// Whether a BoltDB file with these buckets belongs to etcd. If the root bucket is damaged, the key
+/// format is checked instead.
 pub fn is_etcd_database(pages: &Pages, list: &[Bucket]) -> Result<bool, StoreError> {
     if !list.is_empty() {
         return Ok(list.iter().any(|bucket| bucket.name == REMOVED.as_bytes()));
@@ -165,8 +163,7 @@ struct Buckets<'p> {
 }
 
 impl Buckets<'_> {
-    /// The first keys of a bucket with their values, and whether all pages that were read for them
-    /// are undamaged.
+    /// The first key-value pairs of a bucket, and whether every page read was intact.
     #[allow(clippy::type_complexity)]
     fn rows(&self, name: &str) -> Result<(Vec<(Vec<u8>, Vec<u8>)>, bool), StoreError> {
         let (mut rows, mut is_undamaged) = (Vec::new(), true);
@@ -211,8 +208,8 @@ impl Buckets<'_> {
         Ok(newest)
     }
 
-    /// The members as etcd reads them when it starts, and the ids of former members. The list of
-    /// members is empty if one of them cannot be read.
+    /// The members as etcd reads them when it starts, and the ids of former members. The member
+    /// list is empty if any member cannot be read.
     fn members(&self) -> Result<(Vec<Server>, Vec<String>), StoreError> {
         let (rows, has_all_members) = self.rows("members")?;
         let (former, has_all_former) = self.rows(REMOVED)?;
@@ -222,14 +219,14 @@ impl Buckets<'_> {
         });
         let former: Vec<String> = former.collect();
         let members: Option<Vec<Server>> = rows.iter().map(|(_, value)| member(value)).collect();
-        let is_whole = has_all_members && has_all_former && rows.len() < ROWS_MAX;
-        let mut members = members.filter(|_| is_whole).unwrap_or_default();
+        let is_complete = has_all_members && has_all_former && rows.len() < ROWS_MAX;
+        let mut members = members.filter(|_| is_complete).unwrap_or_default();
         members.retain(|member| !former.contains(&member.id));
         Ok((members, former))
     }
 }
 
-/// Parses a member in JSON.
+/// Parses a member from JSON.
 fn member(json: &[u8]) -> Option<Server> {
     let member: Value = serde_json::from_slice(json).ok()?;
     let address = member.pointer("/peerURLs/0").and_then(Value::as_str).unwrap_or_default();
@@ -252,7 +249,7 @@ fn is_first_member(member: u64, applied: u64, log: &Log) -> Result<bool, StoreEr
             Err(error) => return Err(error),
         };
         let change = if entry.kind == EntryKind::ConfChange { entry.payload_bytes() } else { &[] };
-        // Field 3 of a ConfChange is the id of the member.
+        // Field 3 of a ConfChange is the member id.
         if fields(change).any(|field| matches!(field, Ok((3, Field::Number(id))) if id == member)) {
             return Ok(true);
         }
@@ -296,9 +293,9 @@ impl Database {
         self.removed.contains(&id) || self.members.iter().any(|one| one.id == id)
     }
 
-    /// The fault (R110) for a key-value store that belongs to another cluster than the log. Such a
-    /// store does not list the member that wrote the log, although it has applied so many entries
-    /// that this member must have been added.
+    /// The fault (R110) for a key-value store that belongs to a different cluster than the log.
+    /// Such a store does not list the member that wrote the log, even though it has applied past
+    /// the entry that added the member.
     pub fn fault_if_foreign(&self, log: &Log) -> Result<Option<Fault>, StoreError> {
         let member = log.replay.metadata.map_or(0, |metadata| metadata.node);
         let (id, applied) = (format!("{member:x}"), self.applied.unwrap_or_default());
@@ -307,7 +304,7 @@ impl Database {
         }
         // The member wrote this log, so it was added before the end of the log. If the store has
         // applied more entries than the log holds, it has also applied the one that added the
-        // member. Otherwise a snapshot that the store has applied may list the member.
+        // member. Failing that, the member was added if an applied snapshot lists it.
         let was_added = log.entries.bounds().is_some_and(|bounds| bounds.last().0 < applied)
             || log.markers().any(|marker| {
                 let mut members = etcd::members(&marker.members).into_iter();
@@ -317,7 +314,7 @@ impl Database {
             return Ok(None);
         }
         let ids: Vec<&str> =
-            self.members.iter().take(MEMBERS_NAMED).map(|one| one.id.as_str()).collect();
+            self.members.iter().take(MEMBERS_LISTED_MAX).map(|one| one.id.as_str()).collect();
         let message = format!(
             "the key-value store {} belongs to another cluster: member {id}, which wrote this log, \
              was never part of it. Restore the store that belongs here. If there is none, move \

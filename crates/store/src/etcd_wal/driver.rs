@@ -1,4 +1,4 @@
-//! How raftlog recognises and opens the write-ahead log of etcd.
+//! Recognises and opens etcd's write-ahead log.
 
 use std::path::{Path, PathBuf};
 
@@ -30,7 +30,7 @@ impl Driver for EtcdWalDriver {
         true
     }
 
-    /// The newest segment, which every running etcd has locked.
+    /// The newest segment, which a running etcd always keeps locked.
     fn lock_files<'f>(&self, files: Vec<&'f Path>) -> Vec<&'f Path> {
         let with_name =
             |file: &'f Path| Some((SegmentName::read(file.file_name()?.to_str()?)?, file));
@@ -73,8 +73,7 @@ impl Driver for EtcdWalDriver {
         store.ends_with("wal")
     }
 
-    /// The check of the log also covers the key-value store, and damaged snapshots that etcd
-    /// renamed.
+    /// Checking the log also covers the key-value store, and damaged snapshots that etcd renamed.
     fn owns(&self, store: &Path, path: &Path) -> bool {
         let is_known = path.file_name().is_some_and(|name| name == "db")
             || path.extension().is_some_and(|suffix| suffix == "broken");
@@ -116,7 +115,8 @@ impl Driver for EtcdWalDriver {
 }
 
 /// Waits until no etcd holds a lock on a segment, and then locks the newest segment. A running etcd
-/// has locked the segment that contains the index of its newest snapshot, and all later segments.
+/// holds locks on the segment that contains the index of its newest snapshot, and all later
+/// segments.
 fn lock_out_etcd(opening: &Opening<'_>) -> Result<Option<Box<dyn Held>>, StoreError> {
     let mut newest = None;
     for (_, path) in segment_paths(opening.fs.as_ref(), opening.store_path())? {

@@ -1,13 +1,12 @@
 //! Reads new records of an etcd log while etcd is writing it.
 //!
-//! The checksum of each record covers all records before it too. So the checksum of a new record
-//! proves that the record continues the log, and the first record of a segment proves that the
-//! segment continues the previous one. The end of the file may be an incomplete record, which is
-//! read when etcd has written the rest of it. An entry replaces all older ones with the same or a
-//! higher index.
+//! Checksums are chained: each one also covers all earlier records. A matching checksum therefore
+//! proves that a new record continues the log, or that a new segment continues the previous one.
+//! The file may end in an incomplete record, which is read once etcd has written the rest. An entry
+//! replaces all older ones with the same or a higher index.
 //!
-//! The current segment stays open, even if etcd removes it. While it is open, no new file can get
-//! its identity (device and inode). The log was replaced if the path of the segment leads to
+//! The current segment stays open, even if etcd removes it. While it is open, no new file can reuse
+//! its identity (device and inode). The log was replaced if the segment's path now refers to
 //! another file, or if the segment was removed and no later one exists.
 //!
 //! A look is one poll: a call of [`Follow::look`]. Bytes that are not a valid record may be a write
@@ -34,14 +33,14 @@ use raftlog_model::bytes::crc32c_resumed;
 use raftlog_model::{Code, Fault, FaultKind, GroupId, IndexRange, LogIndex, Place, Severity};
 use raftlog_vfs::{Fs, OpenMode, VfsFile};
 
-/// An open file, and its identity, which distinguishes it from a later file with the same path.
-type Identified = (Arc<dyn VfsFile>, (u64, u64));
+/// An open file with its identity, which distinguishes it from a later file with the same path.
+type IdentifiedFile = (Arc<dyn VfsFile>, (u64, u64));
 
 /// How many bytes before the next record are compared, to detect that the file was overwritten with
 /// another log.
 const GUARD_BYTES: u64 = 32;
 
-/// Where a follower continues to read.
+/// Where a follower resumes reading.
 pub struct Position {
     /// The name of the current segment.
     pub name: SegmentName,
@@ -60,14 +59,14 @@ pub struct Position {
 /// Reads what etcd appends to a log.
 pub struct EtcdWalFollower {
     fs: Arc<dyn Fs>,
-    /// The directory of the log.
+    /// The log directory.
     dir: PathBuf,
     position: Position,
     /// The path of the current segment.
     path: Arc<Path>,
     /// The current segment with its identity; `None` until it is opened.
-    file: Option<Identified>,
-    /// The bytes before the next record.
+    file: Option<IdentifiedFile>,
+    /// The last [`GUARD_BYTES`] bytes before the next record.
     guard: Vec<u8>,
     /// Index of the newest snapshot marker that was read.
     snapshot_index: u64,
@@ -143,7 +142,7 @@ impl EtcdWalFollower {
     }
 
     /// Opens a segment; `None` if it was removed, or replaced during this call.
-    fn open(&self, path: &Path) -> Result<Option<Identified>, StoreError> {
+    fn open(&self, path: &Path) -> Result<Option<IdentifiedFile>, StoreError> {
         let before = metadata(self.fs.as_ref(), path)?.map(|found| found.identity);
         let file: Arc<dyn VfsFile> = match self.fs.open(path, OpenMode::Read) {
             Ok(file) => Arc::from(file),
@@ -210,8 +209,8 @@ impl EtcdWalFollower {
     }
 
     /// Whether the file is unchanged since the unreadable bytes were read. If so, counts this look.
-    /// The last look before the bytes count as damage always reads them again, because the clock
-    /// may be too coarse to show the last change.
+    /// The bytes are always read once more just before they are declared damaged, because the
+    /// modification time may be too coarse to show the latest write.
     fn is_unchanged(&mut self, version: Version) -> bool {
         let Some(unread) = &mut self.unread else { return false };
         let is_unchanged = unread.version == version && unread.looks != LOOKS_BEFORE_DAMAGE - 1;
@@ -246,7 +245,7 @@ impl EtcdWalFollower {
         (expected != frame.crc).then_some(expected)
     }
 
-    /// Passes a record with the right checksum to the visitor, if it is an entry.
+    /// Handles a record whose checksum matches. Only entries and faults are passed to the visitor.
     fn visit_record(
         &mut self,
         frames: &mut Frames<'_>,
@@ -362,9 +361,8 @@ impl Follow for EtcdWalFollower {
             if is_removed && next == NextSegment::Missing {
                 return Ok(Looked::Lost);
             }
-            // The next segment may seem not to continue the log, because etcd wrote more records
-            // after the current one was read. The log counts as replaced only if the mismatch
-            // persists.
+            // The next segment can appear unrelated if etcd appended more records to the current
+            // segment after it was read. The log counts as replaced only if the mismatch persists.
             let is_unrelated = !has_new && next == NextSegment::Unrelated;
             self.unrelated_looks =
                 if is_unrelated { self.unrelated_looks.saturating_add(1) } else { 0 };

@@ -29,23 +29,23 @@
 //! segment. If older segments were removed, the first checksum record may hold any value.
 //!
 //! etcd's `server/storage/wal` writes this format. etcd 2 wrote no padding, and etcd 3.7 omits
-//! fields that are zero. raftlog differs from etcd in two ways. It compares a length with the file
-//! size and with [`RECORD_BYTES_MAX`] before it uses it. And it reports damage if complete records
-//! follow a broken one, whereas etcd's own repair would silently cut them off.
+//! fields that are zero. raftlog differs from etcd in two ways. First, it checks each length
+//! against the file size and [`RECORD_BYTES_MAX`] before using it. Second, it reports damage if
+//! complete records follow a broken one, whereas etcd's own repair would silently truncate them.
 
 use std::ops::Range;
 
 use raftlog_model::EntryKind;
 use raftlog_model::bytes::{Field, NoMessage, fields, split_varint, u64_at};
 
-/// Size of the length word, with which each frame begins.
+/// Size of the length word at the start of each frame.
 pub const WORD_BYTES: u64 = 8;
 /// Largest record that is read. etcd's limit for requests is far lower.
 pub const RECORD_BYTES_MAX: u64 = 128 << 20;
 /// Size at which etcd begins a new segment.
 pub const SEGMENT_BYTES: u64 = 64_000_000;
 pub const SEGMENT_SUFFIX: &str = ".wal";
-/// Number of digits of each number in the name of a segment.
+/// Width of each of the two numbers in a segment name.
 const NAME_DIGITS: usize = 16;
 
 // The parts of the length word.
@@ -54,27 +54,28 @@ const PADDED: u64 = 1 << 63;
 const PADDING_SHIFT: u32 = 56;
 const PADDING_MASK: u64 = 7;
 
-// Protobuf tags: the number of a field, and in the lower three bits whether the field holds a
-// number (0) or bytes (2).
+// Protobuf tags: the field number, with the wire type in the low three bits (0 for a varint, 2 for
+// bytes).
 pub const FIELD_1_NUMBER: u8 = 1 << 3;
 pub const FIELD_2_NUMBER: u8 = 2 << 3;
 const FIELD_3_NUMBER: u8 = 3 << 3;
 const FIELD_3_BYTES: u8 = 3 << 3 | 2;
 const FIELD_4_BYTES: u8 = 4 << 3 | 2;
 
-// The types of records.
+// Record types.
 pub const METADATA: u64 = 1;
 pub const ENTRY: u64 = 2;
 pub const STATE: u64 = 3;
 pub const CHECKSUM: u64 = 4;
 pub const SNAPSHOT: u64 = 5;
 
-/// The numbers in the name of a segment.
+/// The numbers in a segment name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SegmentName {
-    /// Its number, counted from 0.
+    /// The segment's sequence number, starting at 0.
     pub sequence: u64,
-    /// Index of the first entry that etcd expected in it. The segment may also hold lower indexes.
+    /// Index of the first entry that etcd expected to write to the segment. The segment may also
+    /// hold lower indexes.
     pub index: u64,
 }
 
@@ -86,8 +87,7 @@ impl SegmentName {
     }
 }
 
-/// Parses two numbers of 16 hexadecimal digits with a hyphen between them, as in the names of
-/// segments and snapshots.
+/// Parses two 16-digit hexadecimal numbers separated by a hyphen, as in segment and snapshot names.
 pub fn hex_pair(name: &str) -> Option<(u64, u64)> {
     let (first, second) = name.split_once('-')?;
     let number = |digits: &str| {
@@ -98,7 +98,7 @@ pub fn hex_pair(name: &str) -> Option<(u64, u64)> {
     Some((number(first)?, number(second)?))
 }
 
-/// Finds the name of a segment inside a longer name, or in upper case.
+/// Finds a segment name inside `name`, ignoring case.
 pub fn name_inside(name: &str) -> Option<String> {
     let name = name.to_ascii_lowercase();
     let len = 2 * NAME_DIGITS + 1;
@@ -129,8 +129,8 @@ impl Length {
         WORD_BYTES + self.record_bytes + self.padding_bytes
     }
 
-    /// Whether etcd writes `word` as the length word of such a record. etcd pads records to a
-    /// multiple of eight bytes, but etcd 2 did not.
+    /// Whether `word` is the length word that etcd would write for a record of this length. etcd
+    /// pads records to a multiple of eight bytes, but etcd 2 did not.
     pub fn is_canonical(&self, word: u64) -> bool {
         let padding = self.record_bytes.wrapping_neg() & PADDING_MASK;
         let padded = match padding {
@@ -144,9 +144,9 @@ impl Length {
 /// Why bytes are not a protobuf message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Malformed {
-    /// They end inside a field. etcd treats this as an interrupted write.
+    /// The bytes end inside a field. etcd treats this as an interrupted write.
     Truncated,
-    /// They are invalid in another way.
+    /// The bytes are invalid in some other way.
     Other,
 }
 
@@ -157,7 +157,7 @@ pub struct Record {
     pub kind: u64,
     /// The checksum of the data of all records up to and including this one.
     pub crc: u32,
-    /// Position of its data in the record; empty if it has none.
+    /// Byte range of the data within the record; empty if there is no data.
     pub data: Range<usize>,
 }
 
@@ -187,8 +187,8 @@ impl Record {
         })
     }
 
-    /// The length of a record that begins with `head`, computed from its own fields. `None` if they
-    /// do not have the form that etcd writes, or if the record has no data.
+    /// The length of a record that begins with `head`, computed from its own fields. `None` if the
+    /// fields do not have the form that etcd writes, or if the record has no data.
     pub fn computed_length(head: &[u8]) -> Option<u64> {
         let [FIELD_1_NUMBER, 1..=5, FIELD_2_NUMBER, rest @ ..] = head else { return None };
         let [FIELD_3_BYTES, rest @ ..] = split_varint(rest)?.1 else { return None };
@@ -215,8 +215,8 @@ impl Record {
     }
 }
 
-/// The range of the bytes in the last field of `message`, which must have this `tag`. `rest` is the
-/// unread part of the message. Returns `Some(None)` if the field is missing, and `None` if
+/// The byte range of the value in the last field of `message`, which must have this `tag`. `rest`
+/// is the unread part of the message. Returns `Some(None)` if the field is missing, and `None` if
 /// something else follows.
 #[inline(always)]
 fn last_field(message: &[u8], rest: &[u8], tag: u8) -> Option<Option<Range<usize>>> {
@@ -229,11 +229,11 @@ fn last_field(message: &[u8], rest: &[u8], tag: u8) -> Option<Option<Range<usize
 /// The fields of an entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EntryParts {
-    /// The number of its type.
+    /// The numeric entry type.
     pub code: u64,
     pub term: u64,
     pub index: u64,
-    /// Position of its contents in the data of the record; `None` for nil.
+    /// Byte range of the payload within the record's data; `None` for nil.
     pub payload: Option<Range<usize>>,
 }
 
@@ -247,7 +247,7 @@ impl EntryParts {
         }
     }
 
-    /// As [`Record::read_canonical`].
+    /// The fast path for entries; compare [`Record::read_canonical`].
     #[inline(always)]
     fn read_canonical(bytes: &[u8]) -> Option<EntryParts> {
         let (code, rest) = match bytes {
@@ -282,7 +282,8 @@ impl EntryParts {
         self.payload.as_ref().map_or(0, |range| range.len() as u64)
     }
 
-    /// Its kind. A new leader begins its term with a normal entry without contents.
+    /// The entry's kind. An empty normal entry is the no-op with which a new leader begins its
+    /// term.
     #[inline]
     pub fn kind(&self) -> EntryKind {
         match self.code {
@@ -295,12 +296,12 @@ impl EntryParts {
     }
 }
 
-/// The member and the cluster to which a log belongs. Every segment contains them.
+/// Identifies the member and the cluster that a log belongs to. Every segment has a copy.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Metadata {
-    /// The member.
+    /// The member id.
     pub node: u64,
-    /// The cluster.
+    /// The cluster id.
     pub cluster: u64,
 }
 
@@ -308,7 +309,7 @@ impl Metadata {
     /// Parses the data of a metadata record.
     ///
     /// # Errors
-    /// When the data are not such a message.
+    /// When `bytes` is not a valid metadata message.
     pub fn read(bytes: &[u8]) -> Result<Metadata, NoMessage> {
         let [node, cluster, _] = numbers(bytes, 3)?;
         Ok(Metadata { node, cluster })
@@ -319,7 +320,7 @@ impl Metadata {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct State {
     pub term: u64,
-    /// The member that got the vote; 0 for nobody.
+    /// The member voted for; 0 for nobody.
     pub vote: u64,
     pub commit: u64,
 }
@@ -339,7 +340,7 @@ pub struct Marker<'b> {
     /// Last index that the snapshot covers.
     pub index: u64,
     pub term: u64,
-    /// The members at that index, as a ConfState. Releases before 3.5 omit it.
+    /// The members at that index, as a ConfState. Releases before 3.5 omit this field.
     pub members: &'b [u8],
 }
 
@@ -360,8 +361,8 @@ impl Marker<'_> {
     }
 }
 
-/// The values of fields 1 to 3 of a message, which must be integers. Other fields with a number up
-/// to `last_known` are an error, and fields with a higher number are ignored.
+/// The values of fields 1 to 3 of a message, which must be integers. Any other field is an error if
+/// its number is at most `last_known`, and is ignored otherwise.
 fn numbers(bytes: &[u8], last_known: u64) -> Result<[u64; 3], NoMessage> {
     let [mut one, mut two, mut three] = [0; 3];
     for field in fields(bytes) {
@@ -376,8 +377,8 @@ fn numbers(bytes: &[u8], last_known: u64) -> Result<[u64; 3], NoMessage> {
     Ok([one, two, three])
 }
 
-/// Passes the number, the value and the end of each field to `set`, which returns false if the
-/// field has a wrong type.
+/// Passes the number, the value and the end offset of each field to `set`, which returns false if
+/// the field has the wrong type.
 fn read_fields(
     message: &[u8],
     mut set: impl FnMut(u64, Field<'_>, usize) -> bool,
@@ -395,10 +396,10 @@ fn read_fields(
     Ok(())
 }
 
-/// Whether a file that begins with `head` is a segment. It begins with a checksum record and a
-/// metadata record. One of them is enough, because the other may be damaged.
+/// Whether a file that begins with `head` is a segment. A segment begins with a checksum record and
+/// a metadata record. Finding either is enough, because the other may be damaged.
 pub fn is_segment(head: &[u8]) -> bool {
-    /// Offset of the metadata record. The frame of the checksum record before it has 16 bytes.
+    /// Offset of the metadata record. The checksum record before it takes a 16-byte frame.
     const METADATA_AT: usize = 16;
     let is_record = |frame: &[u8], kind: u64, sizes: Range<usize>| {
         let Some(word) = u64_at(frame, 0) else { return false };
@@ -410,7 +411,7 @@ pub fn is_segment(head: &[u8]) -> bool {
         sizes.contains(&len) && length.is_canonical(word) && has_kind
     };
     let second = head.get(METADATA_AT..).unwrap_or_default();
-    // A checksum record has 2 to 8 bytes, and a metadata record of etcd has fewer than 64.
+    // A checksum record is 2 to 8 bytes long, and etcd's metadata records are under 64 bytes.
     is_record(head, CHECKSUM, 2..9) || is_record(second, METADATA, 2..64)
 }
 
@@ -459,7 +460,7 @@ mod tests {
         assert_eq!(one_byte_of_nine, Err(Malformed::Truncated));
         assert_eq!(Record::read(&[8, 3, 0x1b]), Err(Malformed::Other), "unknown kind of field");
         assert_eq!(Record::read(&[0x0a, 1, 1]), Err(Malformed::Other), "the type is not a number");
-        // A truncated record never seems to have all of its data.
+        // A truncated record must never parse with its full data.
         for len in 1..canonical.len() {
             assert_ne!(Record::read(&canonical[..len]).map(|record| record.data.len()), Ok(2));
         }

@@ -1,10 +1,9 @@
 //! Reads the segments of an etcd log frame by frame. A frame is a record with its length and
 //! padding.
 //!
-//! Entries are found through pieces (see the module `pieces`). A piece records where a run of
-//! entries with consecutive indexes is stored. If a log has very many pieces, neighbouring ones are
-//! joined to save memory. In a joined piece, later entries may replace earlier ones of the same
-//! piece.
+//! Entries are looked up through pieces (see `crate::sparse_index`). A piece records where a run of
+//! consecutive entries is stored. If a log has very many pieces, adjacent ones are joined to save
+//! memory. Within a joined piece, later entries may replace earlier ones.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -33,7 +32,7 @@ pub struct Frame {
     pub kind: u64,
     /// The checksum of the data of all records up to and including this one.
     pub crc: u32,
-    /// Position of the record's data in the file.
+    /// Byte range of the record's data in the file.
     pub data: Range<u64>,
 }
 
@@ -66,9 +65,9 @@ pub enum Stop {
     End,
     /// The length word is zero: the rest of the file is not used yet.
     Zero,
-    /// The file ends inside the frame, which would need this number of bytes.
+    /// The file ends inside the frame, which needs `needed_bytes` in all.
     PastEnd { needed_bytes: u64 },
-    /// The length word announces a record of this size, which exceeds the limit.
+    /// The length word specifies a record larger than [`RECORD_BYTES_MAX`].
     TooLarge { record_bytes: u64 },
     /// The record is not a valid message.
     NoRecord { length: Length, why: Malformed },
@@ -110,8 +109,8 @@ impl<'s> Frames<'s> {
         Ok(Ok(frame))
     }
 
-    /// The next frame, if it is already in memory and has the usual form. This is a fast path;
-    /// [`Frames::read_frame`] reads all other frames.
+    /// The next frame, if it is already in memory and has the canonical encoding. This is a fast
+    /// path; [`Frames::read_frame`] reads all other frames.
     #[inline]
     fn loaded_frame(&self) -> Option<Frame> {
         let bytes = self.window.loaded_from(self.at);
@@ -131,7 +130,7 @@ impl<'s> Frames<'s> {
         Frame { at: self.at, length, kind, crc, data }
     }
 
-    /// Reads the next frame in any form.
+    /// Reads the next frame, whatever its encoding.
     fn read_frame(&mut self) -> Result<Result<Frame, Stop>, StoreError> {
         let remaining = self.source().size_bytes.saturating_sub(self.at);
         if remaining == 0 {
@@ -158,8 +157,8 @@ impl<'s> Frames<'s> {
         })
     }
 
-    /// The bytes of the file in `range`. Those of the frame that [`Frames::step`] has just returned
-    /// are still in memory.
+    /// The bytes of the file in `range`. The frame that [`Frames::step`] has just returned is still
+    /// in memory.
     #[inline]
     pub fn bytes(&mut self, range: &Range<u64>) -> Result<&[u8], StoreError> {
         let len = usize::try_from(range.end.saturating_sub(range.start)).unwrap_or(usize::MAX);
@@ -177,11 +176,11 @@ impl<'s> Frames<'s> {
 /// Reads the entries of all segments, and skips other records.
 pub struct EntryFrames<'s> {
     segments: &'s [Segment],
-    /// Position of the current segment, and the reader of its frames.
+    /// The current segment's position in `segments`, and its frame reader.
     frames: Option<(usize, Frames<'s>)>,
     /// How many entries of a joined piece are still to be read.
     joined_unread: u16,
-    /// The entries of a joined piece that were not replaced inside it.
+    /// The entries of a joined piece that no later entry in the piece replaced.
     unreplaced: VecDeque<StoredEntry>,
 }
 
@@ -203,7 +202,7 @@ impl<'s> EntryFrames<'s> {
         Ok(None)
     }
 
-    /// The offsets of the entries of a joined piece that were not replaced inside the piece.
+    /// The offsets of those entries in a joined piece that no later entry in the piece replaced.
     pub fn unreplaced_offsets(
         &mut self,
         piece: &Piece<EntryFacts>,

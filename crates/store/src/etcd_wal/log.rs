@@ -1,6 +1,6 @@
 //! Holds the contents of all segments of an etcd log, and checks that the log is complete and
-//! agrees with its snapshot markers. A marker is a record that says which entries a snapshot
-//! covers; the snapshot itself is another file.
+//! agrees with its snapshot markers. A marker is a record that states which entries a snapshot
+//! covers; the snapshot itself is a separate file.
 
 use crate::etcd_wal::frames::EntryFrames;
 use crate::etcd_wal::replay::{EntryFacts, LocatedMarker, Replay, replay};
@@ -19,7 +19,7 @@ pub struct Log {
     pub segments: Vec<Segment>,
     /// Everything that was read from the segments.
     pub replay: Replay,
-    /// Where the current entries are in the segments.
+    /// The locations of the live entries in the segments.
     pub entries: Pieces<EntryFacts>,
 }
 
@@ -38,7 +38,7 @@ impl Log {
         self.segments.iter().rposition(|segment| segment.name.index <= start)
     }
 
-    /// The commit index, or 0 without one.
+    /// The commit index, or 0 if none is recorded.
     pub fn commit_index(&self) -> u64 {
         self.replay.state.map_or(0, |state| state.commit)
     }
@@ -49,8 +49,7 @@ impl Log {
         self.replay.markers.iter().filter(move |marker| (1..=commit).contains(&marker.index))
     }
 
-    /// Reads the entries in `range`. The pieces of the log refer to their faults by position in
-    /// `faults`.
+    /// Reads the entries in `range`. `faults` is the fault list that `self.entries` indexes into.
     pub fn walk<'s>(
         &'s self,
         range: IndexRange,
@@ -84,10 +83,10 @@ impl Log {
         Some(self.segments.get(spot.file)?.source.place(spot.offset_bytes, 0))
     }
 
-    /// Reports markers (R108) whose term differs from that of another marker at the same index, or
-    /// of the entry there. Entries up to `start`, the last index of the snapshot from which etcd
-    /// starts, are not compared: when a snapshot from a leader replaces entries that were never
-    /// committed, the old entries stay in the files.
+    /// Reports each marker (R108) whose term differs from that of the entry or another marker at
+    /// the same index. `start` is the last index of the snapshot that etcd starts from. Entries up
+    /// to `start` are not compared, because uncommitted entries stay in the files even after a
+    /// leader's snapshot replaces them.
     pub fn contradictions(&self, start: u64) -> Result<Vec<Fault>, StoreError> {
         let mut faults = Vec::new();
         let mut newer: Option<&LocatedMarker> = None;
@@ -114,16 +113,16 @@ impl Log {
     }
 
     /// Reports missing entries that no snapshot covers (R115). `start` is the last index of the
-    /// snapshot from which etcd starts. If it is given, only holes that begin there or below are
-    /// reported, because the general checks of a Raft log find later holes.
+    /// snapshot from which etcd starts. If `start` is given, only holes that begin at or below it
+    /// are reported, because the generic Raft log checks find the later ones.
     ///
     /// A hole below `start` does not affect a server, because the log is complete after `start`.
-    /// But the hole shows that a record there is damaged: the record's type, which no checksum
-    /// covers, may have changed.
+    /// But the hole shows that a record is damaged: the record's type, which no checksum covers,
+    /// may have changed.
     pub fn holes(&self, start: Option<u64>) -> Vec<Fault> {
         let markers = &self.replay.markers;
-        // If there were very many markers, the oldest ones were dropped. They may cover any hole
-        // before the first marker that was kept.
+        // If there were very many markers, the oldest ones were dropped, and those may have covered
+        // any hole before the first marker that was kept.
         let has_all_markers = self.replay.counts.markers == markers.len() as u64;
         let first_kept = markers.first().filter(|_| !has_all_markers);
         let known_from = first_kept.map_or(0, |marker| marker.index);

@@ -1,10 +1,9 @@
-//! etcd's write-ahead log, with the snapshots and the key-value store beside it.
+//! etcd's write-ahead log, together with its snapshots and key-value store.
 //!
 //! `format` describes the layout, and `frames` reads it. `replay` reads all records once when a log
-//! is opened, and `tail` distinguishes damage from interrupted writes. `log` holds the result.
+//! is opened, and `tail` distinguishes damage from interrupted writes. `log` holds what was read.
 //! `start` finds the snapshot after which the log begins, and `server` decides whether etcd would
-//! start with this log. So raftlog shows the log that a node would use if it opened the directory
-//! now.
+//! start with this log. The result is the log that a node would use if it opened the directory now.
 
 mod db;
 mod driver;
@@ -36,9 +35,9 @@ pub(super) use server::reads_snap_files;
 pub use source::EtcdWalStore;
 pub(super) use start::snap_dir;
 
-/// The stable key for the id of the member.
+/// The stable key for the member id.
 pub const NODE_ID_KEY: &[u8] = b"etcd.node_id";
-/// The stable key for the id of the cluster.
+/// The stable key for the cluster id.
 pub const CLUSTER_ID_KEY: &[u8] = b"etcd.cluster_id";
 
 /// What etcd's log can hold.

@@ -1,6 +1,6 @@
-//! Reconstructs the names of renamed segments of an etcd log, because etcd and raftlog find a log
-//! by the names of its segments. Often the new name still contains the old one. Otherwise the
-//! checksums show the order of the segments, and the entries show the first index of each.
+//! Reconstructs the original names of renamed etcd log segments, because etcd and raftlog both find
+//! a log by its segment names. Often the new name still contains the old one. If not, the checksums
+//! give the order of the segments, and the entries give each segment's first index.
 
 use std::path::{Path, PathBuf};
 
@@ -12,26 +12,26 @@ use crate::window::Source;
 use crate::{StoreError, unwatched};
 use raftlog_vfs::Fs;
 
-/// Maximum number of segments whose names are worked out from their contents.
+/// Maximum number of segments whose names are derived from their contents.
 pub const NAMELESS_MAX: usize = 1_000;
 
 /// What the records of a segment reveal about its position in the log.
 struct Examined<'p> {
     path: &'p Path,
-    /// The checksum at its beginning, which repeats the last one of the previous segment. It is 0
+    /// The segment's initial checksum, which repeats the previous segment's last checksum. It is 0
     /// in the first segment of a log.
     start_checksum: u32,
     end_checksum: u32,
-    /// Index of its first entry.
+    /// Index of the segment's first entry.
     first: Option<u64>,
-    /// The index that the log has reached at its end.
+    /// The index that the log has reached at the end of the segment.
     reached: Reached,
 }
 
-/// The segments with the names that they need, in the order of the log. If the old names are lost,
-/// the numbers begin at 0 or 1, so they may differ from those that etcd gave. `None` if the old
+/// Pairs each segment with the name that it needs, in log order. If the old names are lost, the
+/// sequence numbers start at 0 or 1 and may differ from the originals. Returns `None` if the old
 /// names are lost and there are more than [`NAMELESS_MAX`] segments: each name depends on the
-/// segments before it, so names for only a part of them would be wrong.
+/// preceding segments, so naming only some of them would give wrong names.
 pub fn needed_names(
     fs: &dyn Fs,
     segments: &[PathBuf],
@@ -51,21 +51,22 @@ pub fn needed_names(
         segments.iter().map(|path| examine(fs, path)).collect::<Result<Vec<_>, _>>()?;
     unordered.sort_by_key(|one| (one.start_checksum != 0, one.first));
     let mut names = Vec::new();
-    // If the log does not begin with checksum 0, etcd has removed at least one segment before it.
-    // Then the numbers of the segments begin at 1.
+    // If the log does not begin with checksum 0, etcd has removed at least one earlier segment, so
+    // the sequence numbers start at 1.
     let first_number = usize::from(unordered.first().is_some_and(|one| one.start_checksum != 0));
     let mut previous: Option<Examined<'_>> = None;
     while !unordered.is_empty() {
-        // The segment that continues the previous one comes next. If no segment does, the next one
-        // is the first that continues no other segment.
+        // Pick the segment that continues the previous one. Failing that, pick the first segment
+        // that has no predecessor among the remaining ones.
         let continues_previous = |one: &Examined<'_>| {
             previous.as_ref().is_some_and(|previous| previous.end_checksum == one.start_checksum)
         };
-        let continues_none = |one: &Examined<'_>| {
+        let has_no_predecessor = |one: &Examined<'_>| {
             !unordered.iter().any(|other| other.end_checksum == one.start_checksum)
         };
         let next = unordered.iter().position(continues_previous);
-        let next = next.or_else(|| unordered.iter().position(continues_none)).unwrap_or_default();
+        let next =
+            next.or_else(|| unordered.iter().position(has_no_predecessor)).unwrap_or_default();
         let found = unordered.remove(next);
         let number = names.len() + first_number;
         let index = match &previous {

@@ -1,8 +1,7 @@
-//! Reads every record of an etcd log once, checks the checksums, and collects the contents of the
-//! log.
+//! Reads every record of an etcd log once, verifies the checksums, and collects the log's contents.
 //!
-//! etcd may write an index again. The new entry replaces the old one and all entries with a higher
-//! index. A marker is the record that etcd writes when it makes a snapshot.
+//! etcd may write the same index more than once. The new entry replaces the old one and all entries
+//! with a higher index. A marker is the record that etcd writes when it makes a snapshot.
 //!
 //! Entries with consecutive indexes are indexed together as a piece (`crate::sparse_index`). If
 //! very many entries were replaced, pieces are joined to save memory. A joined piece contains the
@@ -31,35 +30,33 @@ pub use mistyped::fault_if_not_entry;
 
 /// Maximum number of faults that are kept individually.
 const FAULTS_MAX: usize = 1_000;
-/// Maximum number of pieces of entries that are kept in memory. A log needs one piece for 1,024
-/// entries, and more only if it has very many holes or damaged records. Tests have a lower limit,
-/// so that they reach it soon.
+/// Maximum number of pieces kept in memory. A log needs one piece per 1,024 entries, and more only
+/// if it has very many holes or damaged records. Tests use a lower limit so that they reach it
+/// quickly.
 pub const PIECES_MAX: usize = if cfg!(test) { 1 << 13 } else { 1 << 18 };
-/// Number of pieces at which replaced ones are removed for the first time. From then on, pieces are
-/// also joined.
+/// Piece count at which replaced pieces are first pruned. From then on, pieces are also joined.
 const PIECES_BEFORE_PRUNING: usize = 1 << 12;
 /// Maximum number of entries that a reader of a joined piece has to read, including replaced ones.
 const JOINED_ENTRIES_MAX: u64 = 1 << 12;
 /// How many of the newest snapshot markers are always kept. By default, etcd writes one every
 /// 10,000 or 100,000 entries, depending on its release.
 const MARKERS_KEPT: usize = 4_096;
-/// Length of the frame with which each segment begins.
+/// Length of the checksum frame at the start of each segment.
 pub const CHECKSUM_FRAME_BYTES: u64 = 16;
-/// Bytes between two progress reports. The callback may cancel the reading.
+/// Bytes between two progress reports. Each report is a chance to cancel.
 const PROGRESS_BYTES: u64 = 1 << 20;
-/// Largest list of members that is kept with a marker.
+/// Size limit for the member list kept with a marker.
 const MEMBERS_BYTES_MAX: usize = 64 << 10;
-/// Total size limit for all kept lists of members.
+/// Size limit for all kept member lists together.
 const MEMBERS_TOTAL_BYTES_MAX: usize = 16 << 20;
 
 /// Facts about a piece of the log that are known without reading it again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EntryFacts {
     run: Option<HeadRun>,
-    /// If data directly before the piece is damaged: position of its fault in [`Replay::faults`].
+    /// Position in [`Replay::faults`] of the damage directly before this piece, if any.
     damage_before: Option<usize>,
-    /// In a joined piece: the number of its entries, including those that were replaced inside it.
-    /// Otherwise 0.
+    /// Number of entries in a joined piece, including replaced ones; 0 if the piece is not joined.
     pub joined: u16,
 }
 
@@ -102,12 +99,12 @@ pub struct LocatedMarker {
 pub struct Reached {
     /// Index of the entry that was written last.
     pub entry: Option<u64>,
-    /// The same index, or the last index of a newer snapshot.
+    /// Equal to `entry`, or the last index of a newer snapshot if there is one.
     pub entry_or_snapshot: Option<u64>,
 }
 
 impl Reached {
-    /// Combines two consecutive parts of the log: `self` is for the first, `next` for the second.
+    /// Combines the values for two consecutive parts of the log, with `self` first.
     pub fn followed_by(self, next: Reached) -> Reached {
         match next.entry {
             Some(_) => next,
@@ -150,7 +147,7 @@ pub struct Counts {
     pub markers: u64,
     /// Total length of all complete frames.
     pub frame_bytes: u64,
-    /// Total length of the padding in them. etcd 2 wrote none.
+    /// Total length of the padding in those frames. etcd 2 wrote none.
     pub padding_bytes: u64,
     /// Number of faults that are not kept individually.
     pub more_faults: u64,
@@ -159,13 +156,13 @@ pub struct Counts {
 /// The result of reading all records.
 #[derive(Debug, Default)]
 pub struct Replay {
-    /// The entries in the order of writing, including replaced ones. Each piece comes with the
-    /// index of its first entry. Pieces may be left out if all their indexes were written again.
+    /// The entries in write order, including replaced ones. Each piece is paired with its first
+    /// index. A piece may be missing if all its entries were overwritten.
     pub written: Vec<(u64, Piece<EntryFacts>)>,
     pub state: Option<State>,
-    /// Position of the frame with `state`.
+    /// Position of the frame that holds `state`.
     pub state_at: FilePosition,
-    /// The member and the cluster to which the log belongs.
+    /// The member and cluster that the log belongs to.
     pub metadata: Option<Metadata>,
     pub markers: Vec<LocatedMarker>,
     pub ends: Vec<SegmentEnd>,
@@ -197,8 +194,8 @@ impl Replay {
         log
     }
 
-    /// Removes the pieces of which every index was written again later. No reader sees their
-    /// entries, wherever it starts.
+    /// Removes the pieces whose entries have all been overwritten. No reader sees their entries,
+    /// wherever it starts.
     fn remove_replaced(&mut self) {
         let mut newest = Pieces::default();
         self.written.iter().for_each(|(index, piece)| newest.put(*index, *piece));
@@ -210,8 +207,8 @@ impl Replay {
 
 /// Joins a piece with `next`, which was written directly after it. This is possible if `next`
 /// replaced some entries of the piece and ends at the same or a higher index. Then every reader
-/// that would see a replaced entry also sees its replacement. Each piece comes with the index of
-/// its first entry.
+/// that would see a replaced entry also sees its replacement. Each piece is paired with its first
+/// index.
 fn join(
     (first, piece): (u64, Piece<EntryFacts>),
     (next_first, next): (u64, Piece<EntryFacts>),
@@ -240,7 +237,7 @@ pub fn is_damage(fault: &Fault) -> bool {
     matches!(fault.code, Code::R115 | Code::R116) && fault.severity == Severity::Error
 }
 
-/// Reads all records and reports the progress to `watch`. Damage is part of the result and not an
+/// Reads all records and reports progress to `watch`. Damage is returned in the result, not as an
 /// error.
 pub fn replay(segments: &[Segment], watch: &mut OpeningWatch<'_>) -> Result<Replay, StoreError> {
     let sizes = segments.iter().map(|segment| segment.source.size_bytes);
@@ -266,7 +263,7 @@ pub fn replay(segments: &[Segment], watch: &mut OpeningWatch<'_>) -> Result<Repl
 struct Replayer {
     replay: Replay,
     entries: Builder<EntryFacts>,
-    /// If data after the previous entry is damaged: position of its fault in [`Replay::faults`].
+    /// Position in [`Replay::faults`] of the damage found since the previous entry, if any.
     damage: Option<usize>,
     /// The checksum up to the previous record; `None` if it is not known.
     checksum: Option<u32>,
@@ -277,13 +274,13 @@ struct Replayer {
     metadata: Option<(u64, u32)>,
     /// Whether the current segment has a metadata record.
     has_metadata: bool,
-    /// Number of pieces at which replaced ones are removed again; 0 before the first time.
+    /// Piece count that triggers the next pruning; 0 until the first pruning.
     prune_at: usize,
     /// Whether the log needs more than [`PIECES_MAX`] pieces.
     has_too_many_pieces: bool,
-    /// Whether the rest of the log is not read, because too much of it is damaged.
+    /// Whether reading was abandoned because too much of the log is damaged.
     has_given_up: bool,
-    /// Total size of all kept lists of members.
+    /// Total size of all kept member lists.
     members_bytes: usize,
 }
 
@@ -363,7 +360,7 @@ impl Replayer {
         self.replay.ends.push(SegmentEnd { at, rest, checksum, reached });
     }
 
-    /// Processes a frame. Returns false if its write was interrupted; then everything after it is
+    /// Processes a frame. Returns false if the frame is torn, in which case everything after it is
     /// ignored.
     fn process_frame(
         &mut self,
@@ -417,8 +414,9 @@ impl Replayer {
         self.replay.counts.padding_bytes += frame.length.padding_bytes;
     }
 
-    /// A checksum record repeats the checksum so far. If the value differs, this segment or the
-    /// previous one belongs to another log, or a segment between them is missing.
+    /// Verifies a checksum record, which must repeat the running checksum. If the value differs,
+    /// this segment or the previous one belongs to another log, or a segment between them is
+    /// missing.
     fn process_checksum(&mut self, frame: &Frame, place: impl Fn() -> raftlog_model::Place) {
         // Like etcd, accept any value while the checksum is still 0.
         if let Some(found) = self.checksum.filter(|found| *found != 0 && *found != frame.crc) {
@@ -463,8 +461,8 @@ impl Replayer {
             }
             STATE => {
                 let state = State::read(data).map_err(|_| no_message("state"))?;
-                // If the type of an entry's record was changed to "state", the entry's own type is
-                // read as the term. That number is 0 to 2, so it is usually too low.
+                // If damage turned an entry record into a state record, the entry type (0 to 2) is
+                // read as the term, which then usually appears to go down.
                 let known_term = self.replay.state.map_or(0, |known| known.term);
                 if state.term < known_term {
                     return Err(FaultKind::Field {
@@ -558,7 +556,7 @@ impl Replayer {
         let rest = match fault {
             Some(fault) if is_damage(&fault) => {
                 self.add_damage(fault);
-                // It is not known which records are missing here, so the checksum is unknown too.
+                // The running checksum cannot be computed across the missing records.
                 self.checksum = None;
                 Rest::Damaged
             }
@@ -577,9 +575,9 @@ impl Replayer {
         Ok(())
     }
 
-    /// Reports that the newest segment has at most a checksum, and ends at `at`. etcd opens such a
-    /// log, but never produces one: a segment only gets its name after its checksum, its metadata
-    /// and the newest state were synced.
+    /// Reports that the newest segment ends at `at` and holds at most its checksum record. etcd
+    /// opens such a log, but never produces one: a segment only gets its name after its checksum,
+    /// its metadata and the newest state were synced.
     fn report_empty(&mut self, segment: &Segment, at: u64) {
         let found = "the newest segment lacks the records with which every segment begins. etcd \
                      never leaves a segment like this, so its records are lost: entries, perhaps a \
@@ -588,15 +586,15 @@ impl Replayer {
         self.add_fault(fault.as_severity(Severity::Warning));
     }
 
-    /// Adds a fault that may have caused a loss of entries.
+    /// Adds a fault at which entries may have been lost.
     fn add_damage(&mut self, fault: Fault) {
         self.damage = Some(self.add_fault(fault));
         let ended = self.entries.end();
         self.keep_pieces(ended);
     }
 
-    /// Adds a fault and returns its position. If the list of faults is full, only counts the fault,
-    /// and returns the position of the last one in the list.
+    /// Adds a fault and returns its position. If the list is full, only counts the fault and
+    /// returns the last position.
     fn add_fault(&mut self, fault: Fault) -> usize {
         let faults = &mut self.replay.faults;
         if faults.len() < FAULTS_MAX {
@@ -620,7 +618,7 @@ fn too_many_pieces(path: &Path) -> StoreError {
     }
 }
 
-/// Describes how a state contradicts the previous one. A node votes only once in a term, and its
+/// Describes how a state contradicts the previous one. A node votes only once per term, and its
 /// commit index never decreases.
 fn contradiction(before: &State, now: &State) -> Option<FaultKind> {
     let has_voted = before.term == now.term && before.vote != 0;

@@ -1,8 +1,8 @@
 //! Repairs a damaged etcd log by copying its sound (undamaged) part, byte for byte.
 //!
-//! The checksum of each record is computed over all records before it, so records after the first
-//! damage are not copied. An interrupted write at the end is cut off, as etcd itself would do.
-//! Afterwards etcd can open the copy and append to it.
+//! Each record's checksum also covers all earlier records, so records after the first damage are
+//! not copied. An interrupted write at the end is truncated, as etcd itself would do. Afterwards
+//! etcd can open the copy and append to it.
 //!
 //! Damage that a `.snap` file covers does no harm, because a node can start from the snapshot. The
 //! copy then begins with the segment that etcd reads first after the snapshot, and ends at the next
@@ -49,7 +49,7 @@ pub struct EtcdWalSalvage {
     /// Segments that are not copied, because a snapshot covers them or because they belong to
     /// another log.
     left_out: Vec<Fault>,
-    /// Places of wrong bytes that were corrected. The source itself does not change.
+    /// Locations of the bytes that were corrected. The source itself does not change.
     mended: Vec<Place>,
     /// Names of `.snap` files that are newer than the copy.
     set_aside: Vec<String>,
@@ -63,8 +63,8 @@ impl EtcdWalSalvage {
     /// Opens the log in `dir` and finds its sound part.
     ///
     /// # Errors
-    /// `NotFound` if there is no segment, `Stopped` if `watch` stops it, and errors of reading the
-    /// files.
+    /// `NotFound` if there is no segment, `Stopped` if `watch` stops it, and any error from reading
+    /// the files.
     pub fn open(
         fs: &Arc<dyn Fs>,
         dir: &Path,
@@ -82,7 +82,7 @@ impl EtcdWalSalvage {
         }
         let fs = mended.fs();
         let mut reader = Reader { fs, dir, watch, salvaged: Salvaged::default() };
-        let Damage { first: first_damage, end, may_lose_end, mut reached } =
+        let Damage { first: first_damage, end, end_may_be_lost, mut reached } =
             reader.find_damage(&whole);
         drop(whole);
         let after_snapshot = match first_damage {
@@ -121,8 +121,8 @@ impl EtcdWalSalvage {
         let mut salvaged = reader.salvaged;
         salvaged.missing.extend(last.next().and_then(|next| indexes(next.0, reached)));
         if let Some(sound) = &sound {
-            // `open_begin`: entries before the first copied one may be lost.
-            salvaged.open_begin = misses_first_entries(fs.as_ref(), dir, sound, applied)?;
+            // `open_begin` means that entries before the first copied one may be lost.
+            salvaged.open_begin = first_entries_are_lost(fs.as_ref(), dir, sound, applied)?;
             let ahead = database.and_then(|database| sound.database_ahead_fault(&database));
             let own = sound.opening_faults().iter().filter(|fault| !is_damage(fault)).cloned();
             // These errors are not caused by damage, so the copy has them too.
@@ -130,10 +130,10 @@ impl EtcdWalSalvage {
             salvaged.odd.extend(inherited.filter(|fault| fault.severity == Severity::Error));
         }
         let last_entry = sound.as_ref().and_then(EtcdWalStore::bounds).map(IndexRange::last);
-        if damaged.is_some() || may_lose_end || outrun.is_some() {
+        if damaged.is_some() || end_may_be_lost || outrun.is_some() {
             salvaged.open_end = Some(last_entry);
-            // The newest state may have been in the damaged part, or in the empty segment. Then the
-            // copy has an older vote.
+            // The newest state may have been in the damaged part, or in an emptied segment. In that
+            // case the copy has an older vote.
             salvaged.state = StateTaken::CommitBefore;
         }
         if sound.is_none() || (damaged.is_some() && last_entry.is_none()) {
@@ -144,7 +144,7 @@ impl EtcdWalSalvage {
         Ok(EtcdWalSalvage { files, sound, salvaged, left_out, mended, set_aside, outrun, _lock })
     }
 
-    /// Copies the sound part to the directory `partial`. Returns the number of files and of bytes.
+    /// Copies the sound part to the directory `partial`. Returns the file count and byte count.
     fn write(&self, target: &Target, partial: &Path) -> Result<(u64, u64), StoreError> {
         let fs = target.fs();
         fs.create_dir(partial).map_err(io_error("create", partial))?;
@@ -162,8 +162,8 @@ impl EtcdWalSalvage {
     }
 }
 
-/// Opens the log in `dir` without the snapshots and the key-value store beside it. Also returns the
-/// faults for segments of other logs.
+/// Opens the log in `dir` without its snapshots and key-value store. Also returns a fault for each
+/// segment that belongs to another log.
 fn open_alone(
     fs: &Arc<dyn Fs>,
     dir: &Path,
@@ -179,13 +179,13 @@ struct Damage {
     first: Option<FilePosition>,
     /// End of the records in the newest segment.
     end: FilePosition,
-    /// Whether records at the end may be lost, although none is damaged.
-    may_lose_end: bool,
+    /// Whether records may be missing at the end, even if no record is damaged.
+    end_may_be_lost: bool,
     /// The highest index that the log has certainly reached.
     reached: u64,
 }
 
-/// The sound part of the log after a snapshot, with which a node can start.
+/// The sound part of the log after a snapshot. A node can start from the snapshot and this part.
 struct AfterSnapshot {
     /// Last index that the snapshot covers.
     start: LogIndex,
@@ -197,8 +197,8 @@ struct AfterSnapshot {
 }
 
 impl AfterSnapshot {
-    /// Returns a note about the leading segments that are not copied. Damage in them loses nothing,
-    /// so its faults in `salvaged` are lowered to warnings.
+    /// Returns a note about the leading segments that are not copied. Damage in those segments
+    /// loses nothing, so their faults in `salvaged` are downgraded to warnings.
     fn describe_uncopied(&self, files: &[StoreFile], salvaged: &mut Salvaged) -> Option<Fault> {
         let covered = files.get(..self.first_segment)?;
         for fault in &mut salvaged.dropped {
@@ -257,7 +257,7 @@ impl Reader<'_, '_> {
         // etcd syncs the first records of a segment before it gives the file its name. An empty
         // segment must therefore have lost records.
         let newest_is_empty = end.offset_bytes <= CHECKSUM_FRAME_BYTES;
-        let may_lose_end =
+        let end_may_be_lost =
             newest_is_empty || missing_next_segment.is_some() || faults.iter().any(warns_of_loss);
         faults
             .into_iter()
@@ -265,13 +265,13 @@ impl Reader<'_, '_> {
             .for_each(|fault| self.salvaged.add_dropped(fault));
         let first = whole.first_damage();
         let mut reached = whole.log().commit_index();
-        if first.is_some() || may_lose_end {
+        if first.is_some() || end_may_be_lost {
             // When etcd began a segment, it had written all entries before the segment's first
             // index.
             let names = whole.log().segments.iter().map(|one| one.name.index.saturating_sub(1));
             reached = reached.max(whole.last().0).max(names.max().unwrap_or_default());
         }
-        Damage { first, end, may_lose_end, reached }
+        Damage { first, end, end_may_be_lost, reached }
     }
 
     /// The log from the segment at position `first_segment` to `cut`; `None` if no segment is left.
@@ -309,8 +309,8 @@ impl Reader<'_, '_> {
     /// The part of the log that a node reads after it has started from the newest usable snapshot;
     /// `None` if no snapshot is usable. The part ends at the next damage.
     ///
-    /// etcd begins to read at the beginning of a segment, which also holds records from before the
-    /// snapshot. If one of these is damaged, the snapshot is not usable.
+    /// etcd always reads a segment from its start, including the records from before the snapshot.
+    /// If any of those is damaged, the snapshot is not usable.
     fn part_after_snapshot(
         &mut self,
         end: FilePosition,
@@ -402,7 +402,7 @@ impl Reader<'_, '_> {
         Ok(sound)
     }
 
-    /// The key-value store beside the log, unless it belongs to another cluster.
+    /// etcd's key-value store, unless it belongs to another cluster.
     fn database(&self, log: Option<&EtcdWalStore>) -> Result<Option<Database>, StoreError> {
         let Some(snap) = start::snap_dir(self.fs.as_ref(), self.dir) else { return Ok(None) };
         let database = db::open(self.fs.as_ref(), &snap)?.and_then(Result::ok);
@@ -414,10 +414,9 @@ impl Reader<'_, '_> {
         Ok(database)
     }
 
-    /// The names of the `.snap` files that are too new for the copy, because they cover entries
-    /// after the end of the log. `applied` is the applied index of the key-value store. If it is
-    /// lower and the log holds the entries after it, then snapshots beyond `applied` are too new as
-    /// well.
+    /// The names of the `.snap` files that are too new for the copy. Normally these are the
+    /// snapshots past the end of the log. But if the log holds the entries after `applied`, the
+    /// key-value store's applied index, then every snapshot past `applied` is too new.
     fn snapshots_beyond(
         &self,
         log: &EtcdWalStore,
@@ -463,12 +462,12 @@ fn describe_outrun(database: &Database, salvaged: &mut Salvaged) -> Result<Outru
     Ok(Outrun { database: database.path(), members: database.members.clone(), restore })
 }
 
-/// Whether entries before the first one of `log` are lost, because no snapshot covers them. A
-/// marker is a record that names a snapshot. Since 3.7, a `.snap` file is not necessary: it is
-/// enough that the key-value store has applied the marker's index (`applied` is its applied index),
-/// or that a leader sent a copy of its store for that index. If there is no directory for
-/// snapshots, the marker alone is enough.
-fn misses_first_entries(
+/// Whether entries before the start of `log` are lost because no snapshot covers them. A snapshot
+/// is named by a marker record and normally needs a `.snap` file. Since etcd 3.7, the file is
+/// unnecessary if the key-value store's applied index (`applied`) has reached the marker, or if a
+/// leader sent a copy of its store for that index. If there is no snapshot directory, the marker
+/// alone is enough.
+fn first_entries_are_lost(
     fs: &dyn Fs,
     dir: &Path,
     log: &EtcdWalStore,

@@ -1,8 +1,9 @@
-//! Lists every record of an etcd log in file order, and what follows the records of each segment.
+//! Lists every record of an etcd log in file order, and the space after each segment's last record.
 //!
 //! An entry is only live if no later record replaced it. The index of live entries stores runs of
-//! consecutive entries, called pieces (`crate::sparse_index`). An entry is live if the piece in
-//! which it was written is the one that a lookup of its index returns.
+//! consecutive entries, called pieces (`crate::sparse_index`). To test whether an entry is live,
+//! the scan looks up its index and checks that the result is the piece that the entry was written
+//! in.
 
 use std::ops::ControlFlow;
 
@@ -85,9 +86,9 @@ pub fn scan(
 /// Fills in the kind and the status of a record. For an entry, `piece` is the start of its piece;
 /// `None` if the entry was replaced inside a joined piece.
 ///
-/// The replay leaves out pieces of which all entries were replaced. For an entry of such a piece,
-/// `piece` is an earlier one. The entry still does not count as live, because a live entry with its
-/// index can only be in a later piece.
+/// The replay drops a piece once all its entries are replaced. For an entry in a dropped piece,
+/// `piece` refers to an earlier piece. The entry is still not mistaken for a live one, because the
+/// live entry with that index can only be in a later piece.
 fn describe(
     record: &mut Record,
     log: &Log,

@@ -1,5 +1,5 @@
-//! Lists the segments of an etcd log, checks their names, and reports other files beside them. A
-//! segment is one file of the log, named `<sequence>-<index>.wal`.
+//! Lists the segments of an etcd log, checks their names, and reports leftover files. A segment is
+//! one file of the log, named `<sequence>-<index>.wal`.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -22,7 +22,7 @@ pub struct Segment {
     pub name: SegmentName,
 }
 
-/// The paths of the segments in `dir`, in the order of the log.
+/// The paths of the segments in `dir`, in log order.
 ///
 /// # Errors
 /// When the directory cannot be listed.
@@ -80,9 +80,9 @@ fn owner_of(source: &Source) -> Result<Option<Metadata>, StoreError> {
     Ok(Metadata::read(data).ok().filter(|owner| is_sound && owner.node != 0 && owner.cluster != 0))
 }
 
-/// Decides which of the `owners` named in the segments owns the log in `dir`: a member listed in
-/// the key-value store beside the log, or else the one with the most segments. `None` if all
-/// segments name the same member.
+/// Decides which of the `owners` named in the segments owns the log in `dir`. A member that the
+/// key-value store lists is preferred, then the one with the most segments. `None` if all segments
+/// name the same member.
 fn owner_of_log(
     fs: &Arc<dyn Fs>,
     dir: &Path,
@@ -99,8 +99,8 @@ fn owner_of_log(
         let is_known = database.as_ref().is_some_and(|database| database.knows_member(owner.node));
         (is_known, owners.iter().filter(|other| other == owner).count())
     };
-    // If several members have the same rank, the one of the first segment is chosen. `max_by_key`
-    // returns the last of several equals, so the order is reversed.
+    // On a tie, choose the owner of the earliest segment. `max_by_key` returns the last maximum,
+    // hence the `rev`.
     Ok(owners.iter().rev().max_by_key(rank).copied())
 }
 
@@ -149,7 +149,7 @@ pub fn number_faults(segments: &[Segment], ends: &[SegmentEnd]) -> Vec<Fault> {
     faults
 }
 
-/// Reports segments origin names contain a wrong first index (R121). The first index follows from
+/// Reports segments whose names contain the wrong first index (R121). The first index follows from
 /// the end of the previous segment. etcd uses the names to find the segment to start with, and the
 /// segments that it may remove.
 pub fn index_faults(segments: &[Segment], ends: &[SegmentEnd]) -> Vec<Fault> {
@@ -185,12 +185,12 @@ pub fn index_faults(segments: &[Segment], ends: &[SegmentEnd]) -> Vec<Fault> {
     faults
 }
 
-/// Reports files beside the segments, and beside the snapshots in `snap`, that etcd does not open
-/// (R117).
+/// Reports files that etcd does not open (R117) in the log directory `dir` and the snapshot
+/// directory `snap`.
 pub fn leftovers(fs: &dyn Fs, dir: &Path, snap: Option<&Path>) -> Result<Vec<Fault>, StoreError> {
-    let mut faults = leftovers_in(fs, dir, describe_beside_segments)?;
+    let mut faults = leftovers_in(fs, dir, describe_log_dir_file)?;
     if let Some(snap) = snap {
-        faults.extend(leftovers_in(fs, snap, describe_beside_snapshots)?);
+        faults.extend(leftovers_in(fs, snap, describe_snap_dir_file)?);
     }
     Ok(faults)
 }
@@ -217,9 +217,9 @@ fn leftovers_in(
     Ok(faults)
 }
 
-/// Describes a file beside the segments, judging by its name. `None` if etcd needs the file, or if
+/// Describes a file in the log directory, judging by its name. `None` if etcd needs the file, or if
 /// the name is not recognised.
-fn describe_beside_segments(name: &str) -> Option<(String, Severity)> {
+fn describe_log_dir_file(name: &str) -> Option<(String, Severity)> {
     let (words, severity) = if name.ends_with(".wal.broken") {
         ("the copy that etcd's repair made before it cut the segment", Severity::Warning)
     } else if name.ends_with(".tmp") {
@@ -237,8 +237,8 @@ fn describe_beside_segments(name: &str) -> Option<(String, Severity)> {
     Some((words.to_owned(), severity))
 }
 
-/// As [`describe_beside_segments`], for a file beside the snapshots.
-fn describe_beside_snapshots(name: &str) -> Option<(String, Severity)> {
+/// As [`describe_log_dir_file`], for a file in the snapshot directory.
+fn describe_snap_dir_file(name: &str) -> Option<(String, Severity)> {
     let (words, severity) = if name.ends_with(".snap.db") {
         let words = "a key-value store that a leader sent; etcd removes it when it is not needed";
         (words, Severity::Info)

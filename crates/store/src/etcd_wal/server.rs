@@ -27,7 +27,7 @@ const STATE_TOO_OLD: &str = "failed to recover v3 backend from snapshot";
 /// Maximum number of files that a message lists by name.
 const NAMES_MAX: usize = 8;
 
-/// The key-value store and the snapshots beside a log, and where they make the log start.
+/// A member's key-value store and snapshots, and the starting point that they imply for the log.
 pub struct MemberFiles {
     pub database: Option<Database>,
     pub start: Start,
@@ -36,8 +36,8 @@ pub struct MemberFiles {
 }
 
 impl MemberFiles {
-    /// Examines the snapshots in `snap`. With `with_database`, also examines the key-value store,
-    /// and whether a server would start.
+    /// Examines the snapshots in `snap`. With `with_database`, also examines the key-value store
+    /// and checks whether a server would start.
     pub fn of(
         fs: &dyn Fs,
         dir: &Path,
@@ -78,7 +78,7 @@ impl MemberFiles {
             database.is_some() && uses_markers && member.has_state(member.newest_marker())?;
         let mut start = start::find_start(fs, snap, log, from_marker)?;
         // Only an etcd 3 server needs a key-value store. Other programs that use etcd's packages
-        // have none. Neither had etcd 2, whose logs are recognised by their lack of padding.
+        // have none, and neither did etcd 2, whose logs are recognised by their lack of padding.
         let is_in_member = parent_of(dir).ends_with("member");
         let is_from_server =
             (start.is_from_server || is_in_member) && log.replay.counts.padding_bytes > 0;
@@ -100,8 +100,8 @@ pub fn reads_snap_files(fs: &dyn Fs, snap: &Path) -> Result<bool, StoreError> {
     Ok(database.is_none_or(|database| refuses(database.release, Trouble::NoSnapFile)))
 }
 
-/// Whether etcd 3.6 or older wrote a segment. These releases always store the type of an entry;
-/// later ones omit it if it is zero.
+/// Whether a segment was written by etcd 3.6 or older. Those releases always store the entry type;
+/// later ones omit a zero type.
 fn is_from_before_3_7(segment: &Segment) -> Result<bool, StoreError> {
     let mut frames = Frames::new(&segment.source, 0);
     while let Ok(frame) = frames.step()? {
@@ -121,8 +121,8 @@ fn refuses(release: Release, trouble: Trouble) -> bool {
     refusal.is_some_and(|refusal| refusal.releases.has(release))
 }
 
-/// Warns if some releases refuse the interrupted last record at `at`, instead of removing it when
-/// they start (R121).
+/// Warns (R121) if the torn last record at `at` is of a kind that some releases reject at startup
+/// instead of removing.
 pub fn refused_record(newest: &Segment, at: u64) -> Result<Option<Fault>, StoreError> {
     let trouble = match Frames::new(&newest.source, at).step()? {
         Err(Stop::PastEnd { .. }) => Trouble::RecordPastEnd,
@@ -148,7 +148,7 @@ pub fn refused_record(newest: &Segment, at: u64) -> Result<Option<Fault>, StoreE
     }))
 }
 
-/// The directory of a member, as seen by a server.
+/// A member directory, as a server sees it.
 struct Member<'m> {
     fs: &'m dyn Fs,
     /// The directory for snapshots and the key-value store. It may be missing.
@@ -187,9 +187,9 @@ impl Member<'_> {
         named.max(self.log.entries.complete_after())
     }
 
-    /// Whether the log has all entries from 1 on. A snapshot from a leader may have superseded
-    /// them. etcd through 3.6 still starts from the superseded entries if they reach the end of
-    /// that snapshot, but a damaged key-value store must not be rebuilt from them.
+    /// Whether the log has all entries from index 1. Entries that a leader's snapshot superseded
+    /// are a special case. etcd through 3.6 still starts from them if they reach the end of that
+    /// snapshot, but they must not be used to rebuild a damaged key-value store.
     fn has_all_entries(&self, can_start_from_marker: bool) -> Result<bool, StoreError> {
         let replaced = self.log.replaced_up_to()?;
         let last = self.log.entries.bounds().map_or(0, |bounds| bounds.last().0);
@@ -197,8 +197,8 @@ impl Member<'_> {
         Ok(self.complete_after() == 0 && (replaced == 0 || uses_superseded))
     }
 
-    /// The fault for a directory with which some release does not start. It has the severity
-    /// `Error` if the release that wrote the directory is affected.
+    /// The fault for a directory that at least one etcd release refuses to start from. The severity
+    /// is `Error` if the release that wrote the directory is affected.
     fn refusal(&self, start: &Start) -> Result<Option<Fault>, StoreError> {
         let (all_releases, no_advice) = ("", "");
         let can_start_from_marker = self.has_state(self.newest_marker())?;
@@ -233,8 +233,8 @@ impl Member<'_> {
     }
 
     /// The fault for a key-value store that lacks entries from before the beginning of the log
-    /// (R118). `releases` is a phrase such as " from 3.7 on" for the affected releases; empty if
-    /// all are affected.
+    /// (R118). `releases` names the affected releases with a phrase such as " from 3.7 on", and is
+    /// empty if all are affected.
     fn outdated_store_fault(&self, releases: &str, advice: &str) -> Result<Fault, StoreError> {
         let path = self.snap.join(db::NAME);
         let (what, found) = match self.applied() {
@@ -261,7 +261,7 @@ impl Member<'_> {
     }
 
     /// Describes how to make the member start again. Releases through 3.6 can start from an older
-    /// snapshot, or without any, if the operator moves the newer ones away and the log holds all
+    /// snapshot, or from none, if the operator moves the newer snapshots away and the log holds all
     /// later entries.
     fn advice(&self, start: &Start) -> Result<String, StoreError> {
         let applied = self.applied();
@@ -290,8 +290,8 @@ impl Member<'_> {
         ))
     }
 
-    /// Describes what to do if the lost file is not in any backup. If there are other members, this
-    /// one can join them again.
+    /// Describes what to do if the lost file is not in any backup. If the cluster has other
+    /// members, this one can rejoin it.
     fn advice_without_backup(&self, start: &Start) -> String {
         let snapshot = start.snapshot.as_ref();
         let is_alone = snapshot.is_some_and(|snapshot| etcd::members(&snapshot.note).len() == 1);
@@ -311,7 +311,7 @@ impl Member<'_> {
 
     /// The fault for a log that begins after a marker whose `.snap` file is missing or damaged
     /// (R109). `None` if there is no marker, or if the fault would only repeat the damage that the
-    /// check of the snapshots reports.
+    /// snapshot check reports.
     fn snap_file_fault(&self, start: &Start) -> Result<Option<Fault>, StoreError> {
         let Some(newest) = self.log.markers().next_back() else { return Ok(None) };
         let (marker, term) = (newest.index, newest.term);

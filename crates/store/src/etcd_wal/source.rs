@@ -1,4 +1,4 @@
-//! Opens the write-ahead log of etcd and implements [`Store`] for it.
+//! Opens etcd's write-ahead log and implements [`Store`] for it.
 
 use std::io::ErrorKind;
 use std::ops::ControlFlow;
@@ -31,7 +31,7 @@ use raftlog_vfs::{Fs, Held};
 /// How many times raftlog tries to open a log that changes while it is being opened.
 const OPEN_ATTEMPTS_MAX: u32 = 3;
 
-/// A smaller segment is never considered full, because no server uses so small a segment size.
+/// Segments below this size are never considered full: no server uses a smaller segment size.
 const SEGMENT_BYTES_MIN: u64 = 64 << 10;
 
 /// Which files are read besides the segments.
@@ -40,11 +40,11 @@ pub(super) enum OtherFiles {
     Nothing,
     /// Snapshots. A snapshot file never changes once a record in the log (a marker) names it.
     Snapshots,
-    /// Snapshots, the key-value store and leftovers.
+    /// Snapshots, the key-value store and leftover files.
     All,
 }
 
-/// A log of etcd, opened read-only.
+/// An etcd log, opened read-only.
 pub struct EtcdWalStore {
     fs: Arc<dyn Fs>,
     dir: PathBuf,
@@ -60,12 +60,12 @@ pub struct EtcdWalStore {
 }
 
 impl EtcdWalStore {
-    /// Opens the log in `dir` and reads all of its records. With `alone`, it ignores the snapshots
-    /// and the key-value store beside the log.
+    /// Opens the log in `dir` and reads all of its records. With `alone`, etcd's snapshots and
+    /// key-value store are ignored.
     ///
     /// # Errors
-    /// `NotFound` if there is no segment, `Stopped` if `watch` stops it, and errors of reading the
-    /// files. Damage is not an error: [`Store::opening_faults`] returns it.
+    /// `NotFound` if there is no segment, `Stopped` if `watch` stops it, and any error from reading
+    /// the files. Damage is not an error: [`Store::opening_faults`] returns it.
     pub fn open(
         fs: &Arc<dyn Fs>,
         dir: &Path,
@@ -77,8 +77,8 @@ impl EtcdWalStore {
         EtcdWalStore::open_reporting_foreign(fs, dir, other_files, lock, watch)
     }
 
-    /// As [`EtcdWalStore::open`], while etcd still writes the log. An incomplete record at the end
-    /// is not damage then, and etcd may remove a segment at any time.
+    /// As [`EtcdWalStore::open`], for a log that etcd is still writing. In such a log, an
+    /// incomplete record at the end is not damage, and etcd may remove a segment at any time.
     ///
     /// # Errors
     /// As [`EtcdWalStore::open`].
@@ -127,8 +127,8 @@ impl EtcdWalStore {
         damage.filter_map(|fault| self.spot_of(fault)).any(|spot| spot.file == newest)
     }
 
-    /// Opens the log in `dir` with these segments. To open only a part of the log, the caller can
-    /// leave out segments, and lower `size_bytes` of the others.
+    /// Opens the log in `dir` with these segments. To open only part of the log, the caller can
+    /// omit segments or reduce their `size_bytes`.
     pub(super) fn of(
         fs: &Arc<dyn Fs>,
         dir: &Path,
@@ -197,8 +197,8 @@ impl EtcdWalStore {
         fault.map(|fault| fault.in_group(&GroupId::Unnamed))
     }
 
-    /// The snapshots from which the log can begin, newest first. Their `.snap` files are complete,
-    /// and markers name them. `None` if there is no directory for snapshots.
+    /// The snapshots from which the log can begin, newest first. Each has an intact `.snap` file
+    /// and a marker. `None` if there is no snapshot directory.
     pub(super) fn valid_snapshots(&self) -> Result<Option<Vec<LogIndex>>, StoreError> {
         let fs = self.fs.as_ref();
         let snap = start::snap_dir(fs, &self.dir);
@@ -224,7 +224,7 @@ impl EtcdWalStore {
         damage.filter_map(|fault| self.spot_of(fault)).min()
     }
 
-    /// The segments with the number of bytes to copy from each. For the newest one, this includes
+    /// Each segment with the number of bytes to copy from it. The newest segment's count includes
     /// the reserved space, because etcd continues to write there.
     pub(super) fn bytes_to_copy(&self) -> impl Iterator<Item = (&Segment, u64)> {
         let newest = self.end().file;
@@ -240,13 +240,13 @@ impl EtcdWalStore {
     }
 
     /// Warns that a later segment may be missing (R116): the newest one is so large that etcd would
-    /// have begun another one, and has no reserved space after its records.
+    /// have begun another, and no reserved space follows its records.
     pub(super) fn missing_next_segment(&self) -> Option<Fault> {
         let (newest, others) = self.log.segments.split_last()?;
         let size_bytes = newest.source.size_bytes;
         // The log does not store the size at which etcd begins another segment. etcd ends a segment
         // with the first record that reaches this size, so the shortest older segment is slightly
-        // longer than it. Subtracting 1/64 allows for that record.
+        // longer than that. Subtracting 1/64 allows for that record.
         let shortest = others.iter().map(|other| other.source.size_bytes).min();
         let full_bytes =
             shortest.map_or(SEGMENT_BYTES, |bytes| (bytes - bytes / 64).min(SEGMENT_BYTES));
@@ -274,7 +274,7 @@ impl EtcdWalStore {
     }
 
     /// The fault for an interrupted write at the end of the log (R114). It points to the first
-    /// entry of this write. etcd writes entries before the state record that saves their term. If
+    /// entry of that write. etcd writes entries before the state record that saves their term. If
     /// that record is missing, the write was not completed, and the entries were never
     /// acknowledged.
     pub(super) fn unfinished_write_fault(&self) -> Result<Option<Fault>, StoreError> {
@@ -303,7 +303,7 @@ impl EtcdWalStore {
         Ok(self.spot_of(&fault).is_some_and(is_after_state).then_some(fault))
     }
 
-    /// The last index, or that of the snapshot from which the log begins.
+    /// The last entry's index or, in an empty log, the index of the starting snapshot.
     pub(super) fn last(&self) -> LogIndex {
         self.bounds().map_or(LogIndex(self.start.index()), IndexRange::last)
     }
@@ -316,7 +316,7 @@ impl EtcdWalStore {
     }
 }
 
-/// Finds faults of the log besides `known`, which were found while reading the records.
+/// Finds further faults in the log. `known` holds the faults found while reading the records.
 fn log_faults(log: &Log, known: &[Fault], snapshot_index: u64) -> Result<Vec<Fault>, StoreError> {
     let (segments, ends) = (&log.segments, &log.replay.ends);
     let mut faults = Vec::new();
@@ -337,8 +337,8 @@ fn log_faults(log: &Log, known: &[Fault], snapshot_index: u64) -> Result<Vec<Fau
     Ok(faults)
 }
 
-/// Extends the message for damage in one of the segments `covered` by a snapshot. The damage loses
-/// nothing, but the server still does not start.
+/// Extends the message of `fault` if it is in one of the `covered` segments, whose entries are all
+/// in a snapshot. Such damage loses nothing, but still keeps the server from starting.
 fn mention_snapshot(fault: &mut Fault, covered: &[Segment]) {
     let file = fault.place.as_ref().map(|place| &place.file);
     if covered.iter().any(|segment| Some(&segment.source.path) == file) {
@@ -428,9 +428,9 @@ impl Store for EtcdWalStore {
         &self.faults
     }
 
-    /// Opening the store has checked every record, so both levels report the same faults of the
-    /// log. The full level also checks the key-value store; the quick level does so only if that
-    /// store is small.
+    /// Opening the store has checked every record, so both levels report the same log faults. The
+    /// full level also checks the key-value store; the quick level does so only if that store is
+    /// small.
     fn check(
         &self,
         level: Level,

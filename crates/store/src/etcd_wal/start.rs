@@ -1,10 +1,10 @@
-//! Determines from which snapshot an etcd node would start if it opened the log now.
+//! Determines which snapshot an etcd node would start from if it opened the log now.
 //!
 //! A marker is a record in the log that names a snapshot by index and term. etcd ignores markers
-//! above the commit index. Releases through 3.6 also need the `.snap` file with the same index and
-//! term, undamaged; without any such file they begin at index 1. raftlog does the same, unless a
-//! marker is the only explanation for missing entries. Newer releases start from the newest marker.
-//! The module `server` determines whether a server starts at all.
+//! above the commit index. Releases after 3.6 start from the newest marker. Releases through 3.6
+//! also need an intact `.snap` file with the same index and term, and begin at index 1 if there is
+//! none. In that case raftlog also begins at index 1, unless a marker is the only explanation for
+//! missing entries. The module `server` determines whether a server starts at all.
 
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -26,10 +26,11 @@ pub struct Start {
     /// The snapshot that covers everything before the log; `None` if the log begins with the first
     /// entry.
     pub snapshot: Option<SnapshotNote>,
-    /// Whether an etcd server made the snapshot, and not another program that uses etcd's packages.
+    /// Whether an etcd server made the snapshot, rather than another program that uses etcd's
+    /// packages.
     pub is_from_server: bool,
-    /// Whether only a marker names the snapshot, and neither a `.snap` file nor a key-value store
-    /// has its contents any more.
+    /// Whether the snapshot's contents are lost: a marker names it, but neither a `.snap` file nor
+    /// a key-value store holds its data.
     pub is_state_lost: bool,
     /// Where the log begins and why, in one line.
     pub evidence: String,
@@ -62,7 +63,7 @@ impl Start {
     }
 }
 
-/// The directory with the snapshots for the log in `dir`, if it exists.
+/// The snapshot directory for the log in `dir`, if it exists.
 pub fn snap_dir(fs: &dyn Fs, dir: &Path) -> Option<PathBuf> {
     let snap = parent_of(dir).join(SNAP_DIR);
     let is_in_place = dir.file_name().is_some_and(|name| name == "wal");
@@ -103,8 +104,8 @@ pub fn find_start(
             });
         }
     }
-    let misses_entries = misses_entries(log);
-    let evidence = match newest.filter(|_| from_marker || misses_entries) {
+    let has_missing_entries = has_missing_entries(log);
+    let evidence = match newest.filter(|_| from_marker || has_missing_entries) {
         Some(marker) => {
             return Ok(Start {
                 snapshot: Some(snapshot_note(marker, None, marker.members.clone())),
@@ -112,7 +113,7 @@ pub fn find_start(
                 ..Start::default()
             });
         }
-        None if misses_entries => {
+        None if has_missing_entries => {
             "entries are missing, and no marker says that a snapshot covers them"
         }
         None => "begins with index 1: no snapshot is in use",
@@ -122,7 +123,7 @@ pub fn find_start(
 
 /// Whether entries are missing. In an undamaged log, either a snapshot from a leader replaced them,
 /// or they were in segments that etcd removed.
-fn misses_entries(log: &Log) -> bool {
+fn has_missing_entries(log: &Log) -> bool {
     let is_purged = log.segments.first().is_some_and(|segment| segment.name.index > 1);
     let begins_later = log.entries.bounds().is_some_and(|bounds| bounds.first().0 > 1);
     (is_purged && begins_later)
@@ -131,15 +132,15 @@ fn misses_entries(log: &Log) -> bool {
         || ends_with_snapshot(log)
 }
 
-/// Whether the node stopped after it had received a snapshot from a leader, and before it received
-/// a later entry. Older entries, which may never have been committed, are still in the log.
+/// Whether the node stopped after receiving a snapshot from a leader but before receiving a later
+/// entry. The log then still holds older entries, which may never have been committed.
 fn ends_with_snapshot(log: &Log) -> bool {
     let reached = log.replay.ends.last().map(|end| end.reached).unwrap_or_default();
     let is_after_last_entry = |marker: &LocatedMarker| {
         let index = Some(marker.index);
         reached.entry < index && index <= reached.entry_or_snapshot
     };
-    // Damaged records may have been the entries before the marker.
+    // In a damaged log, the entries before the marker may simply be unreadable.
     log.markers().next_back().is_some_and(is_after_last_entry)
         && !log.replay.faults.iter().any(is_damage)
 }

@@ -1,11 +1,13 @@
-//! Distinguishes damage in an etcd log from an interrupted write. It examines records with a wrong
-//! checksum, and the bytes after the records of a segment, which can also be reserved space.
+//! Distinguishes damage in an etcd log from an interrupted write. The module examines records with
+//! a bad checksum, and the bytes after a segment's last record, which may just be preallocated
+//! space.
 //!
-//! etcd assumes an interrupted write if a record of the newest segment has a sector of 512 bytes
-//! with only zeros, or if the file ends before the record does. etcd's repair then cuts the segment
-//! there, even if more records follow. raftlog reports damage if complete records follow: they were
-//! written later, and cutting would lose them. raftlog also reports damage if only the length of a
-//! record is wrong: the other bytes match the checksum, so the record was written completely.
+//! etcd assumes an interrupted write if a record in the newest segment contains an all-zero
+//! 512-byte sector, or if the file ends before the record does. etcd's repair then truncates the
+//! segment there, even if more records follow. raftlog reports damage if complete records follow:
+//! they were written later, and truncating would lose them. raftlog also reports damage if only the
+//! length of a record is wrong: the other bytes match the checksum, so the record was written
+//! completely.
 
 use std::ops::ControlFlow;
 
@@ -23,14 +25,14 @@ use raftlog_model::{Code, Fault, FaultKind, Severity};
 const SEARCH_BYTES: usize = 64 << 10;
 /// A search gives up after it has computed checksums over this many bytes.
 const CHECKED_BYTES_MAX: u64 = 256 << 20;
-/// The length of a record can be computed from this many bytes at its beginning.
+/// Number of leading bytes needed to compute a record's length.
 const HEAD_BYTES: usize = 32;
-/// The offset of each frame is a multiple of this number.
+/// Frame alignment in bytes. Only etcd 2 wrote unaligned frames.
 const ALIGNMENT: usize = 8;
 
-const ETCD_CUTS: &str = "etcd would remove the log from here on, and report nothing";
+const ETCD_WOULD_CUT: &str = "etcd would remove the log from here on, and report nothing";
 
-/// A callback for the offset that the reader has reached. `Break` stops the reader.
+/// A callback that receives the reader's current offset. `Break` stops the reader.
 type Progress<'p> = dyn FnMut(u64) -> ControlFlow<()> + 'p;
 
 pub fn report_progress(at: u64, progress: &mut Progress<'_>) -> Result<(), StoreError> {
@@ -39,8 +41,8 @@ pub fn report_progress(at: u64, progress: &mut Progress<'_>) -> Result<(), Store
 
 /// Classifies a record with a wrong checksum as an interrupted write (R114) or as damage (R115).
 /// `found` is the checksum computed from the stored data. Also returns the checksum that the next
-/// record continues. If the next record continues `found`, the data are right and only the checksum
-/// in the record is wrong.
+/// record continues. If the next record continues `found`, the data is intact and only the stored
+/// checksum is wrong.
 pub fn examine_mismatch(
     frames: &mut Frames<'_>,
     frame: &Frame,
@@ -49,14 +51,14 @@ pub fn examine_mismatch(
 ) -> Result<(Fault, u32), StoreError> {
     let source = frames.source();
     let looks_torn = in_newest_segment && has_zero_sector(source, frame)?;
-    let is_data_right = is_continued(source, frame, found)?;
-    let mut records_follow = is_data_right || is_continued(source, frame, frame.crc)?;
+    let is_data_intact = is_continued(source, frame, found)?;
+    let mut records_follow = is_data_intact || is_continued(source, frame, frame.crc)?;
     if looks_torn && !records_follow {
         // The zeros may also cover the beginning of the next record.
         let candidate = search(source, frame.at, None, &mut |_| ControlFlow::Continue(()))?;
         records_follow = matches!(candidate, Candidate::Confirmed(_));
     }
-    let checksum = if is_data_right { found } else { frame.crc };
+    let checksum = if is_data_intact { found } else { frame.crc };
     if looks_torn && !records_follow {
         let fault = note(Code::R114, "the last record is torn: part of it was never written");
         return Ok((fault.at(source.rest(frame.at)), checksum));
@@ -65,7 +67,7 @@ pub fn examine_mismatch(
     let fault = match looks_torn {
         true => {
             let message =
-                format!("checksum mismatch in a record that is not the last one; {ETCD_CUTS}");
+                format!("checksum mismatch in a record that is not the last one; {ETCD_WOULD_CUT}");
             broken(Code::R115, message, expected, Some(found))
         }
         false => Fault::new(Code::R115, FaultKind::Checksum { what: "a record", expected, found }),
@@ -73,12 +75,12 @@ pub fn examine_mismatch(
     Ok((fault.at(source.place(frame.at, frame.length.frame_bytes())), checksum))
 }
 
-/// Whether one of the sectors of a record contains only zeros.
+/// Whether a record contains an all-zero sector.
 pub fn has_zero_sector(source: &Source, frame: &Frame) -> Result<bool, StoreError> {
     source.has_zero_sector(frame.at + WORD_BYTES, frame.end())
 }
 
-/// Whether the record after `frame` continues the checksum `crc`.
+/// Whether the checksum of the record after `frame` chains from `crc`.
 pub fn is_continued(source: &Source, frame: &Frame, crc: u32) -> Result<bool, StoreError> {
     let mut frames = Frames::new(source, frame.end());
     let Ok(next) = frames.step()? else { return Ok(false) };
@@ -122,8 +124,8 @@ pub fn examine_end(
     Ok(Some(fault.at(source.rest(at))))
 }
 
-/// Reports records after `at`, where the newest segment seems to end. etcd would cut them off. If
-/// they may also belong to an interrupted write, the fault is a warning.
+/// Reports records after `at`, where the newest segment seems to end. etcd would truncate them. The
+/// fault is only a warning if they could be part of an interrupted write.
 fn records_after_end(
     source: &Source,
     (at, stop): (u64, Stop),
@@ -135,9 +137,9 @@ fn records_after_end(
         other => format!("the newest segment {}", describe(other)),
     };
     let lost = |rest: String, expected: &str| {
-        broken(Code::R115, format!("{what}, but {rest}; {ETCD_CUTS}"), expected, None)
+        broken(Code::R115, format!("{what}, but {rest}; {ETCD_WOULD_CUT}"), expected, None)
     };
-    if let Some(record) = record_without_length(source, at, checksum)? {
+    if let Some(record) = record_with_wrong_length(source, at, checksum)? {
         let rest = format!("{record} follows and is complete");
         return Ok(Some(lost(rest, "the length of that record")));
     }
@@ -148,7 +150,7 @@ fn records_after_end(
         Candidate::Likely(at) if stop == Stop::Zero => {
             let found = format!(
                 "{what}, and a possible record follows at {at}: either the last write is \
-                 incomplete, or entries or a vote are lost; {ETCD_CUTS}"
+                 incomplete, or entries or a vote are lost; {ETCD_WOULD_CUT}"
             );
             Some(note(Code::R115, found).as_severity(Severity::Warning))
         }
@@ -156,7 +158,7 @@ fn records_after_end(
     })
 }
 
-/// The fault for the end of the newest segment, if no record follows.
+/// The fault for unreadable bytes at the end of the newest segment, with no record after them.
 fn incomplete_end(
     source: &Source,
     (at, stop): (u64, Stop),
@@ -212,9 +214,9 @@ fn describe(stop: Stop) -> String {
     }
 }
 
-/// Parses the record at `at` without its length word. Describes the record if it is complete and
-/// continues `checksum`, because then only its length word is wrong.
-fn record_without_length(
+/// Parses the record at `at`, ignoring its length word. Returns a description of the record if it
+/// is complete and continues `checksum`, which means that only the length word is wrong.
+fn record_with_wrong_length(
     source: &Source,
     at: u64,
     checksum: Option<u32>,
@@ -236,10 +238,10 @@ fn record_without_length(
     let Some(Record { kind, crc, data }) = Record::read_canonical(bytes) else { return Ok(None) };
     let data = bytes.get(data).unwrap_or_default();
     let continues = checksum.is_some_and(|checksum| crc32c_resumed(checksum, data) == crc);
-    Ok((continues && is_plausible(kind, data)).then(|| record_words(kind, data)))
+    Ok((continues && is_plausible(kind, data)).then(|| describe_record(kind, data)))
 }
 
-fn record_words(kind: u64, data: &[u8]) -> String {
+fn describe_record(kind: u64, data: &[u8]) -> String {
     match (kind, EntryParts::read(data), State::read(data)) {
         (ENTRY, Ok(entry), _) => format!("entry {} of term {}", entry.index, entry.term),
         (STATE, _, Ok(State { term, vote: 0, .. })) => format!("a state of term {term}"),
@@ -253,8 +255,8 @@ fn record_words(kind: u64, data: &[u8]) -> String {
 
 /// The result of searching for a record, with the offset of the record.
 enum Candidate {
-    /// The next record continues the checksum of this one, or this one continues the checksum of
-    /// the log.
+    /// The record's checksum chains from the end of the log, or the next record's checksum chains
+    /// from this record.
     Confirmed(u64),
     /// The bytes have the form of a record, but nothing confirms its checksum.
     Likely(u64),
@@ -301,16 +303,16 @@ fn search(
     Ok(likely)
 }
 
-/// Examines whether a record begins at `begin`, and not just bytes that look like one. Adds the
-/// number of bytes that it read to `checked_bytes`.
+/// Checks whether a real record begins at `begin`, rather than bytes that only look like one. Adds
+/// the number of bytes read to `checked_bytes`.
 fn examine_candidate(
     source: &Source,
     begin: u64,
     checksum: Option<u32>,
     checked_bytes: &mut u64,
 ) -> Result<Candidate, StoreError> {
-    // The first bytes rule out most candidates. After the length word, a record has the protobuf
-    // field 1 with its type, and then field 2 (0x10) or 3 (0x1a).
+    // The first bytes rule out most candidates. After the length word, a record has protobuf field
+    // 1 (its type), followed by field 2 (0x10) or 3 (0x1a).
     let mut window = Window::new(source);
     if !matches!(window.at(begin, 16)?.get(8..12), Some([0x08, 1..=5, 0x10 | 0x1a, _])) {
         return Ok(Candidate::No);
@@ -334,7 +336,7 @@ fn examine_candidate(
     Ok(if continues { Candidate::Confirmed(begin) } else { Candidate::Likely(begin) })
 }
 
-/// Whether `data` can be the data of a record of type `kind`.
+/// Whether `data` is plausible for a record of type `kind`.
 fn is_plausible(kind: u64, data: &[u8]) -> bool {
     match kind {
         ENTRY => EntryParts::read(data).is_ok_and(|entry| entry.index > 0),

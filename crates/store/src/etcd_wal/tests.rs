@@ -16,7 +16,7 @@ use raftlog_model::{Code, GroupId, IndexRange, LogIndex, LogState, Severity};
 use raftlog_vfs::Fs;
 use raftlog_vfs::os::OsFs;
 
-/// Whether to ignore the files beside the log.
+/// Passed to `open` to ignore the snapshots and the key-value store.
 const ALONE: bool = true;
 
 /// Builds segments as etcd writes them. [`WalBuilder::open`] writes them to a temporary directory.
@@ -28,7 +28,7 @@ pub(super) struct WalBuilder {
     pub(super) segments: Vec<(String, Vec<u8>)>,
 }
 
-/// A protobuf message with these fields: number and value.
+/// A protobuf message of varint fields, each given as field number and value.
 fn message(fields: &[(u64, u64)]) -> Vec<u8> {
     let mut out = Vec::new();
     for (number, value) in fields {
@@ -52,8 +52,8 @@ impl WalBuilder {
         wal
     }
 
-    /// A log whose first segment has this name. If `sequence` is not 0, earlier segments were
-    /// removed, and the first checksum is that of their records.
+    /// A log whose first segment is named after `sequence` and `index`. If `sequence` is not 0,
+    /// earlier segments were removed, and the first checksum is that of their records.
     fn from_segment(sequence: u64, index: u64) -> WalBuilder {
         let dir = tempfile::tempdir().unwrap();
         fs::create_dir_all(dir.path().join("log/wal")).unwrap();
@@ -63,7 +63,7 @@ impl WalBuilder {
         wal
     }
 
-    /// Begins a segment with this name.
+    /// Begins a segment named after `sequence` and `index`.
     pub(super) fn begin_segment(&mut self, sequence: u64, index: u64) {
         self.segments.push((format!("{sequence:016x}-{index:016x}.wal"), Vec::new()));
         self.checksum(self.crc);
@@ -76,7 +76,7 @@ impl WalBuilder {
         self.crc = crc;
     }
 
-    /// Adds the metadata of this member in cluster 34.
+    /// Adds a metadata record for member `node` of cluster 34.
     pub(super) fn metadata(&mut self, node: u64) {
         self.valid_record(METADATA, &message(&[(1, node), (2, 34)]));
     }
@@ -190,7 +190,7 @@ fn log(store: &EtcdWalStore) -> Vec<Option<(u64, u64)>> {
     found
 }
 
-/// The entries of some ranges, each with its term, in the form of [`log`].
+/// Expands `(index range, term)` pairs into the form that [`log`] returns.
 fn expected(spans: &[(std::ops::RangeInclusive<u64>, u64)]) -> Vec<Option<(u64, u64)>> {
     let all = spans.iter().flat_map(|(span, term)| span.clone().map(|index| (index, *term)));
     all.map(Some).collect()
@@ -242,7 +242,7 @@ fn a_log_begins_after_its_newest_valid_snapshot() {
     wal.snap(10, 1);
     let twenty = wal.snap(20, 1);
     wal.snap(30, 1);
-    // A leftover of a crash: no marker names this file.
+    // Left over from a crash: no marker record names this file.
     wal.snap(24, 1);
     let store = wal.open();
     assert_eq!(log(&store), expected(&[(21..=30, 1)]), "30 is above the commit index");
@@ -293,7 +293,7 @@ fn a_snapshot_from_a_leader_explains_missing_entries() {
 
 #[test]
 fn a_log_that_ends_with_a_snapshot_from_a_leader_begins_after_it() {
-    // A node without any entry has just joined the cluster.
+    // With `last` = 0, the node has just joined the cluster and has no entries.
     for last in [0, 5] {
         let mut wal = WalBuilder::new();
         wal.entries(1..=last, 1);
@@ -309,13 +309,13 @@ fn a_log_that_ends_with_a_snapshot_from_a_leader_begins_after_it() {
         fs::remove_file(snap).unwrap();
         let compacted = state(&wal.open()).compacted;
         assert_eq!(compacted, None, "so the general checks can notice the loss");
-        let is_begin_open = || {
+        let start_may_be_lost = || {
             let salvage = EtcdWalSalvage::open(&os(), &wal.dir(), None, &mut unwatched).unwrap();
             salvage.salvaged(&GroupId::Unnamed).open_begin
         };
-        assert!(is_begin_open(), "{last}");
+        assert!(start_may_be_lost(), "{last}");
         fs::write(received, b"as received").unwrap();
-        assert!(!is_begin_open(), "{last}: the leader's key-value store is there");
+        assert!(!start_may_be_lost(), "{last}: the leader's key-value store is there");
     }
     let mut wal = WalBuilder::new();
     wal.entries(1..=5, 1);
@@ -332,9 +332,9 @@ fn a_hole_without_a_snapshot_is_damage_even_before_the_start_of_the_log() {
     let build = |kind: u64, markers: &[u64]| {
         let mut wal = WalBuilder::new();
         wal.entries(1..=4, 1);
-        // This is entry 5. If `kind` is `STATE`, the type of its record was changed, which its
-        // checksum does not reveal. The entry can be read as a state: no state precedes it, and its
-        // own type is a possible term.
+        // Entry 5. `kind` = `STATE` simulates a corrupt record type, which the checksum does not
+        // cover. The entry then passes for a state: no state precedes it, and its entry type (2) is
+        // a plausible term.
         wal.valid_record(kind, &message(&[(1, 2), (2, 1), (3, 5)]));
         wal.entries(6..=30, 1);
         markers.iter().for_each(|index| wal.marker(*index, 1));
@@ -359,7 +359,7 @@ fn a_hole_without_a_snapshot_is_damage_even_before_the_start_of_the_log() {
 }
 
 #[test]
-fn a_log_that_begins_after_the_index_in_its_first_segments_name_is_damaged() {
+fn a_log_that_begins_later_than_its_first_segment_name_says_is_damaged() {
     let build = |name: (u64, u64), first: u64| {
         let mut wal = WalBuilder::from_segment(name.0, name.1);
         wal.state(1, 20);
@@ -396,8 +396,8 @@ fn an_entry_mistaken_for_a_state_is_recognised_by_its_term() {
 
 #[test]
 fn a_state_mistaken_for_an_entry_is_reported_and_replaces_no_entry() {
-    // Covers states at the end and in the middle of the log, with and without a vote. Member ids
-    // are small if a user of etcd's library chooses them, and large if etcd does.
+    // Covers states at the end and in the middle of the log, with and without a vote. Small member
+    // ids are typical of programs that use etcd's library, large ones of etcd itself.
     let terms = [1, 2, 3, 9];
     let votes = [0, 1, 3, 0xe2fb_e5f5_2d78_2657];
     for (term, vote, more_follows) in terms.iter().flat_map(|term| {
@@ -421,7 +421,7 @@ fn a_state_mistaken_for_an_entry_is_reported_and_replaces_no_entry() {
         let found: Vec<_> = log(&store).into_iter().filter(Option::is_some).collect();
         assert_eq!(found, wanted, "{what}");
     }
-    // An entry that ends a change of members has no contents either.
+    // An entry that completes a membership change also has no contents, but is valid.
     let mut wal = WalBuilder::new();
     wal.entries(1..=4, 2);
     wal.state_with_vote(2, 3, 3);
@@ -431,15 +431,15 @@ fn a_state_mistaken_for_an_entry_is_reported_and_replaces_no_entry() {
 }
 
 #[test]
-fn a_changed_type_of_an_empty_record_is_only_a_warning() {
+fn a_corrupt_type_on_an_empty_record_is_only_a_warning() {
     for kind in [ENTRY, STATE, SNAPSHOT] {
         let kind = u8::try_from(kind).unwrap();
         let mut wal = WalBuilder::new();
         wal.entries(1..=4, 1);
         wal.state(1, 4);
         let whole = wal.bytes().clone();
-        // The offsets of two type fields: that of the checksum record at the start, and that of the
-        // marker for index 0, which follows the metadata.
+        // The offsets of the type fields of two records: the leading checksum, and the marker for
+        // index 0 that follows the metadata.
         for at in [9, 16 + 24 + 9] {
             *wal.bytes() = whole.clone();
             assert!(wal.bytes()[at - 1] == 8 && [4, 5].contains(&wal.bytes()[at]));
@@ -518,9 +518,9 @@ fn a_log_that_writes_every_entry_twice_is_read_completely() {
 }
 
 #[test]
-fn a_log_with_too_many_holes_for_the_memory_is_refused_and_not_called_damaged() {
+fn a_log_with_too_many_holes_to_index_is_unsupported_rather_than_damaged() {
     let mut wal = WalBuilder::new();
-    // Between two entries, one is always missing.
+    // Every other index is missing.
     (0..2 * replay::PIECES_MAX as u64).for_each(|at| wal.entry(1 + at * 2, 1, b""));
     let (name, bytes) = &wal.segments[0];
     fs::write(wal.dir().join(name), bytes).unwrap();

@@ -1,6 +1,6 @@
-//! Finds records of an etcd log whose type was changed by damage. The checksum of a record covers
-//! its data but not its type, so only implausible contents reveal the damage. This table shows how
-//! the fields of a record appear under the wrong type:
+//! Detects etcd log records whose type field is corrupt. A record's checksum covers its data but
+//! not its type, so only implausible contents reveal the damage. This table shows how the fields of
+//! a record appear under the wrong type:
 //!
 //! | written | read as an entry | read as a state |
 //! |---|---|---|
@@ -8,25 +8,27 @@
 //! | entry of type y, term t, index i | | term y, vote t, commit i, and perhaps contents |
 //! | first snapshot marker, or a checksum | term 0, index 0 | term 0, vote 0 |
 //!
-//! The first snapshot marker is at the beginning of a log. Its term and index are 0.
+//! A snapshot marker is the record that names a snapshot. Every new log begins with one whose term
+//! and index are 0.
 
 use crate::etcd_wal::format::{ENTRY, EntryParts, METADATA, SNAPSHOT, STATE, State};
 use crate::etcd_wal::frames::Frame;
 use crate::etcd_wal::replay::{Replay, contradiction};
 use raftlog_model::FaultKind;
 
-/// Type of an entry with a command. A new leader writes one without contents.
+/// Entry type for a command. A new leader writes one without contents.
 const NORMAL: u64 = 0;
-/// Type of an entry that changes one member. Its contents name the member.
+/// Entry type for a single-member change. The contents name the member.
 const CONF_CHANGE: u64 = 1;
-/// Type of an entry that may change several members. Without contents, it completes the previous
-/// change.
+/// Entry type for a change of one or more members. An empty entry of this type completes the
+/// previous change.
 const CONF_CHANGE_V2: u64 = 2;
 
-/// Returns a fault if a record is probably not an entry, although its type says so: its term or
-/// index is 0, or it lacks the contents that its type requires. An entry of type `CONF_CHANGE_V2`
-/// without contents is only a fault if it can be read as the next state. `previous` is the last
-/// state before the record, and `last_index` is the last index of the log at that point.
+/// Returns a fault if a record of type "entry" is probably something else: its term or index is 0,
+/// or it lacks the contents that its type requires. An entry of type `CONF_CHANGE_V2` without
+/// contents is legal, so it is reported only if it would also make sense as the next state.
+/// `previous` is the last state before the record, and `last_index` is the last index of the log at
+/// that point.
 #[inline]
 pub fn fault_if_not_entry(
     parts: &EntryParts,
@@ -57,7 +59,7 @@ fn check_suspicious(parts: &EntryParts, previous: State, last_index: u64) -> Opt
     Some(wrong_type("an entry as etcd writes it", &found))
 }
 
-/// Returns a fault if a record cannot be a state, although its type says so.
+/// Returns a fault if a record of type "state" cannot be a state.
 #[inline]
 pub fn fault_if_not_state(state: &State) -> Option<FaultKind> {
     (state.term == 0).then(|| {
@@ -75,9 +77,9 @@ fn wrong_type(expected: &str, found: &str) -> FaultKind {
     }
 }
 
-/// Finds a record with a wrong type that is harmless, because it contains no information under its
-/// original type either: the checksum at the start of a segment, or the first snapshot marker.
-/// etcd ignores such a record.
+/// Detects a corrupt type on a record that carries no information anyway: the checksum at the start
+/// of a segment, or the first snapshot marker. This is harmless, because etcd ignores the mistyped
+/// record.
 #[inline]
 pub fn harmless_wrong_type(frame: &Frame, data: &[u8], replay: &Replay) -> Option<FaultKind> {
     // A checksum record has no data. The first snapshot marker has index 0 and term 0.

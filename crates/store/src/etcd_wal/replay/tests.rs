@@ -1,4 +1,5 @@
-//! Tests how an etcd log is read, and how the list of its pieces is kept short.
+//! Tests the replay of an etcd log, and how it keeps its list of pieces short. A piece is a run of
+//! consecutive entries.
 
 use std::fs;
 use std::ops::ControlFlow::Break;
@@ -34,7 +35,7 @@ impl crate::window::ReadAt for Bytes {
 }
 
 #[test]
-fn progress_is_reported_for_every_mebibyte_and_can_stop_the_reading() {
+fn replay_reports_progress_every_mebibyte_and_can_be_cancelled() {
     let mut wal = WalBuilder::new();
     for at in 0..4 {
         (1..=40).for_each(|index| wal.entry(at * 40 + index, 1, &vec![7; 100 << 10]));
@@ -67,13 +68,13 @@ fn progress_is_reported_for_every_mebibyte_and_can_stop_the_reading() {
 }
 
 #[test]
-fn the_search_of_reserved_space_can_be_stopped() {
+fn scanning_reserved_space_can_be_cancelled() {
     let mut wal = WalBuilder::new();
     wal.entries(1..=3, 1);
     wal.state(1, 3);
     let (name, bytes) = &wal.segments[0];
     let path = wal.dir().join(name);
-    // These zeros are written to the file, because holes of a sparse file are skipped.
+    // Write real zeros, because the reader skips the holes in a sparse file.
     let reserved = vec![0; 16 << 20];
     fs::write(&path, [bytes.as_slice(), &reserved].concat()).expect("written");
     let os: Arc<dyn Fs> = Arc::new(OsFs);
@@ -126,7 +127,7 @@ fn a_sound_log_may_rewrite_its_entries_any_number_of_times() {
 fn records_of_removed_pieces_are_listed_as_superseded() {
     let mut wal = WalBuilder::new();
     wal.entries(1..=3, 1);
-    // This writes so many pieces that replaced ones are removed.
+    // Write enough pieces to trigger the pruning of replaced ones.
     for _ in 0..5_000 {
         [2, 3, 1, 2].into_iter().for_each(|index| wal.entry(index, 1, b""));
     }

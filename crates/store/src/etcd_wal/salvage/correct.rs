@@ -1,6 +1,5 @@
-//! Corrects records of an etcd log that have a single wrong byte. A record contains the checksum of
-//! all data up to its end. So the checksums of the record and of its neighbours prove what was
-//! written.
+//! Corrects etcd log records that have a single wrong byte. Each record stores a running checksum
+//! of all data up to its end, so its checksum and those of its neighbours prove what was written.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -17,8 +16,8 @@ use raftlog_model::bytes::{crc32c_before, crc32c_resumed, crc32c_wrong_byte, put
 
 /// Longest record that can be corrected.
 const RECORD_BYTES_MAX: usize = 64 << 10;
-/// Maximum number of bytes in a frame before the data of its record: length word, type, checksum,
-/// data length.
+/// Maximum size of a frame's header, the part before the record's data: length word, type,
+/// checksum, data length.
 const HEAD_BYTES: usize = 8 + 2 + 6 + 6;
 
 /// Corrects every record with a single wrong byte in the log in `dir`. The corrections go to the
@@ -38,7 +37,7 @@ pub fn mend_records(mended: &mut Mended, dir: &Path) -> Result<(), StoreError> {
                     known == frame.crc || known == 0
                 }
                 (Ok(frame), None) if frame.kind == CHECKSUM => {
-                    // The initial checksum can only be verified by the next records.
+                    // The initial checksum can only be verified against the records after it.
                     let first = first_checksum(source, frame)?;
                     checksum = Some(first);
                     first == frame.crc
@@ -79,7 +78,7 @@ fn first_checksum(source: &Source, begin: &Frame) -> Result<u32, StoreError> {
 }
 
 /// Finds the wrong bytes of the record at `at`, which does not continue `checksum`. Returns their
-/// offset and the right bytes. `frame` is the record, if it can be read.
+/// offset and their correct values. `frame` is the record, if it can be read.
 fn correction(
     source: &Source,
     at: u64,
@@ -101,7 +100,7 @@ fn correction(
     let Some(data) = data else { return Ok(None) };
     let found = crc32c_resumed(checksum, data);
     if is_continued(source, frame, found)? {
-        // The data are right, so the checksum in the record is wrong.
+        // The data is intact, so the stored checksum must be wrong.
         let right = encoded_checksum(bytes, frame, found);
         return Ok(right.map(|(offset, bytes)| (at.saturating_add(offset as u64), bytes)));
     }
@@ -112,8 +111,8 @@ fn correction(
     }))
 }
 
-/// Finds a single wrong byte before the data of the first frame in `bytes`. Returns its offset and
-/// the right byte.
+/// Finds a single wrong byte in the header of the first frame in `bytes`. Returns the byte's offset
+/// and its correct value.
 fn wrong_byte_in_head(bytes: &[u8], checksum: u32) -> Option<(usize, u8)> {
     let mut attempt = bytes.to_vec();
     // Most attempts leave the data range unchanged, so cache the checksum of each range.
@@ -136,7 +135,7 @@ fn wrong_byte_in_head(bytes: &[u8], checksum: u32) -> Option<(usize, u8)> {
     None
 }
 
-/// Checksum and data position of the first frame in `bytes`, if it has the form that etcd writes.
+/// Checksum and data range of the first frame in `bytes`, if it has the form that etcd writes.
 fn canonical_frame(bytes: &[u8]) -> Option<(u32, Range<usize>)> {
     let word = u64_at(bytes, 0)?;
     let length = Length::of(word);
@@ -151,9 +150,9 @@ fn canonical_frame(bytes: &[u8]) -> Option<(u32, Range<usize>)> {
 }
 
 /// Encodes the checksum `crc` for `frame`. Returns its offset in the frame and the bytes; `None` if
-/// they do not have the same length as the stored checksum.
+/// the encoding differs in length from the stored checksum.
 fn encoded_checksum(bytes: &[u8], frame: &Frame, crc: u32) -> Option<(usize, Vec<u8>)> {
-    // Before the checksum are the length word, the type with its tag, and the tag of the checksum.
+    // The checksum follows the length word, the type with its tag, and the checksum's own tag.
     const CHECKSUM_AT: usize = 8 + 2 + 1;
     let (mut stored, mut right) = (Vec::new(), Vec::new());
     put_varint(&mut stored, frame.crc.into());
