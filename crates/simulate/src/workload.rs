@@ -1,8 +1,8 @@
 //! Generates the workload of a simulated run from a seed: the steps that callers perform on a log.
 //!
-//! Half of the groups get all operations that a log allows. The others behave as a Raft node does.
-//! No step does what `raftlog verify` would object to. So whatever `verify` finds after a crash
-//! comes from the crash.
+//! Half of the groups behave like a Raft node, and the rest use every operation that a log allows.
+//! Every step leaves a log that passes `raftlog verify`, so any finding after a crash was caused by
+//! the crash. A [`Shape`] holds the parameters of the workload.
 
 use crate::oracle::{Action, Actions, Held, Model};
 use crate::shape::Shape;
@@ -17,14 +17,14 @@ use raftlog_vfs::sim::{Dice, Seed};
 pub enum Step {
     /// Operations that are all submitted before the caller waits for any of them.
     Submit(Vec<Actions>),
-    /// What a Raft library wants to store at once, which etcd calls a Ready: snapshot marker,
-    /// entries and HardState in one operation. The caller waits until it is durable.
+    /// A snapshot marker, entries and a HardState that a Raft library stores in one operation. etcd
+    /// calls this a Ready. The caller waits until the operation is durable.
     Ready(Actions),
     /// Removes segments that are no longer needed.
     Purge,
     /// Makes everything durable.
     Sync,
-    /// Opens the log again, after closing it or after dropping it, as at the end of a process.
+    /// Reopens the log. If `closing` is false, the log is just dropped, as when a process ends.
     Reopen { closing: bool },
     /// Lets time pass.
     Wait { ms: u64 },
@@ -58,17 +58,17 @@ pub fn endless(seed: Seed, shape: &Shape) -> impl Iterator<Item = Step> + use<> 
     })
 }
 
-/// The steps of a run; always the same for the same seed and shape.
+/// The steps of a run. The same seed and shape always produce the same steps.
 pub fn plan(seed: Seed, shape: &Shape) -> Vec<Step> {
     let count = shape.steps.max(shape.groups.len().min(2));
     reduced(Model::default(), endless(seed, shape).take(count).collect(), shape)
 }
 
-/// Applies `left_out` and `payload_max_bytes` of `shape` to `steps`. Also leaves out steps that
-/// this makes impossible. `log` is what the log holds before the first step.
+/// Truncates payloads to `shape.payload_max_bytes`, and removes the steps in `shape.left_out` along
+/// with any that become invalid without them. `log` is the state before the first step.
 pub fn reduced(log: Model, mut steps: Vec<Step>, shape: &Shape) -> Vec<Step> {
     if let Some(payload_max) = shape.payload_max_bytes {
-        steps.iter_mut().for_each(|step| cut_payloads(step, payload_max));
+        steps.iter_mut().for_each(|step| truncate_payloads(step, payload_max));
     }
     if shape.left_out.is_empty() {
         return steps;
@@ -77,7 +77,7 @@ pub fn reduced(log: Model, mut steps: Vec<Step>, shape: &Shape) -> Vec<Step> {
     possible(log, kept.map(|(_, step)| step))
 }
 
-fn cut_payloads(step: &mut Step, payload_max: usize) {
+fn truncate_payloads(step: &mut Step, payload_max: usize) {
     let operations = match step {
         Step::Submit(operations) => operations.as_mut_slice(),
         Step::Ready(operation) => std::slice::from_mut(operation),
@@ -116,15 +116,15 @@ pub fn possible(mut log: Model, steps: impl IntoIterator<Item = Step>) -> Vec<St
         .collect()
 }
 
-/// The next entry of a group.
+/// An entry that can be appended to a group whose contents are `held`.
 pub fn next_entry(held: &Held) -> Entry {
     let last = held.entries.last().map_or(Term(1), |entry| entry.term);
     let term = held.state.hard.term.unwrap_or_default().max(last);
     Entry::command(held.next(), term, &[0xee; 40])
 }
 
-/// A random payload size of `shape`, for one of `count` entries that are appended at once. Several
-/// entries get small payloads, so that one operation does not fill a segment.
+/// Picks a payload size from `shape` for an entry in a batch of `count`. Batches of several entries
+/// get small payloads, so that one operation does not fill a segment.
 pub fn payload_len(dice: &mut Dice, shape: &Shape, count: u64) -> usize {
     let sizes = &shape.payload_bytes;
     let choices = if count > 1 { sizes.len().saturating_sub(2).max(1) } else { sizes.len() };
@@ -219,8 +219,8 @@ impl Planner {
         }
     }
 
-    /// Removes the entries up to and including `through`. A snapshot must cover them, so if the log
-    /// records an older snapshot, a newer one is recorded first.
+    /// Removes the entries up to and including `through`. If the recorded snapshot does not cover
+    /// them, a newer snapshot is recorded first.
     fn compaction(&mut self, held: &Held, through: LogId) -> Vec<Action> {
         let known = held.state.snapshot.as_ref();
         let is_behind = known.is_some_and(|snapshot| snapshot.index < through.index);
@@ -270,7 +270,7 @@ impl Planner {
         actions
     }
 
-    /// A random change. It can be anything that a log allows.
+    /// A random change of any kind that a log allows.
     fn change(&mut self, id: &GroupId) -> Vec<Action> {
         let held = self.held(id);
         let next = held.next();
@@ -322,8 +322,8 @@ impl Planner {
             .collect()
     }
 
-    /// Gives some entries another kind, extensions or an append time. `kind_code` is the number of
-    /// the kind in hashicorp/raft.
+    /// Gives some entries another kind, extensions or an append time. `kind_code` is
+    /// hashicorp/raft's number for the kind.
     fn with_rare_fields(&mut self, mut entry: Entry) -> Entry {
         match self.dice.below(8) {
             0 => {
@@ -409,7 +409,7 @@ mod tests {
     }
 
     #[test]
-    fn nodes_obey_what_raft_demands_of_a_log() {
+    fn node_groups_keep_the_raft_log_invariants() {
         let one_group = Shape { groups: vec![GroupId::Unnamed], ..Shape::usual(120) };
         for shape in [Shape::usual(120), one_group] {
             assert_obeys_raft(&shape);

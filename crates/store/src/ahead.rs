@@ -1,8 +1,8 @@
 //! Reads entries in another thread (the reader), a few batches ahead of the caller.
 //!
 //! The caller gets the same entries and errors in the same order, but does not wait for the disk.
-//! This needs a limited amount of memory: at most `WAITING_MAX` batches wait, one more is being
-//! read and one is in use. A batch is complete when it has `BATCH_BYTES` or `BATCH_ENTRIES`.
+//! Memory use is bounded: at most `WAITING_MAX` batches are queued, one more is being read and one
+//! is in use. A batch is full when it reaches `BATCH_BYTES` or `BATCH_ENTRIES`.
 
 use std::collections::VecDeque;
 use std::panic::resume_unwind;
@@ -13,18 +13,18 @@ use std::thread::{Builder, Scope, ScopedJoinHandle};
 
 use crate::{Entries, Located, StoreError};
 
-/// A batch with at least this many bytes of payloads and extensions is complete.
+/// A batch with at least this many bytes of payloads and extensions is full.
 const BATCH_BYTES: usize = 1 << 20;
-/// A batch with this many entries is complete, however small they are.
+/// A batch with this many entries is full, however small they are.
 const BATCH_ENTRIES: usize = 4_096;
-/// Maximum number of batches that were read and wait for the caller.
+/// Maximum number of batches queued for the caller.
 const WAITING_MAX: usize = 2;
 
 type Item = Result<Located, StoreError>;
 type Batch = VecDeque<Item>;
 
-/// Entries that another thread reads ahead, in the order of their store. The thread stops when this
-/// value is dropped.
+/// Entries that another thread reads ahead, in the store's order. The thread stops when this value
+/// is dropped.
 pub struct Ahead<'scope> {
     batch: Batch,
     source: Source<'scope>,
@@ -34,7 +34,7 @@ pub struct Ahead<'scope> {
 enum Source<'scope> {
     /// Another thread reads them.
     Thread(Reader<'scope>),
-    /// The system refused to start a thread, so the thread of the caller reads them.
+    /// The system refused to start a thread, so the calling thread reads them.
     Caller(Entries<'scope>),
     /// There are no more entries.
     Ended,
@@ -47,7 +47,7 @@ struct Reader<'scope> {
     thread: ScopedJoinHandle<'scope, ()>,
 }
 
-/// Reads `entries` ahead, inside `scope`. The thread of the caller reads the first batch at once.
+/// Reads `entries` ahead on a thread in `scope`. The calling thread reads the first batch itself.
 pub fn read_ahead<'scope>(
     scope: &'scope Scope<'scope, '_>,
     mut entries: Entries<'scope>,
@@ -97,7 +97,7 @@ fn read_batches(
     }
 }
 
-/// Fills an empty batch. Returns whether the batch has the last entries of the store.
+/// Fills an empty batch. Returns whether `entries` is exhausted.
 fn fill(entries: &mut Entries<'_>, batch: &mut Batch) -> bool {
     let mut bytes = 0usize;
     while bytes < BATCH_BYTES && batch.len() < BATCH_ENTRIES {
@@ -235,7 +235,7 @@ mod tests {
             let mut ahead = read_ahead(scope, Box::new(endless));
             assert_eq!(labels(ahead.by_ref().take(5_000)).len(), 5_000);
         });
-        // One batch is in use, and the reader has one more than may wait.
+        // In addition to the queued batches, the caller holds one and the reader holds one.
         let read_max = 5_000 + (WAITING_MAX + 2) * BATCH_ENTRIES;
         assert!(read.load(Ordering::Relaxed) <= read_max);
     }
@@ -258,7 +258,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "the reader is broken")]
-    fn a_panic_of_the_reader_reaches_the_caller() {
+    fn a_panic_in_the_reader_reaches_the_caller() {
         let broken =
             with_damage(MANY).chain(std::iter::once_with(|| panic!("the reader is broken")));
         std::thread::scope(|scope| read_ahead(scope, Box::new(broken)).count());

@@ -14,14 +14,14 @@ const BUCKETS_MAX: usize = 4096;
 /// A bucket.
 #[derive(Clone, Debug)]
 pub struct Bucket {
-    /// Its name.
+    /// The bucket's name.
     pub name: Vec<u8>,
-    /// Where its tree starts.
+    /// The root of the bucket's tree.
     pub root: Root,
 }
 
 impl Bucket {
-    /// Reads the bucket in an element of `leaf`. The error is R119, a damaged database file.
+    /// Reads the bucket stored in an element of `leaf`. Fails with R119 (damaged database file).
     #[allow(clippy::result_large_err, reason = "a file has few buckets")]
     pub fn read(pages: &Pages, leaf: &Leaf, element: &Element) -> Result<Bucket, Fault> {
         let (value, place) = (leaf.slice(&element.value), pages.value_place(leaf, element));
@@ -34,7 +34,7 @@ impl Bucket {
         };
         let name = leaf.slice(&element.key).to_vec();
         if root == 0 {
-            // A small bucket has no page. Its only leaf follows in the same value.
+            // A small bucket has no page of its own: its only leaf is stored inline in the value.
             let inline = leaf.shared(element.value.start + BUCKET_BYTES..element.value.end);
             let offset = offset.saturating_add(BUCKET_BYTES as u64);
             return Ok(Bucket { name, root: Root::Inline(inline, offset) });
@@ -64,8 +64,8 @@ impl Bucket {
     }
 }
 
-/// Reads the tree of the root bucket, which starts at `root`. Returns its buckets in the order of
-/// their names, and a fault for each bucket or page that cannot be read.
+/// Reads the tree of the root bucket, which starts at `root`. Returns its buckets sorted by name,
+/// and a fault for each bucket or page that cannot be read.
 pub fn buckets(pages: &Pages, root: Root) -> Result<(Vec<Bucket>, Vec<Fault>), StoreError> {
     let (mut found, mut faults) = (Vec::new(), Vec::new());
     let mut walk = Walk::new(pages, root);

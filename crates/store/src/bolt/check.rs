@@ -1,6 +1,6 @@
-//! Checks all pages of a commit in a BoltDB file. Each page must have exactly one use: as a meta
-//! page, in a bucket, in the freelist, or as a free page, which the freelist lists. The work is
-//! bounded by the number of pages.
+//! Checks all pages of a commit in a BoltDB file. Each page must have exactly one use: it is a meta
+//! page, belongs to a bucket, stores the freelist, or is listed as free. The work is bounded by the
+//! number of pages.
 
 use std::ops::ControlFlow;
 
@@ -13,7 +13,7 @@ use crate::bolt::pages::{Pages, Root, Visit, Walk};
 use crate::btree::{PageBuffer, PageSet};
 use raftlog_model::{Code, Fault, FaultKind, Severity};
 
-/// Maximum number of faults that are reported one by one.
+/// Maximum number of faults that are reported individually.
 const FAULTS_MAX: usize = 1 << 16;
 
 /// Result of checking a commit.
@@ -25,13 +25,13 @@ pub struct Survey {
     pub unreported_faults: u64,
     /// Number of branch pages.
     pub branches: u64,
-    /// Number of leaf pages. Leaves inside the value of a bucket do not count.
+    /// Number of leaf pages. The leaves of inline buckets do not count.
     pub leaves: u64,
-    /// Number of overflow pages, in which large branches and leaves continue.
+    /// Number of overflow pages of large branches and leaves.
     pub overflow_pages: u64,
-    /// Number of all buckets, also of those inside other buckets.
+    /// Number of buckets, including nested ones.
     pub buckets: u64,
-    /// Number of buckets that are stored completely in the value of their element.
+    /// Number of inline buckets, which are stored in a value and have no page of their own.
     pub inline_buckets: u64,
     /// Number of elements that are not buckets.
     pub elements: u64,
@@ -44,7 +44,7 @@ pub struct Survey {
 }
 
 /// Callback for each sound leaf, with the name of its bucket. The leaves of a bucket come in key
-/// order. The name is empty for the root bucket, and for buckets inside other buckets.
+/// order. The name is empty for the root bucket, and for nested buckets.
 pub type LeafVisitor<'l> = dyn FnMut(&[u8], &Leaf) + 'l;
 
 /// Checks everything that a commit uses. `progress` receives the number of bytes checked so far. If
@@ -72,7 +72,7 @@ pub fn survey(
     Ok(Some(surveyor.found))
 }
 
-/// State of a running check.
+/// State of a running [`survey`].
 struct Surveyor<'a> {
     pages: &'a Pages,
     /// The pages in use that were found so far.
@@ -130,7 +130,7 @@ impl Surveyor<'_> {
         Ok(ControlFlow::Continue(()))
     }
 
-    /// Marks the pages of a node as used; `false` if one of them already was.
+    /// Marks a page and its overflow pages as used. Returns `false` if any was already marked.
     fn mark_used(&mut self, page: PageId, extent_bytes: u64, used_bytes: u64) -> bool {
         self.found.used_bytes = self.found.used_bytes.saturating_add(used_bytes);
         let own_pages = (extent_bytes / self.pages.page_bytes()).max(1);
@@ -141,7 +141,7 @@ impl Surveyor<'_> {
         false
     }
 
-    /// Counts a leaf; `false` if one of its pages was already used.
+    /// Counts a leaf. Returns `false` if any of its pages was already marked as used.
     fn count_leaf(&mut self, leaf: &Leaf) -> bool {
         if let Some(n) = leaf.first_gap {
             let found = format!("there is a gap before element {n}");
@@ -161,7 +161,7 @@ impl Surveyor<'_> {
                 self.found.buckets += 1;
             } else {
                 self.found.elements += 1;
-                // In the root bucket such an element is a fault, which `read_top` returns.
+                // A plain value in the root bucket is a fault, which `read_top` returns below.
                 if !is_root {
                     continue;
                 }
@@ -169,7 +169,7 @@ impl Surveyor<'_> {
             match Bucket::read_top(self.pages, leaf, &element) {
                 Ok(bucket) => {
                     self.found.inline_buckets += u64::from(matches!(bucket.root, Root::Inline(..)));
-                    // The caller needs a name only for buckets in the root bucket.
+                    // The caller needs names only for top-level buckets.
                     let name = if is_root { bucket.name } else { Vec::new() };
                     unvisited.push(Bucket { name, ..bucket });
                 }
@@ -190,8 +190,8 @@ impl Surveyor<'_> {
         if !self.mark_used(page, list.extent.1, list.count * NUMBER_BYTES) {
             return Ok(());
         }
-        // `mark_used` counted the overflow pages of the freelist too, but the result contains only
-        // those of branches and leaves.
+        // `mark_used` added the freelist's overflow pages, but `overflow_pages` counts only those
+        // of branches and leaves.
         self.found.overflow_pages -= list.extent.1 / self.pages.page_bytes() - 1;
         self.found.free_pages = Some(list.count);
         let mut free = PageSet::default();

@@ -1,10 +1,9 @@
 //! The on-disk layout of a BoltDB file. All integers are little-endian.
 //!
 //! ```text
-//! page header     number of the page u64, type u16, number of elements u16, number of overflow
-//!                 pages u32 (the page continues in them)
+//! page header     page number u64, type u16, element count u16, overflow page count u32
 //! meta            magic number u32, version u32 (2), page size u32, flags u32, root page u64,
-//!                 sequence of the root u64, freelist page u64 (all bits set: no freelist), first
+//!                 root sequence u64, freelist page u64 (all bits set: no freelist), first
 //!                 page that was never used u64, transaction u64, checksum u64 (FNV-1a of the 56
 //!                 bytes before it; 0 in very old files)
 //! branch element  distance to the key u32, key size u32, child page u64
@@ -12,26 +11,27 @@
 //! bucket value    root page u64 (0: a leaf page follows inside the value), sequence u64
 //! ```
 //!
-//! In pages 0 and 1, a meta follows the header. It describes a commit. In branches and leaves, the
-//! elements follow the header, and then all keys and values, each value after its key. A distance
-//! is an offset relative to the start of its element.
+//! In pages 0 and 1, the header is followed by a meta, which describes a commit. In branches and
+//! leaves, the header is followed by the elements and then by the key-value pairs. Data that does
+//! not fit continues in overflow pages. A distance is an offset relative to the start of its
+//! element.
 
 use std::fmt;
 
 use raftlog_model::FaultKind;
 use raftlog_model::bytes::{u16_at, u32_at, u64_at};
 
-/// Bytes of a page's header.
+/// Size of a page header.
 pub const HEADER_BYTES: usize = 16;
-/// Bytes of an element of a branch or leaf.
+/// Size of a branch or leaf element.
 pub const ELEMENT_BYTES: usize = 16;
 /// Offset of a meta (the description of a commit) in its page.
 pub const META_AT: u64 = HEADER_BYTES as u64;
-/// Bytes of a meta.
+/// Size of a meta.
 pub const META_BYTES: usize = 64;
-/// Bytes of a meta that its checksum covers.
+/// Length of the checksummed part of a meta.
 pub const META_COVERED_BYTES: usize = 56;
-/// Bytes of the value of a bucket, before the leaf that it may contain.
+/// Size of a bucket value, excluding any inline leaf.
 pub const BUCKET_BYTES: usize = 16;
 /// Magic number of a meta.
 pub const MAGIC: [u8; 4] = [0xed, 0xda, 0x0c, 0xed];
@@ -47,7 +47,7 @@ pub const META: u16 = 0x04;
 pub const FREELIST: u16 = 0x10;
 /// Flag of a leaf element that is a bucket.
 pub const BUCKET_FLAG: u32 = 1;
-/// Count in the header of a freelist page that means: the real count follows the header.
+/// A freelist page with this count in its header stores the real count right after the header.
 pub const COUNT_FOLLOWS: u16 = 0xffff;
 /// Value of the meta's freelist field in a file without a freelist.
 pub const NO_FREELIST: u64 = u64::MAX;
@@ -60,7 +60,7 @@ pub const KEY_BYTES_MAX: u64 = 32_768;
 /// The first page after the two meta pages.
 pub const FIRST_PAGE: PageId = PageId(2);
 
-/// Number of a page.
+/// A page number.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PageId(pub u64);
 
@@ -75,7 +75,7 @@ impl fmt::Display for PageId {
 pub struct PageHeader {
     /// The number of this page.
     pub id: PageId,
-    /// The type of the page, such as [`LEAF`].
+    /// The page type, such as [`LEAF`].
     pub flags: u16,
     /// Number of elements.
     pub count: u16,
@@ -106,7 +106,7 @@ impl PageHeader {
 /// A sound meta.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Meta {
-    /// Bytes of a page.
+    /// The page size.
     pub page_bytes: u64,
     /// Root page of the tree of buckets.
     pub root: PageId,
@@ -116,7 +116,7 @@ pub struct Meta {
     pub end: PageId,
     /// Number of the transaction that wrote this meta.
     pub transaction: u64,
-    /// Whether it has a checksum. Very old libraries wrote none.
+    /// Whether this meta has a checksum. Very old libraries wrote none.
     pub has_checksum: bool,
 }
 
@@ -149,7 +149,7 @@ impl Meta {
         Ok(meta)
     }
 
-    /// The fields, the version and the checksum, without any check.
+    /// Returns the meta, its version and its stored checksum, without validating them.
     fn parse(bytes: &[u8]) -> Option<(Meta, u32, u64)> {
         let checksum = u64_at(bytes, 56)?;
         let freelist = u64_at(bytes, 32)?;

@@ -1,5 +1,5 @@
-//! Reads the freelist of a BoltDB file. It lists the pages that no bucket uses, so later commits
-//! may overwrite them.
+//! Reads the freelist of a BoltDB file: the pages that no bucket uses and that later commits may
+//! overwrite.
 
 use crate::StoreError;
 use crate::bolt::format::{COUNT_FOLLOWS, FIRST_PAGE, FREELIST, HEADER_BYTES, PageId};
@@ -9,7 +9,7 @@ use raftlog_model::bytes::u64_at;
 use raftlog_model::{Code, Fault, FaultKind};
 
 /// How many page numbers are read at once.
-const NUMBERS_READ: u64 = 8 * 1024;
+const IDS_PER_READ: u64 = 8 * 1024;
 /// Length of a page number in bytes.
 pub const NUMBER_BYTES: u64 = 8;
 
@@ -63,9 +63,9 @@ impl Freelist {
         free: &mut PageSet,
         report: &mut dyn FnMut(Fault),
     ) -> Result<(), StoreError> {
-        for first in (0..self.count).step_by(usize::try_from(NUMBERS_READ).unwrap_or(usize::MAX)) {
+        for first in (0..self.count).step_by(usize::try_from(IDS_PER_READ).unwrap_or(usize::MAX)) {
             let at = self.start.saturating_add(first * NUMBER_BYTES);
-            let numbers = (self.count - first).min(NUMBERS_READ);
+            let numbers = (self.count - first).min(IDS_PER_READ);
             let bytes = pages.read(at, numbers * NUMBER_BYTES)?;
             for (n, number) in bytes.chunks_exact(8).enumerate() {
                 let page = PageId(u64_at(number, 0).unwrap_or_default());

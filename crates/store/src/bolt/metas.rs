@@ -1,8 +1,8 @@
-//! Reads the two metas of a BoltDB file and chooses the commit that is read.
+//! Reads the two metas of a BoltDB file and chooses the commit to read.
 //!
-//! A meta describes a commit: it points to the root page of the commit. Transaction T writes its
-//! meta to page T mod 2 after all its data. So the two metas describe the two newest commits. If
-//! the newer meta is damaged, the commit of the older one is still complete.
+//! A meta describes a commit and points to its root page. Transaction T writes its data first and
+//! then its meta, to page T mod 2, so the two metas describe the two newest commits. If the newer
+//! meta is damaged, the older commit is still intact.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -29,9 +29,9 @@ pub enum SlotState {
 /// The meta of page 0 or page 1, sound or not.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Slot {
-    /// Offset of the meta in the file.
+    /// Location of the meta in the file.
     pub place: Place,
-    /// What is stored there.
+    /// Whether the meta is sound, and its contents.
     pub state: SlotState,
     /// The page size in the meta, even if the meta is damaged.
     page_bytes: Option<u64>,
@@ -72,7 +72,7 @@ impl Slot {
 pub struct Metas {
     /// The meta of the commit that is read.
     pub used: Meta,
-    /// Index of the slot with this meta.
+    /// Index of the slot that holds `used`.
     pub used_slot: usize,
     /// Both slots.
     pub slots: [Slot; 2],
@@ -92,8 +92,8 @@ impl Metas {
     }
 }
 
-/// Whether a machine with the usual byte order (little-endian) wrote a BoltDB file. `None` if the
-/// file does not begin like one of BoltDB. `head` is the start of the file.
+/// Whether the file that starts with `head` was written on a little-endian machine. `None` if it
+/// does not look like a BoltDB file.
 pub fn has_usual_byte_order(head: &[u8]) -> Option<bool> {
     let mut swapped = MAGIC;
     swapped.reverse();
@@ -110,8 +110,8 @@ fn page_sizes() -> impl Iterator<Item = u64> {
     sizes.take_while(|size| *size <= PAGE_BYTES_MAX)
 }
 
-/// Reads both metas of `file`, which is `size_bytes` long. If the first one is damaged, the second
-/// is searched for at every page size. Returns a `Fault` (R119) if both are damaged.
+/// Reads both metas of `file`, which is `size_bytes` long. If the first is damaged, tries every
+/// page size to find the second. Returns a `Fault` (R119) if both are damaged.
 pub fn read_metas(
     file: &dyn VfsFile,
     path: &Arc<Path>,
@@ -137,7 +137,7 @@ pub fn mend_metas(mended: &mut Mended, path: &Path) -> Result<(), StoreError> {
         let read = file.read_at(page_at.saturating_add(META_AT), &mut bytes);
         read.map_err(io_error("read", path)).map(|read| (read == META_BYTES).then_some(bytes))
     };
-    // Offsets from the start of the first meta, and the right values of the bytes there.
+    // Pairs of an offset, relative to the first meta, and the correct byte.
     let mut corrections = Vec::new();
     let mut page_bytes = None;
     if let Some(first) = meta_at(0)? {
@@ -158,7 +158,8 @@ pub fn mend_metas(mended: &mut Mended, path: &Path) -> Result<(), StoreError> {
         .try_for_each(|(at, right)| mended.put(path, at.saturating_add(META_AT), &[right]))
 }
 
-/// The only wrong byte of a damaged meta: its offset, its right value, and the corrected meta.
+/// Finds the single wrong byte in a damaged meta. Returns its offset, its correct value, and the
+/// corrected meta.
 fn wrong_byte(bytes: &[u8; META_BYTES]) -> Option<(u64, u8, Meta)> {
     if Meta::read(bytes).is_ok() || bytes.iter().all(|byte| *byte == 0) {
         return None;
@@ -179,7 +180,7 @@ fn wrong_byte(bytes: &[u8; META_BYTES]) -> Option<(u64, u8, Meta)> {
 }
 
 /// Divides a file into pages of `page_bytes`, and counts those that contain their own number, as
-/// pages of BoltDB do. Reads the first pages, and about as many spread over the rest of the file,
+/// BoltDB pages do. Reads the first pages, and about as many spread over the rest of the file,
 /// because the beginning may be lost.
 fn count_numbered_pages(
     file: &dyn VfsFile,
@@ -202,19 +203,19 @@ fn count_numbered_pages(
     Ok(count)
 }
 
-/// Whether a file has pages of BoltDB. This recognises a file even if both metas are lost.
+/// Whether a file contains BoltDB pages. This recognises a file even if both metas are lost.
 pub fn has_pages(file: &dyn VfsFile, path: &Path, size_bytes: u64) -> Result<bool, StoreError> {
     const PAGES_MAX: u64 = 16;
-    // A data directory may have many other files, so only a file with the name of a log is read
-    // beyond its first pages.
+    // A data directory may have many other files, so only a file named like a log is read beyond
+    // its first pages.
     let is_named_like_log = path.ends_with("raft.db");
-    // Up to 64 KiB, the largest page of usual machines.
+    // Up to 64 KiB, the largest page size on common hardware.
     for page_bytes in page_sizes().take(7) {
         let searched_bytes = match is_named_like_log {
             true => size_bytes,
             false => size_bytes.min(PAGES_MAX.saturating_mul(page_bytes)),
         };
-        // A single page may look like one of BoltDB by chance.
+        // A single page may look like a BoltDB page by chance.
         if count_numbered_pages(file, path, (searched_bytes, page_bytes))? >= 2 {
             return Ok(true);
         }
@@ -222,8 +223,8 @@ pub fn has_pages(file: &dyn VfsFile, path: &Path, size_bytes: u64) -> Result<boo
     Ok(false)
 }
 
-/// The page size of a file without a sound meta: the one at which most pages contain their
-/// own number.
+/// Guesses the page size of a file without a sound meta. Picks the size at which the most pages
+/// contain their own number.
 pub fn likely_page_bytes(
     file: &dyn VfsFile,
     path: &Arc<Path>,
@@ -263,8 +264,8 @@ impl Reader<'_> {
         Ok(Slot { place, state, page_bytes, header: PageHeader::read(bytes) })
     }
 
-    /// Searches for the second meta at every page size, because the first meta is damaged. The
-    /// second one must contain the page size at which it is found.
+    /// Finds the second meta when the first is damaged, by trying every page size. A candidate must
+    /// record the page size at which it was found.
     fn find_second(&self, first: &Slot) -> Result<Option<Slot>, StoreError> {
         let stored = first.page_bytes.filter(|size| *size <= PAGE_BYTES_MAX);
         for page_bytes in page_sizes().chain(stored) {
@@ -300,7 +301,8 @@ fn choose(mut slots: [Slot; 2]) -> Metas {
         slots.iter().filter_map(rank).max().map_or(0, |(_, transaction)| transaction);
     for slot in &mut slots {
         if let SlotState::Broken(_, transaction) = &mut slot.state {
-            // The two metas are of successive transactions, so any other number is itself corrupt.
+            // The two metas belong to consecutive transactions, so any other number is itself
+            // corrupt.
             *transaction = transaction.filter(|number| number.abs_diff(used_transaction) == 1);
         }
     }
@@ -319,8 +321,8 @@ fn choose(mut slots: [Slot; 2]) -> Metas {
     Metas { used: meta, used_slot, slots, faults }
 }
 
-/// The fault of the meta that is not used, if any. The code R123 means that the newest commit may
-/// be lost with it, and R119 any other damage.
+/// The fault of the unused meta, if any: R123 if the newest commit may be lost, and R119 for any
+/// other damage.
 fn unused_meta_fault(used: &Meta, slot: &Slot) -> Option<Fault> {
     let transaction = used.transaction;
     let rule = |expected: &str, found| {

@@ -2,13 +2,13 @@
 //!
 //! A BoltDB file consists of pages. Each bucket is a tree of pages: a leaf has keys and values
 //! (elements), and a branch refers to the pages below it. The buckets themselves are elements of
-//! another tree, the root bucket. Each commit writes a meta, which points to the root bucket. The
-//! freelist lists the pages that no tree uses.
+//! another tree, the root bucket. Each commit writes a meta page, which points to the root bucket.
+//! The freelist lists the pages that no tree uses.
 //!
-//! `format` defines the on-disk layout, `metas` chooses the commit that is read, `page` checks one
-//! page, `pages` walks trees, `bucket` lists the buckets, `check` checks all pages of a commit, and
-//! `write` writes compact files. Reading needs memory for one branch on each level and one buffer
-//! of leaves, whatever the size of the file.
+//! `format` defines the on-disk layout, `metas` chooses the commit to read, `page` checks one page,
+//! `pages` walks trees, `bucket` lists the buckets, `check` checks all pages of a commit, and
+//! `write` writes compact files. Reading needs memory for one branch per tree level and one leaf
+//! buffer, regardless of the file size.
 
 mod bucket;
 mod check;

@@ -1,6 +1,6 @@
-//! Reads one page of a tree in a BoltDB file: a leaf, which has keys and values (elements), or a
-//! branch, which refers to the pages below it. Type, counts and bounds are checked before anything
-//! in the page is used.
+//! Reads one tree page of a BoltDB file: a leaf, which has keys and values (elements), or a branch,
+//! which refers to the pages below it. Type, counts and bounds are checked before anything in the
+//! page is used.
 
 use std::ops::Range;
 
@@ -18,11 +18,11 @@ pub type Node = btree::Node<Leaf, Branch>;
 #[derive(Clone, Debug)]
 pub struct Leaf {
     bytes: SharedBytes,
-    /// Number of its page; `None` for a leaf inside the value of a bucket.
+    /// The page number; `None` for an inline leaf, which is stored in a bucket's value.
     pub page: Option<PageId>,
-    /// Its offset in the file.
+    /// Offset in the file.
     pub offset_bytes: u64,
-    /// Its length in the file, with the overflow pages in which it continues.
+    /// Length in the file, including overflow pages.
     pub extent_bytes: u64,
     element_count: usize,
     /// Index of the first element whose key does not directly follow the previous data.
@@ -44,16 +44,16 @@ pub struct Element {
 #[derive(Clone, Debug)]
 pub struct Branch {
     bytes: SharedBytes,
-    /// Number of its page.
+    /// The page number.
     pub page: PageId,
-    /// Its offset in the file.
+    /// Offset in the file.
     pub offset_bytes: u64,
-    /// Its length in the file, with the overflow pages in which it continues.
+    /// Length in the file, including overflow pages.
     pub extent_bytes: u64,
     child_count: usize,
 }
 
-/// An element as it is stored, without any check. In a branch, `flags` and `value_bytes` are 0.
+/// An element as stored, not yet validated. In a branch, `flags` and `value_bytes` are 0.
 struct RawElement {
     flags: u32,
     /// Offset of the key in the page.
@@ -100,13 +100,13 @@ fn element_offset(n: usize) -> Option<usize> {
     n.checked_mul(ELEMENT_BYTES)?.checked_add(HEADER_BYTES)
 }
 
-/// Length of a page from its beginning to the end of its array of elements.
+/// Length of a page's header and element array.
 fn array_bytes(header: &PageHeader) -> usize {
     HEADER_BYTES + ELEMENT_BYTES * usize::from(header.count)
 }
 
-/// Length of a page from its beginning to the end of its last key or value. `None` if `bytes`, the
-/// beginning of the page, does not contain the whole array of elements.
+/// Length of a page up to the end of its last key or value. `bytes` is a prefix of the page.
+/// Returns `None` if the prefix does not cover the element array.
 pub fn used_bytes(header: &PageHeader, bytes: &[u8]) -> Option<usize> {
     let array = Some(array_bytes(header)).filter(|array| *array <= bytes.len())?;
     let ends = (0..usize::from(header.count)).filter_map(|n| RawElement::of(header, bytes, n));
@@ -153,7 +153,7 @@ pub fn check_page(
     })
 }
 
-/// Checks the bounds of all elements. Returns the number of the first element with a gap before it,
+/// Checks the bounds of all elements. Returns the index of the first element with a gap before it,
 /// if there is one.
 fn check_elements(
     header: &PageHeader,
@@ -195,8 +195,8 @@ fn check_elements(
 }
 
 impl Leaf {
-    /// Checks a leaf that is stored in the value of a bucket. It begins at `offset_bytes` in the
-    /// file.
+    /// Checks an inline leaf, which is stored in a bucket's value and begins at `offset_bytes` in
+    /// the file.
     pub fn inline(bytes: SharedBytes, offset_bytes: u64) -> Result<Leaf, FaultKind> {
         let extent_bytes = bytes.len() as u64;
         let header = PageHeader::read(&bytes).ok_or(FaultKind::Short {

@@ -1,4 +1,5 @@
-//! Finds the pages of a BoltDB file and walks their trees. A bucket is such a tree.
+//! Locates and reads the pages of a BoltDB file. Each bucket is a tree of pages, which [`Walk`]
+//! traverses.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -29,9 +30,9 @@ pub type Damaged = btree::Damaged<Root>;
 /// Where the tree of a bucket starts.
 #[derive(Clone, Debug)]
 pub enum Root {
-    /// In this page.
+    /// A root page.
     Page(PageId),
-    /// One leaf inside the value of the bucket: its bytes, and their offset in the file.
+    /// A single leaf stored in the bucket's value: its bytes and their file offset.
     Inline(SharedBytes, u64),
 }
 
@@ -42,7 +43,7 @@ impl Pages {
         Pages::of_file(file, path, size_bytes, geometry)
     }
 
-    /// All pages of a file, without regard to its metas.
+    /// All pages of a file, ignoring its meta pages.
     pub fn without_meta(
         file: Box<dyn VfsFile>,
         path: Arc<Path>,
@@ -54,7 +55,7 @@ impl Pages {
         Pages::of_file(file, path, size_bytes, geometry)
     }
 
-    /// Bytes of a page.
+    /// The page size.
     pub fn page_bytes(&self) -> u64 {
         self.geometry.page_bytes
     }
@@ -80,12 +81,12 @@ impl Pages {
         self.place(offset, element.value.len() as u64)
     }
 
-    /// The fault R119 (damaged database file) of a page.
+    /// Builds an R119 fault (damaged database file) for `page`.
     pub fn page_fault(&self, page: PageId, kind: FaultKind) -> Fault {
         Fault::new(Code::R119, kind).at(self.page_place(page))
     }
 
-    /// Offset and length of a page that continues in `overflow` more pages. Fails if one of them is
+    /// Offset and length of `page` together with its `overflow` pages. Fails if any of them is
     /// outside the file or was never allocated.
     pub fn locate(&self, page: PageId, overflow: u32) -> Result<(u64, u64), FaultKind> {
         let last = page.0.saturating_add(overflow.into());
@@ -111,7 +112,7 @@ impl Pages {
         needed_bytes: &dyn Fn() -> u64,
     ) -> Result<Node, StoreError> {
         let fault = |kind| StoreError::from(self.page_fault(page, kind));
-        // The header in the first page says how many overflow pages follow.
+        // The header in the first page records how many overflow pages follow.
         let first = self.locate(page, 0).map_err(fault)?;
         let mut bytes = self.read_page(first, buffer, needed_bytes, &|_| None)?;
         let header = PageHeader::read(&bytes).ok_or_else(|| fault(no_header()))?;

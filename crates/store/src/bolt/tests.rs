@@ -1,5 +1,5 @@
 //! Tests of writing, reading and checking BoltDB files. A file has buckets, which are trees of
-//! pages. A branch refers to other pages, and a leaf has the pairs of keys and values.
+//! pages. A branch refers to other pages, and a leaf holds key-value pairs.
 
 use std::io;
 use std::ops::ControlFlow;
@@ -16,7 +16,7 @@ use raftlog_vfs::{OpenMode, Vfs};
 
 type Pairs = Vec<(Vec<u8>, Vec<u8>)>;
 
-/// Writes a file with these buckets. Each has a name and its pairs.
+/// Writes a file with the given buckets, each a name and its key-value pairs.
 fn write_file(path: &Path, page_bytes: u64, buckets: &[(&str, &Pairs)]) {
     let file = OsFs.open(path, OpenMode::CreateNew).expect("create");
     let mut writer = Writer::new(file, page_bytes);
@@ -80,7 +80,7 @@ fn pairs(pages: &Pages, root: &Root) -> Pairs {
     pairs
 }
 
-/// Pairs with the keys 1, 2, 3 and so on. The sizes of the values are taken from `sizes` in turn.
+/// Pairs with the keys 1, 2, 3 and so on. The value sizes cycle through `sizes`.
 fn numbered(count: u64, sizes: &[usize]) -> Pairs {
     let value = |n: u64| {
         let size = sizes[n as usize % sizes.len()];
@@ -141,7 +141,7 @@ fn long_keys_and_many_buckets_make_branches_that_overflow() {
     assert!(found[2].1 == pairs && found[3].1.is_empty());
 }
 
-/// boltdb/bolt and bbolt have opened a file with these bytes.
+/// Both boltdb/bolt and bbolt are known to open a file with these bytes.
 #[test]
 fn a_written_file_has_the_bytes_that_both_libraries_accepted() {
     let dir = tempfile::tempdir().expect("directory");
@@ -155,8 +155,8 @@ fn a_written_file_has_the_bytes_that_both_libraries_accepted() {
     let logs = vec![(1u64.to_be_bytes().to_vec(), entry)];
     write_file(&path, 4096, &[("conf", &Pairs::new()), ("logs", &logs)]);
     let bytes = std::fs::read(&path).expect("file");
-    // In pages 0 and 1: the metas. In page 2: the root bucket with both buckets. In page 3: the
-    // freelist.
+    // Pages 0 and 1 are the meta pages, page 2 is the root bucket with both buckets inline, and
+    // page 3 is the freelist.
     let rows = [
         (0x0000, "00000000000000000400000000000000"),
         (0x0010, "edda0ced020000000010000000000000"),
@@ -178,8 +178,8 @@ fn a_written_file_has_the_bytes_that_both_libraries_accepted() {
     assert_eq!(bytes.len(), 0x4000);
 }
 
-/// Writes a file with a tree of three levels. Then changes the bytes from the beginning of `page`
-/// on, and returns the faults of the file.
+/// Writes a file with a three-level tree, calls `change` on the bytes starting at `page`, and
+/// returns the file's faults.
 fn faults_after_change(page: u64, change: impl FnOnce(&mut [u8])) -> Vec<Fault> {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("broken");
@@ -223,7 +223,7 @@ fn pages_that_are_both_used_and_free_or_neither_are_reported() {
     let path = dir.path().join("free");
     write_file(&path, 1024, &[("conf", &Pairs::new()), ("logs", &numbered(300, &[40]))]);
     let mut bytes = std::fs::read(&path).expect("file");
-    // The last page is the freelist. It gets two page numbers, which are both 4.
+    // The last page is the freelist. Make it list page 4 twice.
     let last = bytes.len() - 1024;
     bytes[last + 10] = 2;
     bytes[last + 16] = 4;
@@ -232,7 +232,7 @@ fn pages_that_are_both_used_and_free_or_neither_are_reported() {
     let found = text_of(&faults(&path));
     assert!(found.contains("4, which is in use"), "{found}");
     assert!(found.contains("entries of the freelist refer to page 4 twice"), "{found}");
-    // Both metas count one more page, which is neither in use nor free.
+    // Add a page that is neither in use nor free, and update both metas to include it.
     let mut bytes = std::fs::read(&path).expect("file");
     bytes[last + 10] = 0;
     bytes.extend([0; 1024]);
@@ -247,9 +247,9 @@ fn pages_that_are_both_used_and_free_or_neither_are_reported() {
     assert!(found.contains("pages neither in use nor free: 1,"), "{found}");
 }
 
-/// A branch whose children are all the page `child`, or a leaf with buckets whose trees all begin
-/// in the page `child`. `flags` selects the page type.
-fn page_of_parents(id: u64, flags: u16, count: u16, child: u64) -> Vec<u8> {
+/// Builds a page with `count` references to page `child`. Depending on `flags`, it is a branch, or
+/// a leaf whose buckets all have `child` as their root.
+fn parent_page(id: u64, flags: u16, count: u16, child: u64) -> Vec<u8> {
     let mut bytes = Vec::new();
     PageHeader { id: PageId(id), flags, count, overflow: 0 }.write(&mut bytes);
     let (key_bytes, value_bytes) = (8, if flags == BRANCH { 0 } else { 16 });
@@ -272,19 +272,19 @@ fn page_of_parents(id: u64, flags: u16, count: u16, child: u64) -> Vec<u8> {
     bytes
 }
 
-/// Each read of the long page would take time, and a crafted file can refer to it very often.
+/// A page with many overflow pages is slow to read, and a crafted file can refer to it many times.
 #[test]
-fn a_long_page_with_many_parents_is_not_read_again_and_again() {
+fn a_long_page_with_many_parents_is_not_read_once_per_parent() {
     const PAGE_BYTES: u64 = 1 << 16;
     const LONG_PAGE: u64 = 4;
     // In pages.
     const LONG_PAGE_LEN: u32 = 16;
-    // One bucket whose branch has a thousand children, and a thousand buckets.
+    // First one bucket whose branch has a thousand children, then a thousand buckets.
     for (buckets, first) in [(1, 3), (1_000, LONG_PAGE)] {
         let mut bytes = vec![0; 2 * PAGE_BYTES as usize];
-        bytes.extend(page_of_parents(2, LEAF, buckets, first));
+        bytes.extend(parent_page(2, LEAF, buckets, first));
         bytes.resize(3 * PAGE_BYTES as usize, 0);
-        bytes.extend(page_of_parents(3, BRANCH, 1_000, LONG_PAGE));
+        bytes.extend(parent_page(3, BRANCH, 1_000, LONG_PAGE));
         bytes.resize(4 * PAGE_BYTES as usize, 0);
         let overflow = LONG_PAGE_LEN - 1;
         PageHeader { id: PageId(LONG_PAGE), flags: LEAF, count: 1, overflow }.write(&mut bytes);

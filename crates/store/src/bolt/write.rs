@@ -1,10 +1,9 @@
 //! Writes a compact BoltDB file from buckets of sorted keys and values. Every version of
-//! boltdb/bolt and of bbolt opens it. It has full pages, an empty freelist (no free pages) and two
-//! metas, which describe the same commit.
+//! boltdb/bolt and of bbolt opens it. The file has full pages, an empty freelist, and two meta
+//! pages that describe the same commit.
 //!
-//! Pages are written one after the other. A leaf has keys and values (elements), and a branch
-//! refers to the pages below it. Only a write buffer and the incomplete page of each level are in
-//! memory.
+//! Pages are written sequentially. A leaf has keys and values (elements), and a branch refers to
+//! the pages below it. Only a write buffer and the incomplete page of each level are in memory.
 
 use std::io;
 
@@ -14,15 +13,15 @@ use crate::bolt::format::{
 };
 use raftlog_vfs::VfsFile;
 
-/// Page size if the caller chooses none.
+/// The default page size.
 pub const PAGE_BYTES_USUAL: u64 = 4096;
 /// Size of the write buffer.
 const WRITE_BYTES: usize = 1 << 20;
-/// Maximum number of elements of a page. The next higher count is [`COUNT_FOLLOWS`].
+/// Maximum number of elements in a page: one less than the reserved count [`COUNT_FOLLOWS`].
 const ELEMENTS_MAX: usize = COUNT_FOLLOWS as usize - 1;
 /// Minimum length of the file. bbolt always reads its first 4096 bytes to find the page size.
 const FILE_BYTES_MIN: u64 = 4096;
-/// Number of the transaction in a new file. Later transactions have higher numbers.
+/// The transaction number of a new file. Later transactions have higher numbers.
 pub const NEW_TRANSACTION: u64 = 2;
 
 /// The reason why `key` is not a valid BoltDB key; `None` if it is valid.
@@ -83,10 +82,10 @@ impl PageWriter {
     }
 }
 
-/// The current leaf of a bucket.
+/// The leaf that is being filled.
 #[derive(Default)]
 struct GrowingLeaf {
-    /// Sizes of key and value of each element.
+    /// The key size and value size of each element.
     sizes: Vec<(u32, u32)>,
     /// Keys and values, one after the other.
     data: Vec<u8>,
@@ -108,8 +107,8 @@ impl GrowingLeaf {
         self.data.get(..len).unwrap_or_default().to_vec()
     }
 
-    /// Appends everything after the header of the page: first a fixed-size header for each element,
-    /// then the keys and values.
+    /// Appends everything after the page header: first a fixed-size header for each element, then
+    /// the keys and values.
     fn write(sizes: &[(u32, u32)], data: &[u8], flags: u32, out: &mut Vec<u8>) {
         let (mut elements_bytes, mut data_bytes) = (ELEMENT_BYTES * sizes.len(), 0u32);
         for (key, value) in sizes {
@@ -124,7 +123,7 @@ impl GrowingLeaf {
     }
 }
 
-/// The current branch of one level.
+/// The branch that is being filled at one tree level.
 #[derive(Default)]
 struct GrowingBranch {
     /// The pages below this branch, each with its lowest key.
@@ -142,7 +141,7 @@ impl GrowingBranch {
     }
 }
 
-/// The current bucket.
+/// The bucket that is being written.
 #[derive(Default)]
 struct GrowingBucket {
     leaf: GrowingLeaf,
@@ -169,7 +168,8 @@ impl Writer {
         Writer { pages, bucket: GrowingBucket::default() }
     }
 
-    /// Appends a pair to the current bucket. Keys must ascend. `encode` appends the value.
+    /// Appends a key-value pair to the current bucket. Keys must ascend. `encode` appends the
+    /// value.
     pub fn put<E: From<io::Error>>(
         &mut self,
         key: &[u8],
@@ -189,7 +189,7 @@ impl Writer {
         let elements = leaf.sizes.len();
         let len = GrowingLeaf::len_with(elements + 1, leaf.data.len());
         if elements > 0 && (len as u64 > self.pages.page_bytes || elements >= ELEMENTS_MAX) {
-            // The new pair does not fit, so it becomes the first one of the next leaf.
+            // The new pair does not fit, so it starts the next leaf.
             let pair = leaf.data.split_off(start);
             self.write_leaf()?;
             self.bucket.leaf.data = pair;
@@ -263,7 +263,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Adds the written page `page` to the current branch of a level. If the branch is full, writes
+    /// Adds the written page `page` to the current branch at `level`. If the branch is full, writes
     /// the branch and adds it to the level above, and so on.
     fn add_child(&mut self, level: usize, key: Vec<u8>, page: PageId) -> io::Result<()> {
         let mut next = Some((key, page));

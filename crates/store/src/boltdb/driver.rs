@@ -1,5 +1,5 @@
-//! Recognises, opens and creates files of raft-boltdb. Programs also keep other data in BoltDB
-//! files, so the names of the buckets decide what a file is.
+//! Recognises, opens and creates raft-boltdb files. Programs also keep other data in BoltDB files,
+//! so a file is identified by its bucket names.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -88,8 +88,8 @@ impl Driver for BoltDbDriver {
 }
 
 /// Recognises a BoltDB file. A damaged one is treated as a Raft log, because opening it then
-/// reports the damage. The exception is Vault's state, which is recognised by the name of its file
-/// and the directory `raft` beside it.
+/// reports the damage. The exception is Vault's state file, which is recognised by its name and the
+/// `raft` directory next to it.
 fn recognise(start: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
     let is_vault_state = start.path.ends_with("vault.db")
         && start.fs.metadata(&start.path.with_file_name("raft")).is_ok();
@@ -99,11 +99,11 @@ fn recognise(start: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
     })
 }
 
-/// Recognises a BoltDB file by the names of its buckets. A damaged file is treated as a Raft log.
+/// Recognises a BoltDB file by its bucket names. A damaged file is treated as a Raft log.
 fn recognise_by_buckets(start: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
     let FileStart { fs, path, size_bytes, head, .. } = *start;
-    let is_usual_order = has_usual_byte_order(head);
-    if is_usual_order == Some(false) {
+    let is_little_endian = has_usual_byte_order(head);
+    if is_little_endian == Some(false) {
         let words = "a BoltDB file of a machine with the other byte order (big-endian)".to_owned();
         return Ok(Some(Content::Unreadable(Format::BoltDb, words)));
     }
@@ -111,7 +111,7 @@ fn recognise_by_buckets(start: &FileStart<'_>) -> Result<Option<Content>, StoreE
     let name: Arc<Path> = Arc::from(path);
     let meta = match read_metas(file.as_ref(), &name, size_bytes) {
         Ok(metas) => metas.used,
-        Err(StoreError::Fault(_)) if is_usual_order.is_some() => {
+        Err(StoreError::Fault(_)) if is_little_endian.is_some() => {
             let words = "the magic number of BoltDB, but no sound meta page".to_owned();
             return Ok(Some(Content::Store(Format::BoltDb, words)));
         }

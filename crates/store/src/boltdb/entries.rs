@@ -1,5 +1,5 @@
-//! Reads the entries of a raft-boltdb file in the order of their indexes. They are the elements of
-//! the bucket `logs`, which is a tree of pages. Its leaves contain the elements.
+//! Reads the entries of a raft-boltdb file in index order. Each entry is an element (a key-value
+//! pair) in a leaf page of the `logs` bucket.
 
 use std::ops::Range;
 
@@ -9,12 +9,12 @@ use crate::codec::{INDEX_USUAL_MIN, decode_in, entry_faults};
 use crate::{Located, StoreError, note};
 use raftlog_model::{Code, Fault, FaultKind, GroupId, HeadRun, IndexRange, LogIndex, Severity};
 
-/// The only group of a file.
+/// The only Raft group in a raft-boltdb file.
 const GROUP: GroupId = GroupId::Unnamed;
-/// Lowest index that programs with raft-boltdb write.
+/// Lowest index written by programs that use raft-boltdb.
 const USUAL_MIN: LogIndex = LogIndex(INDEX_USUAL_MIN);
 
-/// The index in the key of an entry; `None` if the key does not have eight bytes.
+/// The index in an entry's key; `None` if the key is not eight bytes long.
 pub fn index_of(key: &[u8]) -> Option<LogIndex> {
     key.try_into().ok().map(u64::from_be_bytes).map(LogIndex)
 }
@@ -24,7 +24,7 @@ pub struct EntryWalk<'p> {
     pages: &'p Pages,
     walk: Walk<'p>,
     range: IndexRange,
-    /// The current leaf, and the number of its next element.
+    /// The current leaf, and the position of its next element.
     leaf: Option<(Leaf, usize)>,
     is_done: bool,
 }
@@ -125,9 +125,9 @@ pub fn add_runs(pages: &Pages, leaf: &Leaf, runs: &mut Vec<HeadRun>) -> bool {
 }
 
 /// Finds entries that may have lost disk sectors: some of their sectors contain only zeros, and the
-/// bytes right before and after these sectors are not zero. An undamaged entry hardly ever has
-/// zeros that begin and end exactly where a sector does. BoltDB has no checksums, so nothing proves
-/// the damage.
+/// bytes right before and after these sectors are not zero. In an undamaged entry, a run of zeros
+/// hardly ever begins and ends exactly on sector boundaries. BoltDB has no checksums, so nothing
+/// proves the damage.
 pub fn zeroed_sectors(pages: &Pages, leaf: &Leaf) -> Vec<Fault> {
     let entry = |element: Element| {
         let offset = pages.value_place(leaf, &element).offset_bytes;
@@ -144,7 +144,8 @@ pub fn zeroed_sectors(pages: &Pages, leaf: &Leaf) -> Vec<Fault> {
     leaf.elements().filter_map(entry).collect()
 }
 
-/// The first [lost sectors](zeroed_sectors) in a value that begins at `offset` in its file.
+/// The first run of [zeroed sectors](zeroed_sectors) in a value that begins at `offset` in its
+/// file.
 fn zeroed_sectors_in(value: &[u8], offset: u64) -> Option<Range<usize>> {
     const SECTOR: usize = 512;
     let is_zero = |sector: &[u8; SECTOR]| sector.iter().all(|byte| *byte == 0);
@@ -152,7 +153,7 @@ fn zeroed_sectors_in(value: &[u8], offset: u64) -> Option<Range<usize>> {
     let first_boundary = offset.next_multiple_of(SECTOR as u64) - offset;
     let mut end = usize::try_from(first_boundary).ok()?;
     let (sectors, _) = value.get(end..)?.as_chunks::<SECTOR>();
-    // A chunk is a run of sectors that are all zeroed, or all not zeroed.
+    // A chunk is a run of sectors in which either all or none are zeroed.
     for chunk in sectors.chunk_by(|one, next| is_zero(one) == is_zero(next)) {
         let start = end;
         end += chunk.as_flattened().len();

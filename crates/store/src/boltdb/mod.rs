@@ -1,8 +1,8 @@
-//! The BoltDB file of hashicorp/raft-boltdb, versions 1 and 2. Both store the same bytes.
+//! The BoltDB file of hashicorp/raft-boltdb, versions 1 and 2. Both use the same format.
 //!
-//! The bucket `logs` contains the entries: each key is an index as eight bytes, big-endian, and
-//! each value is a raft.Log in msgpack. The bucket `conf` contains the stable keys: term, vote, and
-//! whatever else a program stores beside its log. Other buckets do not belong to the log; raftlog
+//! The bucket `logs` contains the entries: each key is an eight-byte big-endian index, and each
+//! value is a raft.Log in msgpack. The bucket `conf` contains the stable keys: term, vote, and
+//! whatever else a program stores with its log. Other buckets do not belong to the log; raftlog
 //! only counts their contents.
 
 mod driver;
@@ -22,12 +22,12 @@ pub use sink::BoltDbSink;
 pub use source::BoltDbStore;
 pub(crate) use source::read_stable;
 
-/// The bucket of the entries.
+/// The bucket that holds the entries.
 const LOGS: &[u8] = b"logs";
-/// The bucket of the stable keys.
+/// The bucket that holds the stable keys.
 const CONF: &[u8] = b"conf";
 
-/// Whether a bucket has this name, with at most one wrong byte.
+/// Whether the bucket's name matches `name` in all but at most one byte.
 fn has_similar_name(bucket: &Bucket, name: &[u8]) -> bool {
     let differing =
         bucket.name.iter().zip(name).filter(|(found, expected)| found != expected).count();
@@ -39,7 +39,7 @@ fn has_similar_bucket(list: &[Bucket], name: &[u8]) -> bool {
     list.iter().any(|bucket| has_similar_name(bucket, name))
 }
 
-/// What a file of raft-boltdb can hold.
+/// What a raft-boltdb file can hold.
 pub static PROFILE: Profile = Profile {
     format: Format::BoltDb,
     schema: "raft-boltdb",

@@ -1,15 +1,15 @@
-//! Recovers all data of a damaged raft-boltdb file that can be proven to be correct.
+//! Recovers all provably correct data from a damaged raft-boltdb file.
 //!
-//! The log is a tree of pages: branches refer to other pages, and leaves have the entries. Each
-//! commit, which is a transaction of the database, has its own tree. All entries in the tree of the
-//! newest commit belong to the log. If parts of this tree are damaged, raftlog searches for their
-//! entries in these places, in this order:
+//! The log is a tree of pages: branches refer to other pages, and leaves hold the entries. Each
+//! commit (a database transaction) has its own tree. All entries in the newest commit's tree belong
+//! to the log. If parts of this tree are damaged, raftlog searches for their entries in these
+//! places, in this order:
 //!
-//! 1. Leaves of the newest commit to which only a damaged branch refers. The freelist of a commit
-//!    lists every page that the commit does not use, so all other pages are in use.
+//! 1. Leaves of the newest commit whose parent branch is damaged. A commit's freelist lists every
+//!    page that the commit does not use, so all other pages are in use.
 //! 2. The previous commit, because the newest one never overwrites its pages.
-//! 3. Leaves that no commit uses any more. To change a page, BoltDB writes a new copy, and the old
-//!    one stays in the file for some time.
+//! 3. Orphaned leaves, which no commit uses. To change a page, BoltDB writes a new copy, and the
+//!    old one stays in the file for some time.
 //!
 //! [`Recovered`] decides which of these entries still belong to the log.
 
@@ -41,16 +41,17 @@ use raftlog_vfs::{Fs, Held, OpenMode};
 /// page, but old copies of pages may claim it too.
 const OVERFLOW_READS_MAX: u64 = 8;
 
-/// Offset and length of a leaf: a whole page, or a small log inside a leaf of the root bucket.
+/// Offset and length of a leaf. The leaf is a page, or a small log stored inline in the root
+/// bucket.
 type LeafPlace = (u64, u64);
 /// Consecutive entries of one term in one leaf.
 type LeafRun = btree::LeafRun<LeafPlace>;
 
-/// A damaged file of raft-boltdb.
+/// A damaged raft-boltdb file.
 pub struct BoltDbSalvage {
     /// All pages of the file, in use or not.
     all_pages: Pages,
-    /// The pages of the newest commit, and where the tree of its log begins.
+    /// The pages of the newest commit, and the root of its log tree.
     log: Option<(Pages, Root)>,
     stable: StableMap,
     /// Entries that were found outside the tree of `log`, in ascending order.
@@ -59,18 +60,18 @@ pub struct BoltDbSalvage {
     entries: u64,
     salvaged: Salvaged,
     files: [StoreFile; 1],
-    /// Bytes that were corrected.
+    /// Locations of the corrected bytes.
     mended: Vec<Place>,
     /// Keeps servers from writing to the file.
     _lock: Option<Box<dyn Held>>,
 }
 
-/// One commit of the file. `None` stands for what is missing or unreadable.
+/// One commit of the file. A field is `None` if that part is missing or unreadable.
 struct Commit {
     pages: Pages,
-    /// The bucket of the entries.
+    /// The bucket that holds the entries.
     logs: Option<Root>,
-    /// The bucket of the stable keys.
+    /// The bucket that holds the stable keys (term, vote and others).
     conf: Option<Root>,
     freelist: Option<PageId>,
 }
@@ -127,7 +128,8 @@ impl BoltDbSalvage {
         })
     }
 
-    /// Like [`BoltDbSalvage::open`], but first corrects single wrong bytes in metas and leaves.
+    /// Like [`BoltDbSalvage::open`], but first corrects single wrong bytes in meta pages, bucket
+    /// names and leaves.
     pub(crate) fn open_mended(
         fs: &Arc<dyn Fs>,
         path: &Path,
@@ -173,8 +175,8 @@ impl BoltDbSalvage {
     }
 }
 
-/// Every commit whose meta page is sound, the newest first. Damage in the list of buckets of the
-/// newest commit is added to `salvaged`.
+/// Every commit whose meta page is sound, newest first. Damage to the newest commit's bucket list
+/// is added to `salvaged`.
 fn commits(
     fs: &dyn Fs,
     name: &Arc<Path>,
@@ -202,8 +204,8 @@ fn commits(
     Ok(commits)
 }
 
-/// The stable keys of the newest commit in which all of them can be read. `may_lack_newest` says
-/// that the newest commit may be lost, so that the first of `commits` is an older one.
+/// The stable keys of the newest commit in which all of them can be read. `may_lack_newest` is set
+/// if the newest commit may be lost, in which case `commits` starts with an older one.
 fn stable(
     commits: &[Commit],
     may_lack_newest: bool,
@@ -228,8 +230,8 @@ fn stable(
     Ok(partial.unwrap_or_default())
 }
 
-/// Finds entries of the log outside the tree of the newest commit, in ascending order. Also returns
-/// the number of all entries.
+/// Finds the log entries that the newest commit's tree does not reach, in ascending order. Also
+/// returns the total number of recovered entries.
 fn find_unreached(
     all_pages: &Pages,
     commits: &[Commit],
@@ -269,8 +271,7 @@ fn find_unreached(
     Ok((unreached, count(&recovered)))
 }
 
-/// Reads the log of the newest commit. Returns its sound entries, and the ranges of indexes in
-/// which data is damaged.
+/// Reads the log of the newest commit. Returns its sound entries, and the damaged index ranges.
 fn walk_log(pages: &Pages, logs: &Root, salvaged: &mut Salvaged) -> Result<Recovered, StoreError> {
     let mut recovered = Recovered::default();
     let known = &mut recovered.known;
@@ -281,16 +282,16 @@ fn walk_log(pages: &Pages, logs: &Root, salvaged: &mut Salvaged) -> Result<Recov
             Visit::Leaf(leaf) => leaf,
             Visit::Damaged(damaged) => {
                 let index = |key: &Option<Vec<u8>>| key.as_deref().and_then(index_of);
-                // The keys in the branches above show which indexes the damaged page may have.
+                // The keys in the branches above show which indexes the damaged page may hold.
                 let from = index(&damaged.bounds.lower).unwrap_or_default();
                 known.add_damage(from, index(&damaged.bounds.upper));
                 salvaged.add_dropped(damaged.fault.in_group(&GroupId::Unnamed));
                 continue;
             }
         };
-        // An entry with a sector full of zeros may have lost data. Warn now: in the target the
-        // entry has another offset, so the zeros are no longer aligned to a sector and cannot be
-        // detected.
+        // An entry with a sector full of zeros may have lost data. Warn now, because the entry has
+        // a different offset in the target, where the zeros are not sector-aligned and go
+        // undetected.
         if salvaged.odd.len() < DROPPED_MAX {
             let doubts = zeroed_sectors(pages, &leaf).into_iter();
             salvaged.odd.extend(doubts.map(|doubt| doubt.as_severity(Severity::Warning)));
@@ -355,7 +356,7 @@ fn runs_in(pages: &Pages, leaf: &Leaf) -> Vec<LeafRun> {
 }
 
 /// Reads a leaf again. `None` if it is gone, which means that another program has written to the
-/// file in spite of the lock.
+/// file despite the lock.
 fn read_leaf(pages: &Pages, (offset, len): LeafPlace) -> Result<Option<Leaf>, StoreError> {
     if !offset.is_multiple_of(pages.page_bytes()) {
         return Ok(Leaf::inline(SharedBytes::from(pages.read(offset, len)?), offset).ok());
@@ -411,8 +412,8 @@ impl SearchResult {
         used_pages: Option<&UsedPages>,
     ) -> Result<SearchResult, StoreError> {
         let mut found = SearchResult::default();
-        // How many bytes of overflow pages may still be read. Pages in use have a budget of their
-        // own, so that unused pages cannot prevent their search.
+        // How many bytes of overflow pages may still be read. Pages in use have a separate budget,
+        // which unused pages cannot exhaust.
         let mut unused_budget = pages.size_bytes().saturating_mul(OVERFLOW_READS_MAX);
         let mut used_budget = unused_budget;
         let mut page = pages.first();
@@ -472,9 +473,9 @@ fn inline_log(pages: &Pages, leaf: &Leaf) -> Option<Leaf> {
     }
 }
 
-/// Adds entries from pages that the newest commit uses, and to which only damaged branches refer.
-/// `unreadable` is the number of damaged pages in use. If all of those are such branches, no other
-/// entry is missing.
+/// Adds entries from leaves of the newest commit whose parent branches are damaged. `unreadable` is
+/// the number of damaged pages in use. If these branches account for all of them, the log is
+/// complete again.
 fn add_in_use(
     recovered: &mut Recovered,
     in_use: NewestEntries<LeafPlace>,
@@ -498,7 +499,7 @@ fn add_in_use(
 fn report_missing(recovered: &Recovered, salvaged: &mut Salvaged) {
     let known = &recovered.known;
     let (first, last) = (known.first(), known.last());
-    // A hole outside of the damaged ranges was in the log before the damage.
+    // A hole outside the damaged ranges was in the log before the damage.
     let overlaps_damage = |hole: &IndexRange| {
         let at = known.damaged.partition_point(|(from, _)| *from <= hole.last());
         let nearest = at.checked_sub(1).and_then(|at| known.damaged.get(at));

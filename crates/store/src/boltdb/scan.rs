@@ -1,4 +1,4 @@
-//! Lists everything in a file of raft-boltdb as records: the two metas (which describe the newest
+//! Lists everything in a raft-boltdb file as records: the two meta pages (which describe the newest
 //! commits), the freelist, and the pages of each bucket in key order.
 
 use std::ops::ControlFlow;
@@ -22,34 +22,34 @@ pub fn scan(pages: &Pages, metas: &Metas, visit: &mut Visitor<'_>) -> Result<(),
     }
 }
 
-/// State of a running scan. Its steps fail with `Stopped` if `visit` stops it.
+/// State of a running scan. Its methods return `Stopped` if `visit` ends the scan.
 struct Scan<'a, 'v> {
     pages: &'a Pages,
     /// Pages that were already listed. A damaged bucket may contain itself, and must not be listed
-    /// again and again.
+    /// endlessly.
     seen: PageSet,
     visit: &'a mut Visitor<'v>,
 }
 
 /// The bucket to which the listed pages belong.
 struct Owner {
-    /// Its name, as records show it.
+    /// The bucket name shown in records.
     name: String,
     /// The group, if the bucket belongs to a Raft log.
     group: Option<GroupId>,
-    /// Whether the bucket is `logs`, which has the entries.
+    /// Whether the bucket is `logs`, which holds the entries.
     has_entries: bool,
 }
 
 impl Owner {
-    /// `is_in_root` says whether the bucket is in the root bucket, or inside another one.
+    /// `is_in_root` is true for a top-level bucket, and false for a nested one.
     fn of_bucket(name: &[u8], is_in_root: bool) -> Owner {
-        let is_of_log = is_in_root && (name == LOGS || name == CONF);
-        let prefix = if is_of_log { "" } else { "bucket " };
+        let belongs_to_log = is_in_root && (name == LOGS || name == CONF);
+        let prefix = if belongs_to_log { "" } else { "bucket " };
         Owner {
             name: format!("{prefix}{}", name.escape_ascii()),
-            group: is_of_log.then_some(GroupId::Unnamed),
-            has_entries: is_of_log && name == LOGS,
+            group: belongs_to_log.then_some(GroupId::Unnamed),
+            has_entries: belongs_to_log && name == LOGS,
         }
     }
 }
@@ -164,7 +164,7 @@ fn lost_range(damaged: &Damaged) -> Option<IndexRange> {
     IndexRange::new(first, last)
 }
 
-/// The buckets in a leaf. `is_root` says whether the leaf belongs to the root bucket.
+/// The buckets in a leaf. `is_root` is true if the leaf belongs to the root bucket.
 fn nested_buckets(pages: &Pages, leaf: &Leaf, is_root: bool) -> Vec<(Root, Owner)> {
     let buckets = leaf.elements().filter(|element| element.is_bucket);
     let buckets = buckets.filter_map(|element| Bucket::read(pages, leaf, &element).ok());

@@ -1,5 +1,4 @@
-//! Writes a file of hashicorp/raft-boltdb. It has the same keys and values as if raft-boltdb had
-//! written it.
+//! Writes a hashicorp/raft-boltdb file, with the same keys and values that raft-boltdb would write.
 
 use std::io;
 
@@ -38,8 +37,8 @@ impl From<io::Error> for PutError {
 }
 
 impl BoltDbSink {
-    /// Creates an empty file under the target's temporary name. `page_bytes` is the size of a page.
-    /// If it is missing or not a power of two, pages have the usual size.
+    /// Creates an empty file under the target's temporary name. `page_bytes` is the page size. If
+    /// it is missing or not a power of two, the default is used.
     pub fn create(target: Target, page_bytes: Option<u64>) -> Result<BoltDbSink, StoreError> {
         let (partial, file) = Partial::file(target)?;
         let (fs, path) = (partial.target().fs(), partial.path());

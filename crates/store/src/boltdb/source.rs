@@ -1,8 +1,8 @@
-//! Opens a BoltDB file of hashicorp/raft-boltdb, and reads its log.
+//! Opens a hashicorp/raft-boltdb file and reads its log.
 //!
-//! The bucket `logs` contains the entries, the bucket `conf` the stable keys: the term, the vote
-//! and other values beside the entries. A commit is a transaction of the database. Two meta pages
-//! describe the two newest commits.
+//! The bucket `logs` contains the entries, and the bucket `conf` contains the stable keys: the
+//! term, the vote and other state. A commit is a database transaction. Two meta pages describe the
+//! two newest commits.
 
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -50,7 +50,7 @@ pub struct BoltDbStore {
 }
 
 impl BoltDbStore {
-    /// Opens the file at `path`, which the caller has locked where that is possible.
+    /// Opens the file at `path`, which the caller has locked if possible.
     ///
     /// # Errors
     /// `NotFound` for an empty file or a file without the buckets of raft-boltdb, `Fault` (R119)
@@ -116,8 +116,8 @@ impl BoltDbStore {
     }
 
     /// Like [`BoltDbStore::open`], but first corrects meta pages that have a single wrong byte: the
-    /// checksum proves the right value. So the newest commit can be read, where a server would use
-    /// the previous one.
+    /// checksum proves the correct value. This makes the newest commit readable, whereas a server
+    /// would fall back to the previous one.
     pub(crate) fn open_mended(
         fs: &Arc<dyn Fs>,
         path: &Path,
@@ -147,7 +147,7 @@ impl BoltDbStore {
         )]
     }
 
-    /// Checks all pages, unless that was already done; `None` if `progress` stopped the check.
+    /// Checks all pages and caches the result. Returns `None` if `progress` stopped the check.
     fn survey(
         &self,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
@@ -187,7 +187,7 @@ fn not_found(path: &Path, reason: &str, buckets: &[Bucket]) -> StoreError {
 }
 
 /// Reads the stable keys of the bucket `conf`, whose integers have the byte order `order`. Also
-/// returns their faults.
+/// returns the faults found.
 pub(crate) fn read_stable(
     pages: &Pages,
     conf: &Root,

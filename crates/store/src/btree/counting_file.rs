@@ -1,4 +1,4 @@
-//! A file in memory for tests that check how many bytes are read.
+//! An in-memory file for tests that check how many bytes are read.
 
 use std::io;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use raftlog_vfs::VfsFile;
 
 /// A read-only file that counts the bytes that are read from it.
 pub struct CountingFile {
-    /// Its contents.
+    /// The file contents.
     pub bytes: Vec<u8>,
     /// Number of bytes that were read.
     pub read_bytes: Arc<AtomicU64>,

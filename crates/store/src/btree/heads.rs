@@ -2,9 +2,9 @@
 
 use raftlog_model::{EntryHead, HeadRun};
 
-/// Maximum number of entries of a run, so that progress can be shown between runs.
+/// Maximum number of entries in a run, so that progress can be shown between runs.
 const RUN_ENTRIES_MAX: u64 = 4_096;
-/// Maximum number of runs that are kept for all logs of a file together.
+/// Maximum number of runs kept in total for all logs in a file.
 pub const HEAD_RUNS_MAX: usize = 64 << 10;
 
 /// Adds the next entry to the last run, or begins a new run with it. `encoded_bytes` is the length

@@ -1,4 +1,4 @@
-//! Reads the pages of a database file. Pages that lie close together are read at once.
+//! Reads the pages of a database file. Nearby pages are fetched in a single read.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -10,8 +10,8 @@ use crate::window::set_len;
 use raftlog_model::{Code, Fault, FaultKind, IoError, Place, SharedBytes};
 use raftlog_vfs::{VfsFile, read_exact_at};
 
-/// Maximum length of the first read of a page. If the page is larger, later reads get only the rest
-/// of the part that is in use.
+/// Maximum length of the first read of a page. If the page is larger, later reads stop at the end
+/// of its used part.
 const FIRST_READ_BYTES: u64 = 64 * 1024;
 /// The default of [`PageBuffer::reads_max`]. Sound trees stay below 2: their pages do not overlap,
 /// and at most the first part of a page is read twice.
@@ -23,7 +23,7 @@ pub struct Pages<Geometry> {
     path: Arc<Path>,
     size_bytes: u64,
     pub(crate) geometry: Geometry,
-    /// Damaged bits, by the offset of their byte. Every read flips them back.
+    /// Masks of flipped bits, keyed by byte offset. Every read flips them back.
     wrong_bits: BTreeMap<u64, u8>,
 }
 
@@ -37,7 +37,7 @@ pub struct PageBuffer {
     offset_bytes: u64,
     /// Size of all pages that were read with this buffer and its clones.
     read_bytes: Arc<AtomicU64>,
-    /// Limit of `read_bytes`, as a multiple of the size of the file.
+    /// Limit of `read_bytes`, as a multiple of the file size.
     reads_max: u64,
 }
 
@@ -48,7 +48,7 @@ impl Default for PageBuffer {
 }
 
 impl PageBuffer {
-    /// A buffer with a read budget of `reads_max` times the size of the file.
+    /// A buffer with a read budget of `reads_max` times the file size.
     pub fn for_reads(reads_max: u64) -> PageBuffer {
         let (bytes, read_bytes) = Default::default();
         PageBuffer { bytes, offset_bytes: 0, read_bytes, reads_max }
@@ -102,7 +102,7 @@ impl<Geometry> Pages<Geometry> {
         *self.wrong_bits.entry(offset).or_default() ^= bits;
     }
 
-    /// Reads `len` bytes at `offset`, or fewer if the file ends before.
+    /// Reads `len` bytes at `offset`, or fewer at the end of the file.
     pub fn read(&self, offset: u64, len: u64) -> Result<Vec<u8>, StoreError> {
         let mut bytes = Vec::new();
         self.read_into(&mut bytes, offset, len)?;
@@ -112,8 +112,8 @@ impl<Geometry> Pages<Geometry> {
     /// Like [`Pages::read`], but into an existing buffer.
     pub fn read_into(&self, bytes: &mut Vec<u8>, offset: u64, len: u64) -> Result<(), StoreError> {
         let failed = |source| StoreError::Io(IoError::new("read", &*self.path, source).at(offset));
-        // A damaged page may contain a huge length. Limiting the length to the size of the file
-        // keeps the buffer from exhausting the memory.
+        // A damaged page may contain a huge length. Capping it at the file size keeps the buffer
+        // from exhausting memory.
         let len = len.min(self.size_bytes.saturating_sub(offset));
         set_len(bytes, usize::try_from(len).unwrap_or_default());
         read_exact_at(self.file.as_ref(), offset, bytes).map_err(failed)?;
@@ -125,9 +125,9 @@ impl<Geometry> Pages<Geometry> {
     }
 
     /// Reads a page of `len` bytes at `offset`, from `buffer` if it contains the page.
-    /// `needed_bytes` returns the read-ahead length, measured from `offset`. If that is more than
-    /// the page, all of it is read into `buffer`. Otherwise only the part of the page that is in
-    /// use is read: `used` returns its length, or `None` if it needs more bytes to compute it.
+    /// `needed_bytes` returns the read-ahead length, measured from `offset`. If it exceeds `len`,
+    /// that many bytes are read into `buffer`. Otherwise only the used part of the page is read:
+    /// `used` returns its length, or `None` if it needs more bytes to compute it.
     ///
     /// Returns a `Fault` (R119) if the read budget of `buffer` is exhausted.
     pub fn read_page(

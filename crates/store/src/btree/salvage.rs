@@ -1,7 +1,7 @@
-//! Decides which of the entries that were found in a damaged database file belong to its log.
+//! Decides which entries found in a damaged database file belong to its log.
 //!
-//! Here, a commit is a transaction of the database. Older commits and unused pages also contain
-//! entries that were purged or replaced since.
+//! Here, a commit is a database transaction. Older commits and unused pages may contain entries
+//! that have since been purged or replaced.
 
 use std::collections::BTreeMap;
 
@@ -12,9 +12,9 @@ use raftlog_model::{IndexRange, LogIndex, Term};
 /// so runs need less memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeafRun<Leaf> {
-    /// Their indexes.
+    /// The indexes of the entries.
     pub range: IndexRange,
-    /// Their term.
+    /// The term of the entries.
     pub term: Term,
     /// Where the leaf is.
     pub leaf: Leaf,
@@ -58,10 +58,10 @@ pub fn count_entries<Leaf>(runs: &[LeafRun<Leaf>]) -> u64 {
     runs.iter().map(|run| run.range.count()).fold(0, u64::saturating_add)
 }
 
-/// For each index, the found entry with the highest term.
+/// Collects entries, and keeps the one with the highest term at each index.
 #[derive(Debug)]
 pub struct NewestEntries<Leaf> {
-    /// Runs by their first index. They do not overlap.
+    /// Non-overlapping runs, keyed by their first index.
     runs: BTreeMap<LogIndex, LeafRun<Leaf>>,
 }
 
@@ -72,17 +72,16 @@ impl<Leaf> Default for NewestEntries<Leaf> {
 }
 
 impl<Leaf: Copy> NewestEntries<Leaf> {
-    /// Adds the entries of `new`, except where a known entry with the same index has the same or a
-    /// higher term. But a known run of the same term is replaced if `new` contains all its indexes:
-    /// redb and BoltDB write a new copy of the leaf for each added entry, so the longer copy is
-    /// newer.
+    /// Adds the entries of `new`, replacing known entries with a lower term. A known run of the
+    /// same term is replaced only if `new` covers it completely: redb and BoltDB write a new copy
+    /// of the leaf for each added entry, so the longer copy is newer.
     pub fn add(&mut self, new: LeafRun<Leaf>) {
         let before_end = self.runs.range(..=new.range.last()).rev();
         let overlapping =
             before_end.take_while(|(_, known)| known.range.last() >= new.range.first());
         let mut overlapping: Vec<LeafRun<Leaf>> = overlapping.map(|(_, known)| *known).collect();
         overlapping.reverse();
-        // The first index of `new` that is not yet added or left out.
+        // The first index of `new` that has been neither added nor skipped.
         let mut from = Some(new.range.first());
         for old in overlapping {
             let contains_old = new.range.intersection(old.range) == Some(old.range);
@@ -173,16 +172,16 @@ impl Recovered {
 
     /// Adds missing entries from unused pages, and returns them. An entry is added only if the log
     /// has a later entry of the same term. This proves that the entry belongs to the log: the same
-    /// leader wrote both, and a log that has an entry of a leader also has the leader's earlier
-    /// entries.
+    /// leader wrote both, and a log that contains one of a leader's entries also contains that
+    /// leader's earlier entries.
     pub fn add_proven<Leaf: Copy>(
         &mut self,
         found: NewestEntries<Leaf>,
         salvaged: &mut Salvaged,
     ) -> Vec<LeafRun<Leaf>> {
-        // If no entry of the log is known, nothing can be proven. Then the entry with the highest
-        // term is used at each index, unless an earlier index has a higher term, which shows that
-        // the entry was replaced.
+        // If no entry of the log is known, nothing can be proven. In that case, use the entry with
+        // the highest term at each index. Skip it if an earlier index has a higher term, which
+        // shows that the entry was replaced.
         let has_no_entry = self.known.runs.is_empty();
         let mut highest = Term(0);
         let last_of_term: BTreeMap<Term, LogIndex> =

@@ -35,8 +35,9 @@ impl PageSet {
         }
     }
 
-    /// Adds `count` pages from `first` on. If one is already in the set, stops and returns it. This
-    /// bounds the work on a damaged file that refers to the same pages many times.
+    /// Adds `count` pages, starting at `first`. Stops at the first page that is already in the set,
+    /// and returns it. This bounds the work on a damaged file that refers to the same pages many
+    /// times.
     pub fn add_run(&mut self, first: u64, count: u64) -> Option<u64> {
         (first..first.saturating_add(count)).find(|page| !self.add(*page))
     }

@@ -6,10 +6,10 @@ use crate::StoreError;
 use crate::btree::PageBuffer;
 use raftlog_model::{Fault, FaultKind};
 
-/// Maximum number of levels of a tree that are read. Sound trees have at most ten.
+/// Maximum tree depth that is read. Sound trees have at most ten levels.
 pub const DEPTH_MAX: usize = 64;
-/// Maximum number of bytes that are read ahead. A payload shares the buffer, so keeping one payload
-/// keeps all of these bytes in memory.
+/// Maximum number of bytes that are read ahead. Entry payloads share the read-ahead buffer, so
+/// holding one payload keeps the whole buffer in memory.
 const READ_AHEAD_BYTES_MAX: u64 = 128 * 1024;
 
 /// The keys of a page, in ascending order.
@@ -38,7 +38,7 @@ pub trait Tree {
     /// A checked branch.
     type Branch: Keys + Clone;
 
-    /// Meaning of the keys in its branches.
+    /// Meaning of the branch keys in this format.
     const BRANCH_KEYS: BranchKeys;
     /// How many overflow pages a child is assumed to have, in formats whose branches do not record
     /// the size of their children. Overflow pages continue a page that is too long.
@@ -56,7 +56,7 @@ pub trait Tree {
         needed_bytes: &dyn Fn() -> u64,
     ) -> Result<Node<Self::Leaf, Self::Branch>, StoreError>;
 
-    /// Offset and length of a page, without the overflow pages that its parent does not record.
+    /// Offset and length of a page, excluding any overflow pages that its parent does not record.
     fn extent(&self, child: &Self::Child) -> (u64, u64);
 
     /// Creates a fault at the location of a page.
@@ -67,8 +67,8 @@ pub trait Tree {
         Some(one.cmp(other))
     }
 
-    /// Formats a key for a message. Eight bytes that begin with a zero are probably a log index,
-    /// and become a number. Other keys become text.
+    /// Formats a key for a message. An eight-byte key that begins with a zero is probably a log
+    /// index, and is shown as a number. Other keys are shown as text.
     fn describe_key(&self, key: &[u8]) -> String {
         const SHOWN: usize = 64;
         match <[u8; 8]>::try_from(key) {
@@ -94,7 +94,7 @@ pub enum Visit<Leaf, Branch, Child> {
     Branch(Branch),
     /// A leaf.
     Leaf(Leaf),
-    /// A damaged page. The walk goes on after it.
+    /// A damaged page. The walk continues after it.
     Damaged(Damaged<Child>),
 }
 
@@ -110,9 +110,9 @@ pub struct Bounds {
 /// A damaged page. Its keys are missing.
 #[derive(Debug)]
 pub struct Damaged<Child> {
-    /// Which page.
+    /// The reference to the page.
     pub child: Child,
-    /// What is wrong with it.
+    /// What is wrong with the page.
     pub fault: Box<Fault>,
     /// The bounds of its keys.
     pub bounds: Bounds,
@@ -144,7 +144,7 @@ fn child_count<T: Tree>(branch: &T::Branch) -> usize {
 /// A walk over one tree in key order. Each branch comes before the pages below it, and every page
 /// is checked when it is read.
 ///
-/// It keeps one branch for each level in memory. A damaged tree cannot cause an endless loop,
+/// The walk keeps one branch per level in memory. A damaged tree cannot cause an endless loop,
 /// because the keys of a page must lie inside the bounds of its parents, the bounds of different
 /// children never overlap, and the depth is limited. If many branches refer to the same pages, the
 /// read budget of [`PageBuffer`] ends the walk.
@@ -188,8 +188,8 @@ impl<T: Tree> Walk<T> {
         self.buffer
     }
 
-    /// The next page, or `None` at the end. A damaged page is a visit and not an error; only a file
-    /// that cannot be read is an error.
+    /// The next page, or `None` at the end. A damaged page is returned as [`Visit::Damaged`]. Only
+    /// a failure to read the file is an error.
     pub fn step(&mut self) -> Option<Result<VisitOf<T>, StoreError>> {
         if let Some(root) = self.root.take() {
             return Some(self.enter(root, Bounds::default()));
@@ -211,7 +211,7 @@ impl<T: Tree> Walk<T> {
         }
     }
 
-    /// The first result of `find` for a leaf that can be read.
+    /// Calls `find` on each readable leaf, and returns the first `Some`.
     pub fn find_leaf<R>(
         mut self,
         find: impl Fn(&T::Leaf) -> Option<R>,
@@ -231,8 +231,8 @@ impl<T: Tree> Walk<T> {
         self.stack.pop();
     }
 
-    /// Skips the siblings after the page that [`Walk::step`] has just returned. Returns these
-    /// siblings.
+    /// Skips and returns the siblings that follow the page most recently returned by
+    /// [`Walk::step`].
     pub fn skip_siblings(&mut self) -> Vec<T::Child> {
         let Some(level) = self.stack.last_mut() else { return Vec::new() };
         let first = level.next.take().into_iter();
@@ -278,7 +278,7 @@ impl<T: Tree> Walk<T> {
         }
     }
 
-    /// Position of the child with which the walk begins in this branch.
+    /// Position of the first child to visit in this branch.
     fn start_position(&self, branch: &T::Branch) -> usize {
         let last = child_count::<T>(branch).saturating_sub(1);
         let Some(start) = &self.start else { return if self.is_backwards { last } else { 0 } };
@@ -297,7 +297,7 @@ impl<T: Tree> Walk<T> {
     }
 
     /// Checks that a page has keys, that they ascend, and that they are inside the bounds set by
-    /// its parents. Only a leaf that is the root may be empty.
+    /// its parents. Only a root leaf may be empty.
     fn key_fault(&self, node: &Node<T::Leaf, T::Branch>, bounds: &Bounds) -> Option<FaultKind> {
         let keys: &dyn Keys = match node {
             Node::Leaf(leaf) if leaf.key_count() == 0 => {
@@ -340,8 +340,8 @@ impl<T: Tree> Walk<T> {
     }
 }
 
-/// Number of bytes from the start of a page to the end of the siblings that directly follow it in
-/// the file. Space for their overflow pages may lie between them.
+/// The read-ahead length for `child`, which covers the page and the siblings that directly follow
+/// it in the file. Gaps small enough to be overflow pages are included.
 fn bytes_to_next_gap<T: Tree>(tree: &T, parent: &Level<T>, child: &T::Child) -> u64 {
     let (start, len) = tree.extent(child);
     let overflow_bytes = len.saturating_mul(T::OVERFLOW_PAGES);

@@ -1,6 +1,6 @@
-//! Reads and writes the time at which a leader of hashicorp/raft appended an entry: the field
-//! AppendedAt of raft.Log. go-msgpack has two forms for it, which differ in their length. The old
-//! form is Go's binary time, the new form is the payload of a msgpack timestamp.
+//! Reads and writes the time at which a hashicorp/raft leader appended an entry: the AppendedAt
+//! field of raft.Log. go-msgpack encodes it in one of two forms, which differ in length. The old
+//! form is Go's binary time format, and the new form is the payload of a msgpack timestamp.
 //!
 //! | old: offset | size | content |
 //! |---|---|---|
@@ -73,8 +73,8 @@ pub(super) fn decode(bytes: &[u8]) -> Result<AppendInstant, FaultKind> {
     Ok(instant)
 }
 
-/// A fast path of [`decode`] for the old form with a zone in minutes. `None` means that `decode`
-/// has to read the time.
+/// A fast path for the old form with a zone offset in whole minutes. On `None`, the caller must
+/// fall back to [`decode`].
 pub(super) fn decode_usual(bytes: &[u8; 15]) -> Option<AppendInstant> {
     let [1, rest @ ..] = bytes else { return None };
     let (instant, nanoseconds) = decode_old(rest, 0).ok()?;
@@ -82,7 +82,7 @@ pub(super) fn decode_usual(bytes: &[u8; 15]) -> Option<AppendInstant> {
     (i64::from(nanoseconds) < NANOS_PER_SECOND).then_some(AppendInstant { nanoseconds, ..instant })
 }
 
-/// The `N` bytes from `at` on, or zeros if `bytes` ends before.
+/// The `N` bytes at offset `at`, or zeros if `bytes` is too short.
 fn array_at<const N: usize>(bytes: &[u8], at: usize) -> [u8; N] {
     let found = bytes.get(at..).and_then(|rest| rest.first_chunk::<N>());
     found.copied().unwrap_or([0; N])
@@ -100,9 +100,8 @@ fn out_of_range() -> FaultKind {
     invalid_time("a time out of range".to_owned())
 }
 
-/// Reads the old form after its version. `east_seconds` are the seconds of the zone offset beyond
-/// its minutes. Returns the time without its nanoseconds, and the nanoseconds, which may be
-/// negative or above a second.
+/// Reads the old form after its version byte. `east_seconds` is the seconds part of the zone
+/// offset. Returns the nanoseconds separately, because they may be negative or exceed a second.
 fn decode_old(after_version: &[u8], east_seconds: i32) -> Result<(AppendInstant, i64), FaultKind> {
     let seconds = i64::from_be_bytes(array_at(after_version, 0));
     let nanoseconds = i32::from_be_bytes(array_at(after_version, 8));
@@ -117,13 +116,13 @@ fn decode_old(after_version: &[u8], east_seconds: i32) -> Result<(AppendInstant,
     Ok((instant, nanoseconds.into()))
 }
 
-/// The time of the new form without its nanoseconds, and the nanoseconds.
+/// Builds a time in the new form. Like [`decode_old`], returns the nanoseconds separately.
 fn decode_new(unix_seconds: i64, nanoseconds: i64) -> (AppendInstant, i64) {
     let (form, zone) = (TimeForm::New, Zone::Utc);
     (AppendInstant { unix_seconds, nanoseconds: 0, form, zone }, nanoseconds)
 }
 
-/// The bytes of a time in its own form, as the Go libraries write it; `None` for nil, which stands
+/// Encodes a time in `instant.form`, as the Go libraries do. Returns `None` for nil, which stands
 /// for the zero time in the new form. Fails for a zone or time that the old form cannot express.
 pub(super) fn encode(instant: &AppendInstant) -> Result<Option<TimeBytes>, FaultKind> {
     match instant.form {
@@ -170,8 +169,8 @@ fn encode_new(instant: &AppendInstant) -> Option<TimeBytes> {
     })
 }
 
-/// Changes an append time to `form`. Only the old form has zones, so the result is the same time in
-/// UTC. Missing times and times that already have this form stay unchanged.
+/// Converts an append time to `form`. Only the old form has zones, so the result is the same time
+/// in UTC. Missing times and times that already have this form stay unchanged.
 pub fn time_in_form(time: AppendTime, form: TimeForm) -> AppendTime {
     let (unix_seconds, zone) = (AppendInstant::ZERO_UNIX_SECONDS, Zone::Utc);
     match time {
@@ -189,15 +188,14 @@ pub fn time_in_form(time: AppendTime, form: TimeForm) -> AppendTime {
     }
 }
 
-/// Changes the append time inside `entry` to `form`. [`time_in_form`] does this for a time alone.
+/// Converts the append time of `entry` to `form`, using [`time_in_form`].
 pub fn in_time_form(entry: &mut Entry, form: TimeForm) {
     let time = time_in_form(entry.extra.appended_at, form);
     if time == entry.extra.appended_at {
         return;
     }
     entry.extra.appended_at = time;
-    // The note keeps the original bytes of a time that raftlog would write differently. They no
-    // longer apply.
+    // The entry's note may hold the original encoding of the time, which is now stale.
     if let Ok(mut note) = Note::read(&entry.extra.note)
         && note.time.take().is_some()
     {
@@ -223,7 +221,7 @@ mod tests {
     const NEW: &str = "86aa417070656e6465644174a8a1dcd7c865937d25a444617461a568656c6c6f\
                        aa457874656e73696f6e73c0a5496e646578cd012ca45465726d02a45479706500";
 
-    /// The value after its time was changed to `form`.
+    /// Re-encodes the hex entry `value` with its time converted to `form`.
     fn converted(value: &str, form: TimeForm) -> String {
         let value = SharedBytes::from(bytes(value));
         let mut entry = codec::decode(&value, LogIndex(300)).expect("an entry").entry;

@@ -1,12 +1,13 @@
-//! The result of decoding a value, and the checks of a decoded value. A value is the bytes of one
-//! encoded entry. The key under which it is stored is the index of the entry.
+//! The result of decoding a value, and the checks that apply to it. A value is one encoded entry,
+//! stored with the entry's index as its key.
 
 use raftlog_model::{Code, Entry, EntryHead, Fault, FaultKind, GroupId, LogIndex, Place};
 
 /// A decoded value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DecodedLog {
-    /// The entry, with the index of its key. Payload and extensions share the value's buffer.
+    /// The entry, with its index taken from the key. Payload and extensions share the value's
+    /// buffer.
     pub entry: Entry,
     /// The index inside the value.
     pub index_inside: LogIndex,
@@ -26,7 +27,7 @@ impl DecodedLog {
 /// A decoded value without its payload.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DecodedHead {
-    /// The head of the entry, with the index of its key.
+    /// The entry's metadata, with its index taken from the key.
     pub head: EntryHead,
     /// The index inside the value.
     pub index_inside: LogIndex,

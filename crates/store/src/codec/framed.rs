@@ -1,11 +1,11 @@
-//! Handles encodings in which other data surrounds the payload of an entry. A value is the bytes of
-//! one encoded entry.
+//! Handles encodings in which other data surrounds the payload of an entry. A value is one encoded
+//! entry.
 //!
-//! The data around the payload is kept as the note of the entry, so that writing restores the exact
-//! bytes that were read. Usually the note is the part of the value before the payload, or the whole
-//! value if there is no payload. If the bytes after the payload are not the usual ones of the
-//! encoding, the note has a longer form: a zero byte, the length of the part before the payload
-//! (u32, little-endian), that part, and the part after the payload.
+//! The data around the payload is kept in the entry's note (`extra.note`), so that writing restores
+//! the exact bytes that were read. Usually the note is the part of the value before the payload, or
+//! the whole value if there is no payload. If the bytes after the payload differ from the
+//! encoding's usual suffix, the note has a long form: a zero byte, the length of the part before
+//! the payload (u32, little-endian), that part, and the part after the payload.
 
 use std::ops::Range;
 
@@ -14,8 +14,8 @@ use raftlog_model::{
     Entry, EntryExtra, EntryHead, EntryKind, FaultKind, LogIndex, SharedBytes, Term,
 };
 
-/// First byte of the longer form of a note. No value begins with it in the encodings that need this
-/// form.
+/// First byte of a long-form note. In the encodings that need this form, no value begins with this
+/// byte.
 const LONG_NOTE: u8 = 0;
 
 /// The fields of an encoded entry, and where the payload is in its value.
@@ -36,7 +36,7 @@ pub(super) struct ParsedEntry {
 pub(super) enum Suffix {
     /// Nothing: every value ends with the payload.
     None,
-    /// Usually these bytes. Only other bytes are kept in the note.
+    /// Usually these bytes. The note stores the suffix only if it differs.
     Usual(&'static [u8]),
     /// Fields with different contents in every entry.
     Varying,
@@ -100,8 +100,8 @@ fn long_note(before: &[u8], after: &[u8]) -> SharedBytes {
     SharedBytes::from([&[LONG_NOTE][..], &len, before, after].concat())
 }
 
-/// Appends the value from which `entry` was decoded. Fails if the note of the entry is truncated,
-/// or missing because the entry comes from another format.
+/// Appends the value from which `entry` was decoded. Fails if the entry's note is truncated, or
+/// missing because the entry comes from another format.
 pub(super) fn write_value(
     entry: &Entry,
     suffix: Suffix,

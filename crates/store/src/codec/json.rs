@@ -1,4 +1,4 @@
-//! Reads JSON through serde, and entries that are plain JSON objects.
+//! Helpers for reading JSON, and a parser for entries that are plain JSON objects.
 
 use serde::Deserialize;
 use serde_json::Value;
@@ -9,13 +9,12 @@ use crate::codec::framed::{ParsedEntry, range_in};
 use crate::codec::raft_log::kind_of;
 use raftlog_model::{EntryKind, FaultKind};
 
-/// Reads the first JSON value of a text. Also returns the position of the first byte after it that
-/// is not white space.
+/// Reads the first JSON value in `text`. Also returns the offset of the next non-whitespace byte.
 pub(super) fn first_value<'v, T: Deserialize<'v>>(text: &'v [u8]) -> Result<(T, usize), FaultKind> {
     let mut values = serde_json::Deserializer::from_slice(text).into_iter::<T>();
     let value = values.next().ok_or_else(|| FaultKind::field("JSON text", "a value", "nothing"))?;
     let value = value.map_err(|error| {
-        // The messages of serde may quote long or secret input, so they are not used.
+        // serde's messages may quote long or secret input, so they are not used.
         let what = match error.classify() {
             Category::Eof => "incomplete",
             Category::Data => "JSON, but not an entry",
@@ -28,14 +27,14 @@ pub(super) fn first_value<'v, T: Deserialize<'v>>(text: &'v [u8]) -> Result<(T, 
     Ok((value, text.len() - rest.trim_ascii_start().len()))
 }
 
-/// An entry of programs that define their own JSON form. The payload is the unchanged text of the
-/// first member that is named `data`, `command`, `payload` or `entry` and is not null.
+/// An entry in a program's own JSON format. The payload is the unchanged text of the first member
+/// that is named `data`, `command`, `payload` or `entry` and is not null.
 #[derive(Deserialize)]
 struct PlainEntry<'v> {
     index: u64,
     term: u64,
-    /// The number of the kind in hashicorp/raft. In other programs it is text with another meaning,
-    /// which is ignored.
+    /// hashicorp/raft's number for the entry kind. Other programs store unrelated text here, which
+    /// is ignored.
     #[serde(rename = "type", borrow)]
     kind: Option<&'v RawValue>,
     #[serde(borrow)]
@@ -72,7 +71,7 @@ pub(super) fn plain_entry(value: &[u8]) -> Result<ParsedEntry, FaultKind> {
     Ok(ParsedEntry { index: found.index, term: found.term, kind, kind_code, payload, end })
 }
 
-/// The value of the first of `names` that is an unsigned number in a JSON object.
+/// Looks up `names` in a JSON object, in order, and returns the first unsigned integer found.
 pub(super) fn number_named(value: &[u8], names: &[&str]) -> Option<u64> {
     let object: Value = serde_json::from_slice(value).ok()?;
     names.iter().find_map(|name| object.get(name)?.as_u64())
@@ -100,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn a_finding_does_not_repeat_the_text() {
+    fn a_finding_does_not_quote_the_input() {
         let secret = br#"{"index":"secret","term":1}"#;
         let Err(FaultKind::Field { found, .. }) = plain_entry(secret) else { panic!("no fault") };
         assert_eq!(found, "JSON, but not an entry (line 1, column 17)");

@@ -1,7 +1,6 @@
 //! The encodings in which Raft libraries store an entry.
 //!
-//! A value is the bytes of one encoded entry. Most stores keep it under a key that is the index of
-//! the entry.
+//! In this module, a "value" is one encoded entry. Most stores use the entry's index as its key.
 
 mod append_time;
 mod decoded;

@@ -1,5 +1,5 @@
 //! Reads msgpack token by token, with offsets, so that payloads need no copy and unknown values can
-//! be skipped. Writes it as Go's libraries do.
+//! be skipped. Writes msgpack the way the Go libraries do.
 //!
 //! A msgpack value begins with a code, a marker byte that identifies its type. The code of a small
 //! number or short text also contains the number or the length.
@@ -14,7 +14,7 @@ use raftlog_model::FaultKind;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Token {
     Nil,
-    /// An integer that is not negative, whatever its code.
+    /// A non-negative integer, even if its code is that of a signed type.
     Unsigned(u64),
     Negative(i64),
     /// Text or bytes: their range in the input.
@@ -25,7 +25,7 @@ pub(super) enum Token {
     Array(u64),
     /// A map with this number of pairs.
     Map(u64),
-    /// A boolean or a floating-point number, by its code.
+    /// The code of a boolean or a floating-point number.
     Other(u8),
 }
 
@@ -45,7 +45,7 @@ impl Token {
     }
 }
 
-/// A cursor over one encoded value. It never allocates memory for a length that it reads.
+/// A cursor over one encoded value. It never allocates based on a length in the input.
 pub(super) struct Reader<'a> {
     bytes: &'a [u8],
     at: usize,
@@ -99,7 +99,7 @@ impl<'a> Reader<'a> {
         Ok(integer((self.number(len_bytes)? << unused_bits).cast_signed() >> unused_bits))
     }
 
-    /// Reads text or bytes after their length, which is a number of `len_bytes` bytes.
+    /// Reads length-prefixed text or bytes. The prefix is `len_bytes` long.
     fn text(&mut self, len_bytes: u64) -> Result<Token, FaultKind> {
         let len = self.number(len_bytes)?;
         self.take(len).map(Token::Bytes)
@@ -164,8 +164,7 @@ impl<'a> Reader<'a> {
         is_next.then_some(self)
     }
 
-    /// Reads a number in one of the codes for unsigned numbers; `None` if something else comes
-    /// next.
+    /// Reads an integer that has an unsigned code; `None` if something else comes next.
     #[inline]
     pub(super) fn unsigned(&mut self) -> Option<u64> {
         let (code, rest) = self.rest().split_first()?;
@@ -182,8 +181,8 @@ impl<'a> Reader<'a> {
         Some(number)
     }
 
-    /// Reads nil (`Some(None)`), or bytes with a header that [`write_bytes`] writes. `None` if
-    /// something else comes next.
+    /// Reads nil (`Some(None)`), or bytes as [`write_bytes`] encodes them. `None` if something else
+    /// comes next.
     #[inline]
     pub(super) fn bytes_or_nil(&mut self) -> Option<Option<Range<usize>>> {
         let (code, rest) = self.rest().split_first()?;
@@ -223,7 +222,7 @@ impl<'a> Reader<'a> {
         (len <= self.bytes.len() - self.at).then_some(len)
     }
 
-    /// Skips one value with everything in it, and returns its range. It is not recursive, because a
+    /// Skips one value with everything in it, and returns its range. Avoids recursion, because a
     /// damaged value may be nested very deeply.
     pub(super) fn skip_value(&mut self) -> Result<Range<usize>, FaultKind> {
         let start = self.at;
@@ -255,20 +254,21 @@ fn integer(number: i64) -> Token {
 
 /// Appends text or bytes as go-msgpack does without `WriteExt`: it uses neither str8 nor bin.
 pub(super) fn write_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
-    // No store whose entries are in msgpack can hold a value above 4 GiB.
+    // No msgpack-based store can hold a value above 4 GiB.
     let len = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
     write_header(out, len, (0xa0, 32), [Marker::Str16, Marker::Str32]);
     out.extend_from_slice(bytes);
 }
 
-/// Appends the header of a map of `pairs`.
+/// Appends the header of a map with `pairs` key-value pairs.
 pub(super) fn write_map(out: &mut Vec<u8>, pairs: usize) {
     let pairs = u32::try_from(pairs).unwrap_or(u32::MAX);
     write_header(out, pairs, (0x80, 16), [Marker::Map16, Marker::Map32]);
 }
 
 /// Appends a code and a length. A length below `short_end` is added to `short_code`, so that both
-/// take one byte. A greater length follows the code `medium` (two bytes) or `long` (four bytes).
+/// take one byte. A greater length is written as two bytes after the code `medium`, or as four
+/// bytes after `long`.
 fn write_header(
     out: &mut Vec<u8>,
     len: u32,

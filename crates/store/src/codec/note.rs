@@ -1,14 +1,14 @@
-//! Reads and writes the note of an entry of hashicorp/raft.
+//! Reads and writes the note of a hashicorp/raft entry.
 //!
 //! The note keeps what an encoded raft.Log contains beyond the fields of [`raftlog_model::Entry`],
-//! so that raftlog can write the same bytes again. It is empty for entries as current programs
-//! write them. Otherwise it is the four bytes `rLg1`, then items: a tag (u8), the length of the
-//! contents (u32, little-endian) and the contents. A note that begins with other bytes belongs to
-//! another format and is ignored here.
+//! so that raftlog can write the same bytes again. Entries written by current programs have an
+//! empty note. A non-empty note is the four bytes `rLg1` followed by items. Each item is a tag
+//! (u8), the length of the contents (u32, little-endian) and the contents. A note that begins with
+//! other bytes belongs to another format and is ignored here.
 //!
 //! | tag | item |
 //! |---|---|
-//! | 1 | the fields that exist, one byte, see [`Fields`]; without this item, the usual ones exist |
+//! | 1 | the fields that are present, one byte, see [`Fields`]; defaults to [`Fields::usual`] |
 //! | 2 | the index inside the entry, u64 little-endian, if it differs from the key |
 //! | 3 | the original bytes of AppendedAt, if raftlog would write the time differently |
 //! | 4 | an unknown field: its key and value in msgpack; one item for each field |
@@ -26,7 +26,7 @@ const TIME: u8 = 3;
 const UNKNOWN: u8 = 4;
 const TRAILING: u8 = 5;
 
-/// A set of fields of raft.Log, one bit each.
+/// A set of raft.Log fields, one bit each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Fields(u8);
 

@@ -1,11 +1,11 @@
-//! Corrects single wrong bytes in the log of a raft-boltdb file: in the names of its buckets, and
-//! in its leaves, which are the pages with the entries.
+//! Corrects single wrong bytes in a raft-boltdb file: in its bucket names, and in the leaf pages
+//! that hold its entries.
 //!
 //! BoltDB has no checksums for its pages, but nearly everything in such a leaf is stored twice. A
-//! leaf begins with a header and an element for each entry. An element says where the key and the
-//! value of the entry are. Keys and values follow one another directly. Every key is an index with
-//! eight bytes, and the value contains this index again. If changing one byte makes all of this
-//! consistent, the correction is right.
+//! leaf begins with a header and an element for each entry. An element records the location of the
+//! entry's key and value. Keys and values are stored without gaps. Every key is an eight-byte
+//! index, which the value repeats. If changing one byte makes all of this consistent, the
+//! correction is right.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ const KEY_BYTES: usize = 8;
 /// Maximum length of a leaf that is corrected. A longer one has a single entry.
 const LEAF_BYTES_MAX: u64 = 16 << 20;
 
-/// Corrects the name of the bucket of entries or of stable keys if one byte of it is wrong.
+/// Corrects a single wrong byte in the name of the `logs` or `conf` bucket.
 pub fn mend_names(mended: &mut Mended, path: &Path) -> Result<(), StoreError> {
     let file = mended.fs().open(path, OpenMode::Read).map_err(io_error("open", path))?;
     let size_bytes = file.size().map_err(io_error("access", path))?;
@@ -61,7 +61,7 @@ pub fn mend_leaves(mended: &mut Mended, path: &Path, page_bytes: u64) -> Result<
     wrong.into_iter().try_for_each(|(at, right)| mended.put(path, at, &[right]))
 }
 
-/// The wrong bytes that [`mend_leaves`] corrects: their offsets and their right values.
+/// The wrong bytes that [`mend_leaves`] corrects: their offsets and correct values.
 pub fn wrong_bytes(
     file: &dyn VfsFile,
     path: &Path,
@@ -72,7 +72,7 @@ pub fn wrong_bytes(
     // How many bytes of long leaves may still be read. In a crafted file, every page can claim the
     // whole rest of the file.
     let mut budget = size_bytes.saturating_mul(OVERFLOW_READS_MAX);
-    // The pages 0 and 1 contain the metas.
+    // Pages 0 and 1 are the meta pages.
     for page in 2..size_bytes / page_bytes {
         let at = page.saturating_mul(page_bytes);
         let read = |len: u64| {
@@ -99,11 +99,10 @@ pub fn wrong_bytes(
     Ok(wrong)
 }
 
-/// Finds the only byte of a leaf that contradicts the others. Returns its offset and its right
-/// value.
+/// Finds the only byte of a leaf that contradicts the others. Returns its offset and correct value.
 fn wrong_byte(page: u64, bytes: &[u8]) -> Option<(usize, u8)> {
-    // Two fields show the number of elements: the count in the header, and the distance from the
-    // first element to its key, because all elements are between them.
+    // The element count can be read from two fields: the count in the header, and the distance from
+    // the first element to its key, which spans the whole element array.
     let stored = usize::from(u16_at(bytes, 10)?);
     let first_distance = usize::try_from(u32_at(bytes, HEADER_BYTES + 4)?).ok()?;
     let by_distance = first_distance / ELEMENT_BYTES;
@@ -112,12 +111,12 @@ fn wrong_byte(page: u64, bytes: &[u8]) -> Option<(usize, u8)> {
     found.find_map(|wrong| <[_; 1]>::try_from(wrong).ok()).map(|[wrong]| wrong)
 }
 
-/// Compares a page with a sound leaf of `count` entries. Returns the offset and right value of the
-/// wrong byte, or an empty list if no byte is wrong. `None` if the page is not a leaf of a log or
-/// more than one byte is wrong.
+/// Compares a page with a sound leaf of `count` entries. Returns the offset and correct value of
+/// the wrong byte, or an empty list if no byte is wrong. `None` if the page is not a leaf of a log
+/// or more than one byte is wrong.
 fn differences(page: u64, bytes: &[u8], count: usize) -> Option<Vec<(usize, u8)>> {
     let mut wrong = Vec::new();
-    // Compares the bytes at an offset with their right values.
+    // Compares the bytes at an offset with their expected values.
     let mut expect = |at: usize, right: &[u8]| {
         let found = bytes.get(at..at + right.len())?.iter().zip(right).enumerate();
         let differ = found.filter(|(_, (found, right))| found != right);
@@ -154,9 +153,10 @@ fn differences(page: u64, bytes: &[u8], count: usize) -> Option<Vec<(usize, u8)>
     (!is_undecided).then_some(wrong)
 }
 
-/// Index and end of the entry whose element and key begin at these offsets. It ends where its
-/// element says, or where the next entry begins according to the next element. One of the two may
-/// be wrong, so the value must also be valid. `previous` is the index of the previous entry.
+/// Returns the index and end offset of the entry whose element is at `element` and whose key is at
+/// `start`. The end follows from the value size in this element, or from the key offset in the
+/// next. Either may be wrong, so an end is accepted only if the value decodes. `previous` is the
+/// index of the previous entry.
 fn entry(
     buffer: &SharedBytes,
     (element, start): (usize, usize),
@@ -192,7 +192,7 @@ mod tests {
     use crate::codec::encode;
     use raftlog_model::{Entry, Term};
 
-    /// Page 7 of a file: a leaf with `count` entries from the index `first` on.
+    /// Page 7 of a file: a leaf with `count` entries, starting at index `first`.
     fn leaf(first: u64, count: u64) -> Vec<u8> {
         let mut elements = Vec::new();
         let mut data = Vec::new();

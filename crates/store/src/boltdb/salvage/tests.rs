@@ -1,6 +1,6 @@
-//! Tests which entries of a damaged log are recovered, and which are reported as missing. A log is
-//! given by runs of its known entries (first index, last index and term), and by its damaged ranges
-//! (first index, and the index after the range if it is known).
+//! Tests which entries of a damaged log are recovered, and which are reported as missing. Each test
+//! describes a log by its runs of known entries (first index, last index, term) and its damaged
+//! ranges (first index, exclusive end if known).
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -60,11 +60,11 @@ fn missing(recovered: &Recovered) -> (Vec<(u64, u64)>, bool, Option<Option<u64>>
 
 #[test]
 fn only_a_later_entry_of_the_same_term_proves_an_old_copy() {
-    // The entries 5 to 9 are unreadable. The known entries 10 to 12 have term 4.
+    // Entries 5 to 9 are unreadable. The known entries 10 to 12 have term 4.
     let damaged = [(5, Some(10))];
     let mut log = recovered(&[(1, 4, 2), (10, 12, 4)], &damaged);
-    // The leader of term 4 wrote the entries 7, 8 and 10, and a leader never removes its own
-    // entries. Nothing proves the entries of the other terms.
+    // The leader of term 4 wrote entries 7, 8 and 10, and a leader never removes its own entries.
+    // Nothing proves that the entries of other terms belong to the log.
     let copies = [(5, 2), (6, 3), (7, 4), (8, 4), (8, 2), (9, 5)];
     assert_eq!(add_proven(&mut log, &copies), (vec![(7, 4), (8, 4)], 3));
     assert_eq!(missing(&log), (vec![(5, 6), (9, 9)], false, None));
@@ -117,8 +117,7 @@ fn nothing_after_the_last_entry_is_proven_and_the_end_stays_open() {
 #[test]
 fn without_a_tree_the_entries_with_the_highest_terms_are_used() {
     let mut lost = Recovered::unknown();
-    // The entries 5 to 7 were written in term 2. In term 4, 5 and 6 were replaced, and 7 was
-    // removed.
+    // Entries 5 to 7 were written in term 2. Term 4 replaced entries 5 and 6, and removed entry 7.
     let copies = [(4, 2), (5, 2), (6, 2), (7, 2), (5, 4), (6, 4)];
     assert_eq!(add_proven(&mut lost, &copies), (vec![(4, 2), (5, 4), (6, 4)], 1));
     assert_eq!(missing(&lost), (vec![], true, Some(Some(6))));
@@ -147,14 +146,14 @@ const READS_MAX: u64 = OVERFLOW_READS_MAX + 4;
 
 /// A file in which each page is a leaf that claims the whole rest of the file for its only element.
 /// `element_flags` are the flags of these elements.
-fn greedy_pages(pages: u32, element_flags: u32) -> Vec<u8> {
+fn overlapping_pages(pages: u32, element_flags: u32) -> Vec<u8> {
     let mut bytes = vec![0; 2 * 4096];
     for page in 2..pages {
         let overflow = pages - page - 1;
         bytes.extend_from_slice(&u64::from(page).to_le_bytes());
         let (leaf, elements) = (2u16, 1u16);
         bytes.extend([leaf, elements].into_iter().flat_map(u16::to_le_bytes));
-        // Header and element have 16 bytes each, and the key has 8. The value is everything else.
+        // The header and the element are 16 bytes each, and the key is 8. The rest is the value.
         let (key_at, key_bytes, value_bytes) = (16, 8, (overflow + 1) * 4096 - 40);
         let fields = [overflow, element_flags, key_at, key_bytes, value_bytes];
         bytes.extend(fields.into_iter().flat_map(u32::to_le_bytes));
@@ -165,11 +164,11 @@ fn greedy_pages(pages: u32, element_flags: u32) -> Vec<u8> {
 }
 
 #[test]
-fn pages_that_all_claim_the_rest_of_the_file_are_not_read_again_and_again() {
+fn the_search_for_entries_limits_its_reads_of_overlapping_pages() {
     let all_pages = UsedPages { free: PageSet::default(), end: PageId(600) };
-    // First the pages are sound and not in use, then they are damaged (by the flags 5) and in use.
+    // First with sound, unused pages, then with damaged pages (5 is an invalid flag) in use.
     for (element_flags, used_pages) in [(0, None), (5, Some(&all_pages))] {
-        let (bytes, read) = (greedy_pages(600, element_flags), Arc::new(AtomicU64::new(0)));
+        let (bytes, read) = (overlapping_pages(600, element_flags), Arc::new(AtomicU64::new(0)));
         let size_bytes = bytes.len() as u64;
         let file = Box::new(CountingFile { bytes, read_bytes: Arc::clone(&read) });
         let pages = Pages::without_meta(file, Arc::from(Path::new("raft.db")), size_bytes, 4096);
@@ -184,8 +183,8 @@ fn pages_that_all_claim_the_rest_of_the_file_are_not_read_again_and_again() {
 }
 
 #[test]
-fn the_search_for_wrong_bytes_does_not_read_a_crafted_file_again_and_again() {
-    let (bytes, read) = (greedy_pages(600, 0), Arc::new(AtomicU64::new(0)));
+fn the_search_for_wrong_bytes_limits_its_reads_of_overlapping_pages() {
+    let (bytes, read) = (overlapping_pages(600, 0), Arc::new(AtomicU64::new(0)));
     let size_bytes = bytes.len() as u64;
     let file = CountingFile { bytes, read_bytes: Arc::clone(&read) };
     correct::wrong_bytes(&file, Path::new("raft.db"), (size_bytes, 4096)).expect("searched");

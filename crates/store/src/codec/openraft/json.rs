@@ -9,7 +9,7 @@ use crate::codec::json::first_value;
 use crate::codec::openraft::{Leader, VoteRead};
 use raftlog_model::{Candidate, EntryKind, FaultKind, LogId, LogIndex, SharedBytes, Term};
 
-/// An entry. `L` is its leader id: a [`LeaderId`], or the term alone.
+/// An entry. `L` is its leader id: a [`LeaderId`], or just the term.
 #[derive(Deserialize)]
 struct Entry<'v, L> {
     log_id: Id<L>,

@@ -8,13 +8,13 @@
 //! | Vote | leader id (term, node), committed | leader id (term, voted for or none), committed |
 //!
 //! Values in msgpack and JSON describe their own structure. Values in postcard and bincode do not,
-//! so almost any bytes can be read as a LogId. raftlog can only compare its index with the key
-//! under which the entry is stored. It reads the variant of the payload, but not its contents.
+//! so almost any bytes can be read as a LogId. The only possible check is that its index matches
+//! the entry's key. raftlog reads the payload's variant, but not its contents.
 //!
-//! A store also keeps records beside its entries: the vote, and the LogIds of a purge or commit.
-//! They may not exist yet, so some programs write them as an Option (in postcard and bincode a byte
-//! 0 or 1 before the value), and others as the value alone. The length of the stored bytes shows
-//! which of the two it is.
+//! A store also keeps records other than entries: the vote, and the last purged and committed
+//! LogIds. A record may have no value yet, so some programs wrap it in an Option (a leading 0 or 1
+//! byte in postcard and bincode), while others write the bare value. The stored length tells the
+//! two apart.
 
 mod json;
 
@@ -25,7 +25,7 @@ use crate::codec::msgpack::{Reader, Token, write_unsigned};
 use raftlog_model::bytes::{Cursor, Overlong, put_varint};
 use raftlog_model::{Candidate, EntryKind, FaultKind, LogId, LogIndex, SharedBytes, Term};
 
-/// The byte with which msgpack encodes an empty Option.
+/// msgpack's encoding of `None`.
 const MSGPACK_NIL: u8 = 0xc0;
 
 /// How the values are encoded.
@@ -44,10 +44,10 @@ pub enum Encoding {
 /// Form of a leader id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Leader {
-    /// Term and node. In postcard and bincode, the id of the node is a number.
+    /// Term and node. In postcard and bincode, the node id is a number.
     TermAndNode,
     /// Term and a node whose id is text. Only postcard and bincode need this form, because msgpack
-    /// and JSON show the type of the id.
+    /// and JSON record the id's type.
     TermAndName,
     /// The term alone. Each term then has only one leader.
     Term,
@@ -56,7 +56,7 @@ pub enum Leader {
 /// A vote.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VoteRead {
-    /// Its term.
+    /// The term of the vote.
     pub term: u64,
     /// Candidate, if the vote names one.
     pub candidate: Option<Candidate>,
@@ -80,7 +80,6 @@ struct Input<'v> {
 /// The kind of an entry, its number if the encoding has one, and the range of its payload.
 type Payload = (EntryKind, Option<u32>, Option<Range<usize>>);
 
-/// The id of a node.
 enum Node<'v> {
     Number(u64),
     Name(&'v [u8]),
@@ -91,9 +90,8 @@ impl<'v> Input<'v> {
         Input { encoding, reader: Reader::new(value) }
     }
 
-    /// Reads a struct. Calls `read` for each field with its position in `names`. Only msgpack may
-    /// contain the names. Without them, the fields have the order of `names`. Fails if a field is
-    /// missing.
+    /// Reads a struct. Calls `read` with each field's position in `names`. Only msgpack can store
+    /// field names; unnamed fields are read in the order of `names`. Fails if a field is missing.
     fn fields<const N: usize>(
         &mut self,
         what: &'static str,
@@ -303,10 +301,10 @@ pub(super) fn entry(
 }
 
 /// A fast path for msgpack as `rmp_serde` usually writes it: structs as arrays, and node ids as
-/// numbers. `None` means that [`read_any`] has to read the entry.
+/// numbers. On `None`, the caller must fall back to [`read_any`].
 ///
-/// In msgpack, `92` begins an array of two values, `81` a map with one pair, `a5` a text of five
-/// bytes, and `a6` a text of six bytes.
+/// In msgpack, `92` begins an array of two values, `81` a map with one pair, `a5` a five-byte
+/// string, and `a6` a six-byte string.
 fn read_usual(leader: Leader, value: &[u8]) -> Option<ParsedEntry> {
     let mut reader = Reader::new(value);
     let term = match leader {
@@ -345,8 +343,8 @@ fn read_any(encoding: Encoding, leader: Leader, value: &[u8]) -> Result<ParsedEn
     Ok(ParsedEntry { index: id.index.0, term: id.term.0, kind, kind_code, payload, end })
 }
 
-/// Reads a record in msgpack, postcard or bincode, alone or as an Option. `Some(None)` means that
-/// the Option is empty, `None` that the value is not such a record.
+/// Reads a record in msgpack, postcard or bincode, bare or wrapped in an Option. Returns
+/// `Some(None)` for an empty Option, and `None` if the value is not such a record.
 fn record<T>(
     encoding: Encoding,
     value: &[u8],
