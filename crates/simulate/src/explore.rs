@@ -1,8 +1,8 @@
 //! Cuts the power at every moment of a run, and judges what is left of the log.
 //!
-//! A point is such a moment. An image is one state of the disk that a power cut at a point may
-//! leave, and each point has many images. If two images are equal, and the same was promised at
-//! their points, only the first one is tried.
+//! A point is a moment at which the power is cut. An image is one state of the disk that a power
+//! cut at a point may leave, and each point has many images. Identical images whose points carry
+//! the same promises are tried only once.
 
 use std::collections::HashMap;
 use std::ops::ControlFlow;
@@ -25,24 +25,23 @@ pub struct Budget {
     pub tries: Tries,
     /// How many points are tried, spread evenly; `None` means all.
     pub points: Option<usize>,
-    /// Stop after the point at which this number of different images is reached; `None` means no
+    /// Stop after the point at which this many distinct images have been tried; `None` means no
     /// limit.
     pub images: Option<u64>,
-    /// Stop after the point at which the last of these checks has failed. If the list is empty, go
-    /// on to the end.
+    /// Stop once all of these checks have failed. An empty list never stops the run.
     pub until: Vec<Check>,
     /// How many nodes lose power together; `None` tries no clusters.
     pub cluster: Option<u32>,
 }
 
-/// A progress callback. It gets the work done since the previous call: the number of images, and
-/// the share of all points in thousandths. `Break` ends the work.
+/// A progress callback. Its arguments are the work done since the previous call: the number of
+/// images, and the share of all points in thousandths. It returns `Break` to cancel.
 pub type Watch<'w> = dyn FnMut(u64, u64) -> ControlFlow<()> + 'w;
 
 /// Opens images as a server would, and judges the logs in them. Each engine has its own trial.
 pub trait Trial {
-    /// Tries one image. `here` names the case and its point, and `build` makes the image. Returns
-    /// how many operations the opened log has, or `None` if it does not open.
+    /// Tries one image. `here` is the case and its point, and `build` creates the image. Returns
+    /// how many operations survived, or `None` if the log does not open.
     fn try_image(
         &mut self,
         tally: &mut Tally,
@@ -51,7 +50,7 @@ pub trait Trial {
         build: &dyn Fn() -> Disk,
     ) -> Option<OpNumber>;
 
-    /// Tries the log that is left if the process ends at `point` and the power stays on.
+    /// Tries the log that is left if the process is killed at `point` and the power stays on.
     fn try_killed(&mut self, tally: &mut Tally, case: &Case, point: &Point);
 }
 
@@ -72,7 +71,7 @@ pub fn complete_image(disk: &Disk) -> Image {
     Image { no, digest: images.digest(&choice), disk: images.build(&choice) }
 }
 
-/// `tries` for point `number`: each point gets a random sample of its own.
+/// Reseeds `tries` for point `number`, so that each point gets its own random sample.
 pub fn tries_at(tries: Tries, seed: Seed, number: usize) -> Tries {
     Tries { seed: seed.part(number as u64), ..tries }
 }
@@ -82,8 +81,8 @@ pub struct Explorer<'a> {
     record: &'a Record,
     seed: Seed,
     budget: Budget,
-    /// A cache of the results of [`Trial::try_image`]. The key is the number of promised and of
-    /// accepted operations at the point, and the digest of the image.
+    /// A cache of the results of [`Trial::try_image`]. The key is (promised operations, accepted
+    /// operations, image digest).
     known: HashMap<(OpNumber, OpNumber, u128), Option<OpNumber>>,
     tally: Tally,
     trial: Box<dyn Trial + 'a>,
@@ -107,7 +106,7 @@ impl<'a> Explorer<'a> {
     }
 
     pub fn run(mut self, watch: &mut Watch<'_>) -> Tally {
-        // Points before a fault of the device are skipped, because they are the same without it.
+        // Skip the points before a device fault: they are the same as in a run without the fault.
         let first = self.record.first_point();
         let points =
             chosen_points(self.record.points.len().saturating_sub(first), self.budget.points);
@@ -130,7 +129,7 @@ impl<'a> Explorer<'a> {
         self.tally
     }
 
-    /// Tries the images of one point, and the end of the process at this point.
+    /// Tries the images of one point, and a process kill at the same point.
     fn try_point(&mut self, number: usize) {
         let (record, tally) = (self.record, &mut self.tally);
         let point = &record.points[number];

@@ -1,8 +1,8 @@
-//! Faults of the device: calls that fail while FastLog writes or recovers, and damage to a closed
-//! log. FastLog may survive damage, or refuse to open the log and report where it is damaged. If
-//! the damage looks like an incomplete write at the end of the log (a torn tail), FastLog may
-//! truncate the tail, but must warn that it could be damage. FastLog must never lose or change
-//! anything silently.
+//! Device faults: calls that fail while FastLog writes or recovers, and damage to a closed log.
+//! FastLog may survive damage, or refuse to open the log and report where it is damaged. If the
+//! damage looks like an incomplete write at the end of the log (a torn tail), FastLog may truncate
+//! the tail, but must warn that it could be damage. FastLog must never lose or change anything
+//! silently.
 //!
 //! A [`Case`] includes its fault, such as `sync-eio@42`, so each fault can be replayed alone.
 
@@ -38,15 +38,15 @@ const STEPS: usize = 16;
 /// Number of evenly spread moments after the failed call at which the power is cut.
 const POINTS: usize = 6;
 
-/// The file system for damage to a closed log. [`Profile::Drop`] keeps only what was synced, and
-/// closing a log syncs everything.
+/// The file system profile used when damaging a closed log. [`Profile::Drop`] keeps only what was
+/// synced, and closing a log syncs everything.
 pub const AT_REST: Profile = Profile::Drop;
 const PAGE_BYTES: usize = 4096;
 /// Distance in bytes between the bit flips that are tried, one at a time, in a file.
 const BYTE_STRIDE: usize = 211;
-/// The progress that [`Watch`] gets after each fault: none, because the caller adds it at the end.
+/// The progress reported to [`Watch`] after each fault. The caller adds the real share at the end.
 const NO_SHARE: u64 = 0;
-/// How many earlier moments of the run are compared, to find old contents of pages.
+/// How many earlier moments of the run supply the stale page contents for lost writes.
 const EARLIER_MOMENTS: usize = 6;
 
 /// What a device does wrong; `docs/crash-model.md` lists the faults.
@@ -65,7 +65,8 @@ pub enum FaultKind {
     Block,
 }
 
-/// The name of each fault in a case, and its description, in the order of [`FaultKind`].
+/// Each fault with its name (as written in a [`Case`]) and description, in the order of
+/// [`FaultKind`].
 const KINDS: [(FaultKind, &str, &str); 10] = [
     (FaultKind::SyncEio, "sync-eio", "sync fails, reads give what was written"),
     (FaultKind::SyncEioOld, "sync-eio-old", "sync fails, reads give what is on the disk"),
@@ -80,7 +81,7 @@ const KINDS: [(FaultKind, &str, &str); 10] = [
 ];
 
 impl FaultKind {
-    /// The name that a case uses.
+    /// The fault's name as written in a [`Case`].
     fn word(self) -> &'static str {
         KINDS[self as usize].1
     }
@@ -105,7 +106,7 @@ impl FaultKind {
         })
     }
 
-    /// Whether the fault happens during a run, and not after it.
+    /// Whether the fault happens during a run rather than after it.
     pub fn is_during_run(self) -> bool {
         self.call_fault().is_some()
     }
@@ -123,21 +124,20 @@ impl FaultKind {
         }
     }
 
-    /// Whether a sync fails. Then the operating system may never write the pages of the file to the
-    /// disk, even if a later sync succeeds.
+    /// Whether the fault is a failed sync. After a failed sync, the operating system may never
+    /// write the file's dirty pages to disk, even if a later sync succeeds.
     pub fn loses_pages(self) -> bool {
         matches!(self, FaultKind::SyncEio | FaultKind::SyncEioOld | FaultKind::SyncEnospc)
     }
 }
 
-/// A fault and the number of the call or damage: `sync-eio@42` lets call 42 fail.
+/// A kind of fault and where it strikes: `sync-eio@42` makes call 42 fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct DeviceFault {
     /// What goes wrong.
     pub kind: FaultKind,
-    /// For a call that fails, its number among those that change the disk. For a read that fails,
-    /// its number among the reads of the recovery. For damage, its position in the result of
-    /// [`list_damage`]. All of them begin at 0.
+    /// A zero-based index. For a failing call, it counts the calls that change the disk. For a
+    /// failing read, it counts the reads during recovery. For damage, it indexes [`list_damage`].
     pub number: u64,
 }
 
@@ -148,7 +148,7 @@ impl DeviceFault {
         Some(FaultPlan::new().at(CallNo(self.number), self.kind.call_fault()?))
     }
 
-    /// The fault in words, with the number of the call. For damage, [`FileDamage`] has the details.
+    /// The fault in words, with the call number. For damage, [`FileDamage`] has the details.
     pub fn description(self) -> String {
         let DeviceFault { kind, number } = self;
         match kind {
@@ -187,7 +187,7 @@ pub enum Effect {
     Masked,
     /// The log reported an error, and nothing changed.
     Refused,
-    /// Recovery cut the damage off as an incomplete write, and said that it could be damage.
+    /// Recovery truncated the damaged part as a torn tail, and warned that it could be damage.
     Ambiguous,
     /// Something is lost or changed without an error.
     Silent,
@@ -245,7 +245,7 @@ pub fn add_rows(rows: &mut Vec<FaultResult>, added: Vec<FaultResult>) {
     }
 }
 
-/// `options` with a short run.
+/// A copy of `options` whose workload has only [`STEPS`] steps.
 pub fn with_short_run(options: &Options) -> Options {
     Options { shape: Shape { steps: STEPS, ..options.shape.clone() }, ..options.clone() }
 }
@@ -337,13 +337,13 @@ pub fn try_faults_after_run(
 
 /// The result of a fault after a run.
 pub struct TriedFault {
-    /// The name of this sort of fault.
+    /// The name of this kind of fault.
     pub name: &'static str,
     /// What is wrong, and where.
     pub fault: String,
     /// The disk with the fault.
     pub image: Disk,
-    /// What the fault did to the log, or the check that it made fail.
+    /// What the fault did to the log, or the check that failed as a result.
     pub effect: Result<Effect, Wrong>,
 }
 
@@ -366,8 +366,8 @@ pub fn try_after_run(
     Some(TriedFault { name: damage.name, fault: damage.to_string(), image, effect })
 }
 
-/// Injects a read error into the recovery of the log on `disk`; `None` if there are fewer reads.
-/// The engine must not mistake the unreadable part for the end of the log.
+/// Injects a read error into the recovery of the log on `disk`; `None` if recovery ends before that
+/// read. The engine must not mistake the unreadable part for the end of the log.
 fn try_failing_read(disk: &Disk, read: ReadNo, log: &LogOptions) -> Option<Result<Effect, Wrong>> {
     let fs = SimFs::on(disk.clone());
     fs.set_faults(FaultPlan::new().at_read(read));
@@ -415,7 +415,7 @@ pub fn effect_of(damage: &FileDamage, damaged: Disk, record: &Record) -> Result<
 /// Damage to a file.
 #[derive(Clone, Debug)]
 pub struct FileDamage {
-    /// The name of this sort of damage.
+    /// The name of this kind of damage.
     pub name: &'static str,
     /// The file.
     pub path: PathBuf,
@@ -439,16 +439,16 @@ impl fmt::Display for FileDamage {
     }
 }
 
-/// All damage of this kind that is tried on the log that a run left on `disk`. The number of a
-/// [`DeviceFault`] is a position in this list.
+/// Lists all damage of this kind to try on the log on `disk`. [`DeviceFault::number`] is an index
+/// into this list.
 pub fn list_damage(kind: FaultKind, disk: &Disk, record: &Record) -> Vec<FileDamage> {
     let fs = SimFs::on(disk.clone());
     let files = fs.list(engine::dir()).unwrap_or_default().into_iter();
     let damages = files.flat_map(|path| {
         let damages = match kind {
             FaultKind::ReadEio => Vec::new(),
-            FaultKind::Block => exchanged_blocks(&fs, &path),
-            _ => [corrupted_parts(&fs, &path), exchanged_pages(&fs, &path, record)].concat(),
+            FaultKind::Block => swapped_blocks(&fs, &path),
+            _ => [corrupted_parts(&fs, &path), foreign_pages(&fs, &path, record)].concat(),
         };
         damages.into_iter().map(move |(name, kind)| FileDamage { name, path: path.clone(), kind })
     });
@@ -477,7 +477,7 @@ fn corrupted_parts(fs: &SimFs, path: &Path) -> Vec<(&'static str, Damage)> {
 
 /// Misdirected and lost writes: pages that hold the content of the next page, or their own earlier
 /// content.
-fn exchanged_pages(fs: &SimFs, path: &Path, record: &Record) -> Vec<(&'static str, Damage)> {
+fn foreign_pages(fs: &SimFs, path: &Path, record: &Record) -> Vec<(&'static str, Damage)> {
     let now = pages(fs, path);
     let mut damages = Vec::new();
     let mut add = |name, page: usize, bytes: &[u8]| {
@@ -498,16 +498,16 @@ fn exchanged_pages(fs: &SimFs, path: &Path, record: &Record) -> Vec<(&'static st
     damages
 }
 
-/// The pages of a file, the last one filled with zeros; empty if there is no such file.
+/// The pages of a file, the last one zero-padded; empty if there is no such file.
 fn pages(fs: &SimFs, path: &Path) -> Vec<Vec<u8>> {
     let mut bytes = read_file(fs, path).unwrap_or_default();
     bytes.resize(bytes.len().next_multiple_of(PAGE_BYTES), 0);
     bytes.chunks(PAGE_BYTES).map(<[u8]>::to_vec).collect()
 }
 
-/// Payloads that end with their own checksum. They are FastLog sync slots, because an entry may
-/// hold a copy of a log. A plain CRC around such a block does not change if another such block
-/// replaces it, which is why FastLog masks its checksums.
+/// Blocks that end with their own checksum, for use as payloads. FastLog sync slots are a realistic
+/// example, since an entry may hold a copy of a log. Swapping one such block for another leaves an
+/// enclosing plain CRC unchanged, which is why FastLog masks its checksums.
 fn sync_slots() -> impl Iterator<Item = Vec<u8>> {
     (1..=8).map(|number| {
         let uid = LogUid(*b"simulated crash.");
@@ -529,15 +529,15 @@ pub fn steps_with_blocks() -> Vec<Step> {
     steps
 }
 
-/// Entries whose block is replaced by that of another entry. The blocks are the [`sync_slots`].
-fn exchanged_blocks(fs: &SimFs, path: &Path) -> Vec<(&'static str, Damage)> {
+/// Damage that replaces one entry's payload with another's. The payloads are the [`sync_slots`].
+fn swapped_blocks(fs: &SimFs, path: &Path) -> Vec<(&'static str, Damage)> {
     let blocks: Vec<Vec<u8>> = sync_slots().collect();
     let mut damages = Vec::new();
     for (page, bytes) in (0..).zip(pages(fs, path)) {
         for (number, block) in blocks.iter().enumerate() {
             if let Some(offset) = bytes.windows(block.len()).position(|part| part == block) {
                 let mut bytes = bytes.clone();
-                // Blocks 0 and 1 replace each other, and so do blocks 2 and 3, and so on.
+                // Blocks are swapped in pairs: 0 with 1, 2 with 3, and so on.
                 bytes[offset..offset + block.len()].copy_from_slice(&blocks[number ^ 1]);
                 damages.push(("foreign block", Damage::ForeignPage { page, bytes }));
             }

@@ -1,6 +1,6 @@
-//! Cuts the power at every call of a job that makes a new file or directory, its target. Examples
-//! are `migrate` and `backup`. Check S18 demands that the target is then missing or complete, and
-//! that the source of the job has not changed.
+//! Cuts the power at every file system call of a job such as `migrate` or `backup`. A job reads a
+//! source and creates a new file or directory, its target. Check S18 requires that a power cut
+//! leaves the target either missing or complete, and the source unchanged.
 //!
 //! The caller passes in the jobs as functions that work on a file system.
 
@@ -26,11 +26,11 @@ use raftlog_model::{Entry, GroupId, HardState, IoError, LogIndex, Term};
 use raftlog_vfs::sim::{Choice, Disk, ImageNo, Operation, Profile, SimClock, SimFs, Tries};
 use raftlog_vfs::{FileKind, Fs, OpenMode, Vfs};
 
-/// Directory for everything that a job makes.
+/// The directory that holds all job output.
 const MADE: &str = "/made";
-/// How many entries the log has that the jobs read.
+/// Number of entries in the source log.
 const ENTRIES: u64 = 24;
-/// Limit for the walk of a directory tree.
+/// Maximum number of names to visit when walking a directory tree.
 const NAMES_MAX: usize = 10_000;
 
 /// A job that makes something new from the log at `/log`.
@@ -38,7 +38,7 @@ const NAMES_MAX: usize = 10_000;
 pub struct TargetJob {
     /// Name on the command line and in every output.
     pub name: &'static str,
-    /// Path of what the job reads.
+    /// Path of the job's input.
     pub source: &'static str,
     /// Path of the file or directory that the job makes. It is in the directory `/made`.
     pub target: &'static str,
@@ -60,14 +60,14 @@ impl TargetJob {
 pub struct JobResult {
     /// The job.
     pub job: &'static str,
-    /// What the file system may do with unsynced writes: `strict-posix` if this profile was chosen,
-    /// else the first chosen one.
+    /// The file system profile, which determines what may happen to unsynced writes: `strict-posix`
+    /// if it was selected, otherwise the first selected profile.
     pub profile: &'static str,
     /// Moments at which the power was cut: before each call that changes the disk, and at the end.
     pub points: u64,
-    /// Images of all these moments. Equal images count several times.
+    /// Images across all these moments, including duplicates.
     pub images: u64,
-    /// Different images.
+    /// Distinct images.
     pub images_distinct: u64,
     /// Images without a target.
     pub absent: u64,
@@ -125,13 +125,13 @@ pub fn keep(image: &Disk, root: &Path, into: &dyn Vfs, dir: &Path) -> Result<u64
 /// The paths of a job.
 #[derive(Clone, Copy, Debug)]
 pub struct JobPaths<'a> {
-    /// What must never change.
+    /// The job's input, which must never change.
     pub source: &'a Path,
-    /// The final name of what the job makes.
+    /// The final path of the job's output.
     pub target: &'a Path,
 }
 
-/// A moment of a job.
+/// A moment during a job at which the power can be cut.
 pub struct JobMoment {
     /// The disk, including what is not durable yet.
     pub disk: Disk,
@@ -139,8 +139,8 @@ pub struct JobMoment {
     pub before: String,
 }
 
-/// Calls `run`, and returns its result together with the moment before each call that changes the
-/// disk and that `is_wanted` accepts.
+/// Calls `run` and records the moment before each call that changes the disk, filtered by
+/// `is_wanted`. Returns these moments and the result of `run`.
 pub(crate) fn moments<T>(
     fs: &SimFs,
     is_wanted: fn(&Operation) -> bool,
@@ -164,7 +164,7 @@ pub(crate) fn moments<T>(
 /// The moments before every call of `run` that changes the disk, and the moment after its end.
 ///
 /// # Errors
-/// The error of the job.
+/// When the job fails.
 pub fn moments_of_job<E>(
     fs: &SimFs,
     run: &dyn Fn(&SimFs) -> Result<(), E>,
@@ -180,16 +180,14 @@ pub fn moments_of_job<E>(
 pub struct Cuts {
     /// How many images had which result.
     pub counts: JobResult,
-    /// The first image that fails check S18, if there is one: the number of its moment, its own
-    /// number, and what is wrong.
+    /// The first image that fails check S18, as (moment number, image number, problem).
     pub broken: Option<(usize, ImageNo, String)>,
     /// The complete target; `None` if the job made nothing.
     pub made: Option<Picture>,
 }
 
-/// Cuts the power at every moment of a job, and judges what is left on the disk. `tries` gets the
-/// number of a moment, and returns which disk images are tried for it. `watch` is called after each
-/// moment, and can end the work.
+/// Cuts the power at every moment of a job, and judges what is left on the disk. `tries` maps a
+/// moment's number to the disk images to try. `watch` is called after each moment and can cancel.
 pub fn cut_everywhere(
     moments: &[JobMoment],
     paths: &JobPaths<'_>,
@@ -201,8 +199,8 @@ pub fn cut_everywhere(
     let (mut known, mut choice) = (HashSet::new(), Choice::default());
     for (number, moment) in moments.iter().enumerate() {
         let is_done = number + 1 == moments.len();
-        // The source is compared as the job left it: changing it is an error even if the power cut
-        // undoes the change.
+        // Check the source before the power cut: changing it is an error even if the cut would undo
+        // the change.
         let source_check = judge.check_source(&moment.disk);
         cuts.counts.points += 1;
         let mut images = moment.disk.images(tries(number));
@@ -283,8 +281,8 @@ fn prepare_disk(options: &Options, job: &TargetJob) -> Result<Disk, String> {
     Ok(complete_image(&fs.disk()).disk.with_profile(job_profile(options)))
 }
 
-/// The profile under which jobs are tried: `strict-posix` if it is chosen, else the first chosen
-/// one. A job that passes under `strict-posix` passes under every other profile.
+/// The profile that jobs run under: `strict-posix` if it is selected, otherwise the first selected
+/// profile. A job that passes under `strict-posix` passes under every other profile.
 fn job_profile(options: &Options) -> Profile {
     match options.profiles.as_slice() {
         [first, ..] if !options.profiles.contains(&Profile::StrictPosix) => *first,
@@ -292,9 +290,9 @@ fn job_profile(options: &Options) -> Profile {
     }
 }
 
-/// Writes a log like that of a node, with the payload sizes of the workload. Each payload repeats
-/// one byte, at least eight times. So [`TargetJob::prepare`] can find an entry in a file of any
-/// format, for example to damage it.
+/// Writes a typical node's log with the workload's payload sizes. Each payload is one byte repeated
+/// at least eight times, so that [`TargetJob::prepare`] can find an entry in a file of any format,
+/// for example to damage it.
 fn write_log(options: &Options, fs: &SimFs) -> Result<(), raftlog_fastlog::Error> {
     let shape = &options.shape;
     let log_options = engine::options(&Mode::default(), shape.segment_bytes);
@@ -315,8 +313,8 @@ fn write_log(options: &Options, fs: &SimFs) -> Result<(), raftlog_fastlog::Error
     log.close()
 }
 
-/// Runs one job, cuts the power at every moment, and returns the counts and the failed check S18,
-/// if it failed.
+/// Runs one job and cuts the power at every moment. Returns the counts, plus a finding if check S18
+/// failed.
 pub(crate) fn cut_power(
     options: &Options,
     job: &TargetJob,
@@ -428,14 +426,14 @@ mod tests {
     }
 
     #[test]
-    fn a_target_that_is_synced_before_it_gets_its_name_is_complete_or_missing() {
+    fn a_target_synced_before_the_rename_is_complete_or_missing() {
         let (counts, findings) = cut_power_of(&SOUND);
         assert_eq!(findings, []);
         assert!(counts.absent > 2 && counts.whole > 0 && counts.partial == 0, "{counts:?}");
     }
 
     #[test]
-    fn a_target_that_gets_its_name_before_it_is_synced_breaks_s18_with_a_case() {
+    fn a_target_renamed_before_the_sync_fails_s18_with_a_replayable_case() {
         let run = |fs: &SimFs| {
             write(fs, "/made/x.partial", &[7; 9000], UNSYNCED)?;
             rename(fs)

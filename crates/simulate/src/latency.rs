@@ -1,4 +1,4 @@
-//! The latencies of the simulated disk: those of a typical kind of disk, or measured ones.
+//! Latencies for the simulated disk: presets for typical disks, or measured values.
 
 use std::fmt;
 use std::io;
@@ -20,7 +20,7 @@ const TIMED_SYNCS: u64 = 64;
 /// How long each call takes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DiskTimes {
-    /// A call that writes.
+    /// A write.
     pub write: Duration,
     /// A sync.
     pub sync: Duration,
@@ -38,7 +38,7 @@ pub enum DiskModel {
     Hdd,
     /// A disk that was measured.
     Measured {
-        /// Microseconds to write 4 KiB into blocks that were written before.
+        /// Microseconds to overwrite 4 KiB of existing blocks.
         write_us: u64,
         /// Microseconds to sync one such write.
         sync_us: u64,
@@ -65,8 +65,8 @@ impl DiskModel {
     }
 }
 
-/// The syntax of the flag `--disk`: `nvme`, or `3,212` for a measured disk, so that another machine
-/// can simulate the same latencies.
+/// Uses the syntax of `--disk`, such as `nvme`. A measured disk is printed as its latencies
+/// (`3,212`), so that another machine can simulate it.
 impl fmt::Display for DiskModel {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -156,7 +156,7 @@ mod tests {
     use raftlog_vfs::sim::{Profile, SimClock, SimFs};
 
     #[test]
-    fn disks_are_read_as_they_are_printed() {
+    fn disk_models_round_trip_through_text() {
         let measured = DiskModel::Measured { write_us: 3, sync_us: 212 };
         for disk in [DiskModel::Nvme, DiskModel::Ssd, DiskModel::Hdd, measured] {
             assert_eq!(disk.to_string().parse(), Ok(disk));

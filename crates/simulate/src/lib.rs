@@ -1,14 +1,14 @@
-//! Cuts the power of FastLog on a simulated disk, and finds out what is lost at each durability
-//! level. The log engine is the same code as in the release.
+//! Simulates power cuts under FastLog and reports what is lost at each durability level. The engine
+//! under test is the code that ships.
 //!
 //! A workload runs on the simulated disk ([`raftlog_vfs::sim`]). The simulator copies the disk at
-//! every moment at which a promise of the engine may change. An image is one state of the disk that
-//! a power cut at such a moment may leave. The simulator lists or samples the images of each
-//! moment, and lets the engine recover them. The module [`oracle`] tracks what was promised, and
-//! decides whether the recovered log is allowed. It shares no code with the engine.
+//! every moment at which the engine's durability promises may change. An image is one state of the
+//! disk that a power cut at such a moment may leave. The simulator lists or samples the images of
+//! each moment, and has the engine recover each one. The module [`oracle`] tracks what was
+//! promised, and decides whether the recovered log is allowed. It shares no code with the engine.
 //!
 //! The same seed gives the same result on every machine: work is limited by counts, never by time,
-//! and the random numbers do not come from the system.
+//! and all random numbers derive from the seed.
 
 mod case;
 mod check;

@@ -4,7 +4,8 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-/// The strategy: whether an operation is first written to the disk or first visible in memory.
+/// The strategy: whether an operation reaches the disk before or after it becomes visible in
+/// memory.
 pub use raftlog_fastlog::policy::Strategy as Order;
 use raftlog_model::Durability;
 
@@ -16,15 +17,15 @@ pub enum Flushing {
     Immediate,
     /// When enough entries are waiting, or when they have waited long enough.
     Batch {
-        /// How many waiting entries start a flush; at least 1.
+        /// How many waiting entries trigger a flush; at least 1.
         threshold_entries: u32,
-        /// How long an entry may wait until a flush starts.
+        /// How long an entry may wait before a flush starts.
         interval: Duration,
     },
 }
 
 impl Flushing {
-    /// A batch that small workloads fill.
+    /// A batch small enough for a short workload to fill.
     pub const SMALL_BATCH: Flushing =
         Flushing::Batch { threshold_entries: 8, interval: Duration::from_millis(20) };
 }
@@ -100,7 +101,7 @@ impl Mode {
         Mode::grid(&Durability::ALL, &Order::ALL, &flushings)
     }
 
-    /// The flags that choose this mode alone.
+    /// The flags that select only this mode.
     pub fn flags(&self) -> String {
         let Mode { durability, order, flushing } = self;
         format!("--durability {durability} --strategy {} --flush {flushing}", order.as_str())
@@ -119,7 +120,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn flush_policies_are_read_as_they_are_printed() {
+    fn flush_policies_round_trip_through_text() {
         for flushing in [Flushing::Immediate, Flushing::SMALL_BATCH] {
             assert_eq!(flushing.to_string().parse(), Ok(flushing));
         }

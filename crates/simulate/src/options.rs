@@ -1,4 +1,4 @@
-//! The options of a simulation, and the flags that repeat it.
+//! The options of a simulation, and the command-line flags that reproduce it.
 //!
 //! The simulator cuts the power at many moments. An image is one state of the disk that a power cut
 //! at such a moment may leave.
@@ -29,7 +29,7 @@ pub enum Engine {
     #[default]
     Fastlog,
     /// The single-file log of tidwall/raft-fastlog. The simulator writes what that library writes,
-    /// and reads it by the rules of that library's loader.
+    /// and reads it back as the library's loader would.
     RaftFastlog,
 }
 
@@ -51,17 +51,17 @@ impl Engine {
 pub struct Stop(Arc<AtomicBool>);
 
 impl Stop {
-    /// Asks the simulation to end.
+    /// Asks the simulation to stop.
     pub fn ask(&self) {
         self.0.store(true, Ordering::Relaxed);
     }
 
-    /// Whether the simulation was asked to end.
+    /// Whether the simulation was asked to stop.
     pub fn is_asked(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
 
-    /// `Break` if the simulation was asked to end. Callbacks return this value to end a loop.
+    /// `Break` if the simulation was asked to stop. Callbacks return this value to end a loop.
     pub fn flow(&self) -> ControlFlow<()> {
         if self.is_asked() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     }
@@ -84,26 +84,26 @@ pub struct Options {
     pub shape: Shape,
     /// How long the disk takes for a write and for a sync.
     pub disk: DiskModel,
-    /// At how many moments of each mode the power is cut; `None` means at all that matter.
+    /// Number of power cuts per mode; `None` cuts at every moment that matters.
     pub points: Option<usize>,
-    /// How many random images of a moment are tried. If the moment has at most eight times this
-    /// number of images, all of them are tried instead.
+    /// How many random images to try per moment. A moment with at most `8 * images` images is tried
+    /// exhaustively instead.
     pub images: u64,
-    /// Whether faults of the device are tried too.
+    /// Whether to inject device faults too.
     pub faults: bool,
-    /// Other jobs of raftlog, such as `migrate`, during which the power is cut.
+    /// Other raftlog jobs, such as `migrate`, during which the power is cut.
     pub jobs: Vec<TargetJob>,
     /// Whether to assume power-safe overwrite: a write that a power cut interrupts changes no byte
     /// outside its range. Without this assumption, failed checks are only warnings.
     pub psow: bool,
     /// How many nodes lose power together; `None` tries no clusters.
     pub cluster: Option<u32>,
-    /// Path of the store from which the shape of the workload was taken, if one was given.
+    /// Path of the store that the workload is modelled on, if any.
     pub source: Option<String>,
-    /// The most entries that were appended to this store in one second, if it records times.
+    /// The peak append rate of `source` in entries per second, if that store records timestamps.
     pub busiest_second: Option<u64>,
     /// The cancellation flag. Another thread can set it to end [`simulate`](crate::simulate) early.
-    /// A simulation only reads this flag, even if its observer stops it.
+    /// The simulation never sets this flag itself, even when its observer cancels it.
     pub stop: Stop,
 }
 
@@ -131,7 +131,7 @@ impl Default for Options {
 }
 
 impl Options {
-    /// The flags that `raftlog simulate --replay CASE` needs in addition to those of the mode. Each
+    /// The flags that `raftlog simulate --replay CASE` needs in addition to the mode's flags. Each
     /// begins with a space. Options with their default value need no flag.
     pub(crate) fn flags(&self, profile: Profile) -> String {
         let defaults = Options::default();
@@ -146,8 +146,8 @@ impl Options {
             (!self.psow).then(|| "--no-psow".to_owned()),
             (!left_out.is_empty()).then(|| format!("--without {left_out}")),
             payload_max_bytes.map(|max| format!("--payload-max {max}")),
-            // The shape is given instead of the path of the store, because the store changes and
-            // other machines do not have it.
+            // Pass the shape rather than the store's path: the store may change, and other machines
+            // do not have it.
             self.source.as_ref().map(|_| format!("--shape {}", ShapeText::of(&self.shape))),
         ];
         flags.into_iter().flatten().map(|flag| format!(" {flag}")).collect()
@@ -209,7 +209,7 @@ impl Options {
         }
     }
 
-    /// The steps of a run of `job`. Some faults of the device need other steps than the workload.
+    /// The steps of a run of `job`. Some device faults need steps that differ from the workload's.
     pub(crate) fn steps_of(&self, job: Job) -> Vec<Step> {
         let kind = job.fault.map(|fault| fault.kind);
         let mut steps = match kind {
@@ -227,8 +227,8 @@ impl Options {
     pub(crate) fn tries(&self) -> Tries {
         Tries {
             torn: self.torn,
-            // In a torn image, a page is a mixture of two versions. Only there can a write have
-            // changed bytes outside its range, so without `psow` more of these images are tried.
+            // In a torn image, a page is a mixture of two versions. Only such images can show a
+            // write changing bytes outside its range, so try more of them when `psow` is off.
             torn_more: if self.psow { self.images.div_ceil(6) } else { self.images },
             seed: self.seed,
             exhaustive_max: self.images.saturating_mul(8),
@@ -243,7 +243,7 @@ impl Options {
         Tries { samples, exhaustive_max: samples * 8, ..self.tries() }
     }
 
-    /// How many images of a moment are tried, and which, in a run with `fault` or without one.
+    /// The image sampling for a run, which is reduced if the run has a `fault`.
     pub(crate) fn tries_of(&self, fault: Option<DeviceFault>) -> Tries {
         if fault.is_some() { self.reduced_sampling() } else { self.tries() }
     }

@@ -1,6 +1,6 @@
-//! What a simulation found, in the form in which `raftlog simulate --json` prints it.
+//! The results of a simulation, as printed by `raftlog simulate --json`.
 //!
-//! Words that many fields use:
+//! Terms used below:
 //! - A point is a moment of a run at which the power is cut.
 //! - An image is one state of the disk that a power cut at a point may leave.
 //! - A mode is a durability level, a strategy and a flush policy of FastLog.
@@ -46,9 +46,9 @@ pub struct Simulated {
     pub disk: DiskShape,
     /// Each mode under each profile.
     pub modes: Vec<ModeResult>,
-    /// Faults of the device during short runs in every mode, and damage to a closed log.
+    /// Device faults during short runs in every mode, and damage to a closed log.
     pub faults: Vec<FaultResult>,
-    /// Other jobs of raftlog, such as `migrate`, during which the power was cut at each call.
+    /// Other raftlog jobs, such as `migrate`, during which the power was cut at each call.
     pub jobs: Vec<JobResult>,
     /// The case that was replayed; null unless `--replay` was given.
     pub replayed: Option<Replayed>,
@@ -60,7 +60,7 @@ pub struct Simulated {
     pub elapsed_ms: u64,
     /// Images that were recovered and checked, including those of faults and of second crashes.
     pub images_recovered: u64,
-    /// Images recovered and checked in a second. Images with the same content count only once.
+    /// Images recovered and checked per second. Images with the same content count only once.
     pub images_per_s: u64,
 }
 
@@ -73,10 +73,10 @@ pub struct WorkloadShape {
     pub groups: u64,
     /// How many entries they appended.
     pub entries: u64,
-    /// How many bytes the payloads of these entries have.
+    /// Total payload size of these entries, in bytes.
     pub bytes: u64,
-    /// The most entries that were appended in one second to the store from which the workload was
-    /// taken; null if no store was given or it records no times.
+    /// Peak append rate, in entries per second, of the store that the workload is modelled on; null
+    /// if no store was given or it records no timestamps.
     pub busiest_second: Option<u64>,
 }
 
@@ -96,9 +96,9 @@ pub struct DiskShape {
 pub struct Flush {
     /// `immediate` or `batch`.
     pub policy: &'static str,
-    /// How many waiting entries start a flush; null if the policy is `immediate`.
+    /// How many waiting entries trigger a flush; null if the policy is `immediate`.
     pub threshold: Option<u32>,
-    /// How long an entry may wait until a flush starts; null if the policy is `immediate`.
+    /// How long an entry may wait before a flush starts; null if the policy is `immediate`.
     pub interval_ms: Option<u64>,
 }
 
@@ -132,18 +132,18 @@ pub struct Quantiles {
     pub min: u64,
     /// Half of the images lost no more entries than this.
     pub p50: u64,
-    /// 99 of 100 images lost no more entries than this.
+    /// 99% of the images lost no more entries than this.
     pub p99: u64,
     /// The most entries that an image lost.
     pub max: u64,
 }
 
-/// How old the oldest operation was that an image lost, in milliseconds.
+/// The age of the oldest operation lost in each image, in milliseconds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Windows {
     /// Half of the images lost nothing older than this.
     pub p50: u64,
-    /// 99 of 100 images lost nothing older than this.
+    /// 99% of the images lost nothing older than this.
     pub p99: u64,
     /// No image lost anything older than this.
     pub max: u64,
@@ -154,7 +154,7 @@ pub struct Windows {
 pub struct AckTimes {
     /// Half of the acknowledgements took no longer than this.
     pub p50: u64,
-    /// 99 of 100 acknowledgements took no longer than this.
+    /// 99% of the acknowledgements took no longer than this.
     pub p99: u64,
 }
 
@@ -169,29 +169,29 @@ pub struct ModeResult {
     pub flush: Flush,
     /// What the file system may do with unsynced writes.
     pub profile: &'static str,
-    /// What the mode promises, if a flush takes as long as the longest one of this run.
+    /// What the mode promises, assuming that every flush is as slow as the slowest in this run.
     pub promise: Promise,
-    /// All moments at which the power could be cut. It is cut only at some of them, the points:
-    /// whatever a power cut between two points leaves, a power cut at the second one may leave too.
+    /// All moments at which the power could be cut. Only some of them, the points, need to be
+    /// tried: a power cut between two points leaves an image that the later point can also produce.
     pub points_covered: u64,
     /// Points at which the power was cut.
     pub points_enumerated: u64,
-    /// Points of which every possible image was tried.
+    /// Points at which every possible image was tried.
     pub points_exhaustive: u64,
-    /// Images of all points. Equal images count several times.
+    /// Images across all points, including duplicates.
     pub images: u64,
-    /// Images recovered and checked. Equal images with equal promises count once.
+    /// Images recovered and checked. Identical images with the same promises count once.
     pub images_distinct: u64,
-    /// Images of second crashes, during and after the recovery from the first.
+    /// Images from a second crash, during or after recovery from the first.
     pub nested: u64,
-    /// Images whose log opened and held what it must.
+    /// Images whose log opened with the expected content.
     pub recovered_ok: u64,
     /// Images in which recovery cut off an incomplete write at the end of the log, a torn tail.
     pub torn_tails: u64,
     /// Images whose log did not open.
     pub refused: u64,
-    /// Images in which the loader of raft-fastlog brought deleted entries back. Always 0 for
-    /// FastLog, in which this breaks a promise (check S06 or S07).
+    /// Images in which raft-fastlog's loader brought deleted entries back. Always 0 for FastLog,
+    /// where this counts as a broken promise (check S06 or S07).
     pub resurrected: u64,
     /// Torn tails that could also be damage to the last entries.
     pub ambiguous_tails: u64,
@@ -208,17 +208,18 @@ pub struct ModeResult {
     /// Images that lost an acknowledged vote, an acknowledged term, or both.
     pub lost_votes_or_terms: u64,
     /// Entries per second on the simulated disk, with eight callers that each wait for their
-    /// acknowledgement. raft-fastlog is measured with one caller, because more do not help it.
+    /// acknowledgement. raft-fastlog is measured with one caller, because more callers do not make
+    /// it faster.
     pub entries_per_s: u64,
     /// How long these acknowledgements took.
     pub ack_us: AckTimes,
-    /// Different images in which a promise was broken.
+    /// Distinct images in which a promise was broken.
     pub violations: u64,
     /// What a power cut does to a cluster of such nodes; null unless `--cluster` was given.
     pub cluster: Option<ClusterResult>,
 }
 
-/// How the log handled one kind of fault of the device.
+/// How the log handled one kind of device fault.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct FaultResult {
     /// The fault.
@@ -232,7 +233,7 @@ pub struct FaultResult {
     /// How often the log refused only the groups concerned. Always 0, because FastLog refuses the
     /// whole store.
     pub flagged: u64,
-    /// How often recovery cut the damage off as an incomplete write, and said that it could be
+    /// How often recovery truncated the damaged part as a torn tail, and warned that it could be
     /// damage.
     pub ambiguous: u64,
     /// How often something was lost or changed without an error.
@@ -249,8 +250,7 @@ pub struct Finding {
     pub severity: Severity,
     /// The flags that choose the mode.
     pub mode: String,
-    /// Name of the group concerned; null for the unnamed group, and if no single group is
-    /// concerned.
+    /// Name of the group concerned; null for the unnamed group, or if no single group is concerned.
     pub group: Option<GroupId>,
     /// Index of the entry concerned; null if no single entry is concerned.
     pub index: Option<LogIndex>,
@@ -258,12 +258,12 @@ pub struct Finding {
     pub term: Option<Term>,
     /// What is wrong, in one line.
     pub message: String,
-    /// In how many images this was found.
+    /// The number of images with this finding.
     pub count: u64,
     /// Lines about the case: what was acknowledged, and what the disk kept and dropped.
     pub details: Vec<String>,
-    /// The first case in which this was found, for `--replay`. Null if a job such as `migrate`
-    /// fails even without a power cut, and if real processes were killed.
+    /// The first case in which this was found, for `--replay`. Null if real processes were killed,
+    /// or if a job such as `migrate` fails even without a power cut.
     pub case: Option<String>,
     /// The command that replays this case.
     pub command: Option<String>,
@@ -306,7 +306,7 @@ impl Simulated {
         Simulated { process: Some(process), complete, ..Simulated::of(options) }
     }
 
-    /// A result that names the options, without any figures.
+    /// A result with the options filled in and no figures.
     pub(crate) fn of(options: &Options) -> Simulated {
         let profiles: Vec<&str> = options.profiles.iter().map(|profile| profile.as_str()).collect();
         Simulated {
@@ -363,8 +363,8 @@ impl Finding {
         }
     }
 
-    /// Like [`Finding::new`], with the case in which the check failed, and the command that replays
-    /// it. `flags` are the flags of this command in addition to those of `mode`.
+    /// Like [`Finding::new`], but adds the failing case and the command that replays it. `flags`
+    /// are the flags that the command needs besides `mode`.
     pub(crate) fn of_case(
         wrong: &Wrong,
         severity: Severity,

@@ -1,6 +1,6 @@
 //! Checks that a log in a real directory keeps its promises when the process that writes to it is
-//! killed. The caller starts these child processes and kills them. [`Rounds`] plans the work of
-//! each child, and judges the log that it left.
+//! killed. The caller starts these child processes and kills them. [`Rounds`] plans each child's
+//! work and judges the log that the child leaves behind.
 
 use std::collections::VecDeque;
 use std::io;
@@ -23,7 +23,7 @@ use raftlog_model::Severity;
 use raftlog_vfs::sim::{Dice, Seed};
 use raftlog_vfs::{Clock, Vfs};
 
-/// Maximum time after which a child is killed, in milliseconds.
+/// The longest a child runs before it is killed, in milliseconds.
 const LIFE_MS_MAX: u64 = 70;
 
 /// The result of killing processes.
@@ -33,20 +33,20 @@ pub struct ProcessResult {
     pub rounds: u64,
     /// Operations that these processes acknowledged.
     pub acknowledged: u64,
-    /// Operations that were there when the log was opened again.
+    /// Operations found when the log was reopened.
     pub recovered: u64,
     /// Operations that were acknowledged and lost.
     pub lost: u64,
-    /// Processes after which a promise was broken.
+    /// Rounds in which a promise was broken.
     pub violations: u64,
 }
 
 /// What a child does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Task {
-    /// The mode in which it opens the log.
+    /// The mode in which the child opens the log.
     pub mode: Mode,
-    /// Determines the operations. They are the same for all children.
+    /// Determines the sequence of operations, which is the same for all children.
     pub seed: Seed,
     /// How many of these operations the log already holds. The child continues after them.
     pub from: usize,
@@ -97,7 +97,7 @@ fn options(mode: &Mode, shape: &Shape) -> LogOptions {
     }
 }
 
-/// The shape of the workload: small entries, and segments that are soon full.
+/// The shape of the workload: small entries, and segments that fill up quickly.
 fn shape() -> Shape {
     Shape { payload_bytes: vec![0, 10, 100, 700], segment_bytes: 64 << 10, ..Shape::usual(0) }
 }
@@ -149,9 +149,9 @@ pub fn work(
 /// The plan for one child process.
 #[derive(Clone, Copy, Debug)]
 pub struct Round {
-    /// What it does.
+    /// What the child does.
     pub task: Task,
-    /// How long it runs before it is killed.
+    /// How long the child runs before it is killed.
     pub after: Duration,
 }
 
@@ -161,11 +161,11 @@ pub struct Rounds {
     seed: Seed,
     dice: Dice,
     shape: Shape,
-    /// The endless sequence of next operations. An operation moves to `submitted` when a child
+    /// The endless sequence of upcoming operations. An operation moves to `submitted` when a child
     /// submits it.
     operations: Box<dyn Iterator<Item = Actions>>,
-    /// Operations that a child submitted and that the log does not hold. The next child submits
-    /// them again.
+    /// Operations that a child submitted but that did not survive. The next child submits them
+    /// again.
     submitted: VecDeque<Actions>,
     /// What the log holds.
     held: Model,
@@ -191,19 +191,19 @@ impl Rounds {
         }
     }
 
-    /// The next child.
+    /// Plans the next child.
     pub fn next_round(&mut self) -> Round {
         let mut modes = self.modes.iter().copied().cycle();
         let mode = modes.nth(self.result.rounds as usize).unwrap_or_default();
         let after = Duration::from_millis(self.dice.below(LIFE_MS_MAX + 1));
-        // Each round adds its surviving operations to `recovered`, so this is the number of all
+        // Each round adds its surviving operations to `recovered`, so this is the total number of
         // operations in the log.
         let from = self.result.recovered as usize;
         Round { task: Task { mode, seed: self.seed, from }, after }
     }
 
     /// Opens the log that a killed child left, and judges it. Returns whether another child can
-    /// continue with it.
+    /// continue writing to this log.
     pub fn judge(
         &mut self,
         round: &Round,
@@ -253,7 +253,7 @@ impl Rounds {
         true
     }
 
-    /// Notes that a child ended by itself.
+    /// Records that a child exited before it was killed.
     pub fn ended_early(&mut self, round: &Round, how: &str) {
         self.result.rounds += 1;
         let message = format!("a process ended by itself: {how}");

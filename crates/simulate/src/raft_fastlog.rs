@@ -1,10 +1,10 @@
-//! Tries the same power cuts as with FastLog on the log of tidwall/raft-fastlog, a Go library that
-//! keeps a log in a single file. Dkron Pro uses it.
+//! Runs the power-cut simulation against tidwall/raft-fastlog instead of FastLog. raft-fastlog is a
+//! Go library, used by Dkron Pro, that keeps a log in a single file.
 //!
 //! [`Writer`] writes the same bytes as raft-fastlog. An image is one state of the disk that a power
-//! cut may leave. Images are read by raftlog's reader of the format, which models two properties of
-//! raft-fastlog: which files it refuses to load, and which deleted entries come back when it loads
-//! a file (ghosts).
+//! cut may leave. Images are opened with raftlog's own reader for the format. That reader models
+//! which files raft-fastlog refuses to load, and which deleted entries ("ghosts") come back on
+//! loading.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -32,12 +32,12 @@ use raftlog_store::{LogSource, Store, StoreError};
 use raftlog_vfs::sim::{Dice, Disk, Seed, SimFs};
 use raftlog_vfs::{Clock, OpenMode, Vfs, VfsFile, Writers};
 
-/// Name of the file in the directory of the log.
+/// Name of the file in the log directory.
 const FILE: &str = "raft.fastlog";
 
-/// A workload like that of hashicorp/raft: it appends entries, replaces conflicting ones, compacts,
-/// and stores terms and votes. Each call to raft-fastlog is an operation of its own. The steps
-/// depend only on seed and shape.
+/// A workload modelled on hashicorp/raft: it appends entries, replaces conflicting ones, compacts,
+/// and stores terms and votes. Each call to raft-fastlog is a separate operation. The steps depend
+/// only on seed and shape.
 pub fn plan(seed: Seed, shape: &Shape) -> Vec<Step> {
     let mut planner =
         Planner { dice: Dice::new(seed), model: empty_log(), term: shape.first_term, shape };
@@ -112,7 +112,7 @@ impl Planner<'_> {
     }
 }
 
-/// Runs `steps` at the level of `job`.
+/// Runs `steps` at the durability level of `job`.
 pub fn run(options: &Options, job: Job, steps: &[Step], fs: &SimFs) -> Record {
     let level = job.mode.durability;
     let writer = Writer::create(fs, level, options.shape.segment_bytes);
@@ -173,7 +173,7 @@ fn run_steps<'s>(
     Ok(())
 }
 
-/// Writes a log as `store.go` of raft-fastlog does: each change is appended as one record, and a
+/// Writes a log as raft-fastlog's `store.go` does: each change is appended as one record, and a
 /// file that has grown too large is rewritten. A record begins with its type: `(` stores a key, `[`
 /// appends entries, and `]` deletes a range of entries.
 struct Writer {
@@ -191,8 +191,8 @@ struct Writer {
 }
 
 impl Writer {
-    /// Creates a log. raft-fastlog never syncs a directory. This function does, because on a real
-    /// server the log is old, and its name has long been on the disk.
+    /// Creates a log. Unlike raft-fastlog, this syncs the directory, because on a real server the
+    /// log's directory entry would have reached the disk long ago.
     fn create(fs: &SimFs, level: Durability, rewrite_bytes: u64) -> io::Result<Writer> {
         fs.create_dir(engine::dir())?;
         let path = engine::dir().join(FILE);
@@ -228,7 +228,7 @@ impl Writer {
         self.append(&[&b"]"[..], &first.0.to_le_bytes(), &last.0.to_le_bytes()].concat())
     }
 
-    /// At level 0 a thread calls this once a second.
+    /// Syncs the file if it has changed. At level 0, raft-fastlog does this once a second.
     fn sync_if_dirty(&mut self) -> io::Result<()> {
         if std::mem::take(&mut self.is_dirty) { self.file.sync() } else { Ok(()) }
     }
@@ -240,12 +240,12 @@ impl Writer {
         if self.level == Durability::High { self.sync_if_dirty() } else { Ok(()) }
     }
 
-    /// Replaces the file by a smaller one with what the log holds. Like raft-fastlog, this syncs
-    /// neither the new file nor its name.
+    /// Replaces the file with a smaller one that contains only the live data. Like raft-fastlog,
+    /// this syncs neither the new file nor its directory entry.
     fn rewrite(&mut self, held: &Held) -> io::Result<()> {
         let shrunk = self.path.with_extension("fastlog.shrink");
         let keys = held.state.stable.iter().map(|(key, value)| set_record(key, &value.bytes));
-        // raft-fastlog writes the entries in random order, which may be backwards.
+        // raft-fastlog writes the entries in random order. Reverse order is one possibility.
         let entries = held.entries.iter().rev();
         let entries = entries.map(|entry| entries_record(std::slice::from_ref(entry)));
         let content: Vec<u8> = keys.chain(entries).flatten().collect();
@@ -280,7 +280,7 @@ fn entries_record(entries: &[Entry]) -> Vec<u8> {
     record
 }
 
-/// The content of a file.
+/// The content of a raft-fastlog file.
 pub struct Content {
     /// The keys, and the entries that were not deleted.
     state: State,
@@ -337,8 +337,8 @@ fn held_of(store: &RaftFastlogStore) -> Result<Held, StoreError> {
 }
 
 impl Content {
-    /// How many operations of `history` the file holds, and the checks that fail. The number is
-    /// `None` if the file holds something else.
+    /// How many operations of `history` the file holds, and the checks that fail. The count is
+    /// `None` if the content matches no allowed prefix of `history`.
     pub fn judge(&self, history: &History, standing: &Standing) -> (Option<OpNumber>, Vec<Wrong>) {
         let mut failed_checks: Vec<Wrong> = self.check_ghosts().into_iter().collect();
         let kept = judge(history, standing, (&self.state, digest_of(&self.state)));
@@ -411,7 +411,7 @@ mod tests {
     use crate::workload::possible;
 
     #[test]
-    fn a_seed_always_gives_the_same_plan_and_every_step_is_possible() {
+    fn plans_are_deterministic_and_contain_only_valid_steps() {
         for seed in 0..50 {
             let shape = Shape { groups: vec![GroupId::Unnamed], ..Shape::usual(80) };
             let steps = plan(Seed(seed), &shape);

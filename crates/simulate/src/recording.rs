@@ -1,5 +1,5 @@
-//! One run of a workload on the simulated disk: what was acknowledged, and the moments at which the
-//! power may be cut. Such a moment is called a point.
+//! Records one run of a workload on the simulated disk: what was acknowledged, and the moments at
+//! which the power may be cut. Such a moment is called a point.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -23,8 +23,7 @@ use raftlog_vfs::sim::{
     CallNo, Disk, ImageNo, Operation, Profile, Seed, SimClock, SimFs, TracedCall,
 };
 
-/// The parameters of one run: a mode on one kind of file system, perhaps with a fault of the
-/// device.
+/// The parameters of one run: a mode on one kind of file system, optionally with a device fault.
 #[derive(Clone, Copy)]
 pub struct Job {
     pub mode: Mode,
@@ -32,20 +31,20 @@ pub struct Job {
     pub fault: Option<DeviceFault>,
 }
 
-/// Everything about a run that is needed to try crashes, and to judge what they leave.
+/// Everything needed to simulate crashes during a run and to judge the results.
 pub struct Record {
-    /// The options with which FastLog was opened. Recovery uses the same ones.
+    /// The options that FastLog was opened with. Recovery uses the same ones.
     pub log: LogOptions,
     pub history: History,
     pub points: Vec<Point>,
-    /// How many moments `points` stand for: one before each call that changes the disk, and one
-    /// after each acknowledgement. The other moments need not be tried: whatever a crash leaves
-    /// there, a crash at the next point may leave too.
+    /// How many moments the points cover: one before each call that changes the disk, and one after
+    /// each acknowledgement. A moment that is not a point need not be tried, because a crash at the
+    /// next point can leave the same disk states.
     pub points_covered: u64,
     /// All calls to the disk.
     pub trace: Vec<TracedCall>,
-    /// How fast the run was. `None` for FastLog, which is faster with several callers, so
-    /// [`throughput`](crate::throughput) measures it in another run.
+    /// How fast the run was. `None` for FastLog: it is faster with several callers, so
+    /// [`throughput`](crate::throughput) measures it in a separate run.
     pub pace: Option<Pace>,
     /// What went wrong without any crash.
     pub failed_checks: Vec<Wrong>,
@@ -57,9 +56,9 @@ pub struct Record {
 pub struct Point {
     /// The disk, including what is not durable yet.
     pub disk: Disk,
-    /// What must be there after a power cut.
+    /// What must survive a power cut.
     pub power: Standing,
-    /// What must be there if only the process ends.
+    /// What must survive a process kill.
     pub kill: Standing,
     /// What was about to happen: `before sync_data(00000001.seg)`.
     pub before: String,
@@ -69,14 +68,14 @@ pub struct Point {
 #[derive(Clone, Copy, Debug)]
 pub struct Failure {
     pub fault: DeviceFault,
-    /// Whether the engine returned an error because of it.
+    /// Whether the engine returned an error because of the fault.
     pub is_reported: bool,
     /// Number of the first point after the fault.
     pub first_point: usize,
 }
 
 impl Point {
-    /// What must be there after the crash of `case`.
+    /// What must survive the crash that `case` describes.
     pub fn standing(&self, case: &Case) -> &Standing {
         if case.image.is_some() { &self.power } else { &self.kill }
     }
@@ -88,8 +87,8 @@ impl Record {
         let is_after = |point: &Point| point.disk.next_call() > CallNo(fault.number);
         let first_point = self.points.partition_point(|point| !is_after(point));
         if fault.kind.loses_pages() {
-            // Usually everything that was written survives the end of the process. Here the system
-            // has already lost pages, so no more can be promised than after a power cut.
+            // Normally all writes survive a process kill. After a failed sync the operating system
+            // has already lost pages, so only the power-cut promises hold.
             for point in self.points.iter_mut().skip(first_point) {
                 point.kill = point.power;
             }
@@ -103,13 +102,13 @@ impl Record {
         self.failure.map_or(0, |failure| failure.first_point)
     }
 
-    /// The name of a crash at `point`.
+    /// The case that identifies a crash at `point`.
     pub fn case(&self, seed: Seed, point: usize, image: Option<ImageNo>) -> Case {
         let fault = self.failure.map(|failure| failure.fault);
         Case { seed, fault, point, image, then: Vec::new() }
     }
 
-    /// The name of a crash at the end of the run. It also stands for failures without any crash.
+    /// The case for a crash at the end of the run. Failures that need no crash use this case too.
     pub fn end_case(&self, seed: Seed) -> Case {
         self.case(seed, self.points.len().saturating_sub(1), None)
     }
@@ -117,7 +116,7 @@ impl Record {
 
 /// Records a run: the history, and a copy of the disk at each point.
 ///
-/// It also advances the clock by the time that each call to the disk takes.
+/// The recorder also advances the clock by the duration of each disk call.
 pub struct Recorder {
     fs: SimFs,
     pub clock: SimClock,
@@ -128,7 +127,7 @@ pub struct Notes {
     pub history: History,
     points: Vec<Point>,
     acknowledged: u64,
-    /// An operation that is submitted while the data of a file is being synced.
+    /// An operation that is submitted while `sync_data` is in progress.
     pub late: LateOperation,
 }
 
@@ -140,7 +139,7 @@ impl Notes {
 }
 
 impl Recorder {
-    /// Starts to watch and trace `fs`.
+    /// Starts watching and tracing `fs`.
     pub fn start(fs: &SimFs, history: History, times: DiskTimes) -> Recorder {
         fs.start_trace();
         let notes =
@@ -166,13 +165,13 @@ impl Recorder {
         recorder
     }
 
-    /// Locks the notes. The disk's watcher takes the same lock, so no call may change the disk
-    /// meanwhile.
+    /// Locks the notes. The disk's watcher takes the same lock, so do not change the disk while
+    /// holding the guard.
     pub fn notes(&self) -> MutexGuard<'_, Notes> {
         self.notes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Notes that an operation is about to be submitted, and returns its number.
+    /// Records that an operation is about to be submitted, and returns its number.
     pub fn begin_operation(&self, actions: &Actions) -> OpNumber {
         let mut notes = self.notes();
         notes.history.call_begins();
@@ -185,7 +184,7 @@ impl Recorder {
         self.clock.advance(time);
     }
 
-    /// Notes that operation `op` was acknowledged. `seen` is the newest operation that a reader
+    /// Records that operation `op` was acknowledged. `seen` is the newest operation that a reader
     /// sees now, or `None` if readers also see operations that are not durable.
     pub fn acknowledge(&self, op: OpNumber, seen: Option<OpNumber>) {
         let (disk, now) = (self.fs.disk(), self.clock.monotonic());
@@ -196,7 +195,7 @@ impl Recorder {
         notes.add_point(disk, now, "right after an acknowledgement".to_owned());
     }
 
-    /// Stops watching, and returns what was noted.
+    /// Stops watching, and returns the record.
     pub fn finish(self, failed_checks: Vec<Wrong>) -> Record {
         let (disk, now) = (self.fs.disk(), self.clock.monotonic());
         self.fs.unwatch();
@@ -223,7 +222,7 @@ pub fn record_run(options: &Options, job: Job, steps: &[Step]) -> Record {
         Engine::RaftFastlog => raft_fastlog::run(options, job, steps, &fs),
     };
     if options.stop.is_asked() {
-        // The run ended early, so a replay with the same seed would have other points.
+        // The run ended early, so a replay with the same seed would have different points.
         record.points.clear();
         record.failed_checks.clear();
     }

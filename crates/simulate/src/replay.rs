@@ -27,10 +27,10 @@ use raftlog_fastlog::{FastLog, Options as LogOptions};
 use raftlog_vfs::sim::{Choice, Decision, Disk, ImageNo, SimFs, Tries};
 use raftlog_vfs::{OpenMode, Vfs};
 
-/// Maximum number of calls before the crash that are shown.
+/// How many calls before the crash to show at most.
 const CALLS_SHOWN: usize = 40;
-/// Maximum number of bytes that are shown of a torn tail, which is an incomplete write at the end
-/// of the log. Recovery cuts it off.
+/// How many bytes of a torn tail to show at most. A torn tail is an incomplete write at the end of
+/// the log, which recovery truncates.
 const TAIL_BYTES: usize = 64;
 
 /// Why a case cannot be replayed.
@@ -49,11 +49,11 @@ pub enum Error {
 pub struct Replayed {
     /// The case.
     pub case: String,
-    /// The job during which the power was cut; null if it was cut while the log was written.
+    /// The job during which the power was cut; null for the normal log workload.
     pub job: Option<&'static str>,
     /// The flags that choose the mode.
     pub mode: String,
-    /// The fault of the device; null if there was none.
+    /// The device fault; null if there was none.
     pub fault: Option<String>,
     /// What the file system may do with unsynced writes.
     pub profile: &'static str,
@@ -61,14 +61,14 @@ pub struct Replayed {
     pub before: String,
     /// Operations that the log had accepted.
     pub accepted: u64,
-    /// Operations that must be there.
+    /// Operations that must survive.
     pub promised: u64,
-    /// Operations that are there; null if the recovered log does not hold what it must, and if a
-    /// closed log was damaged or could not be read.
+    /// Operations that survived. Null if the recovered log has the wrong content, or if the fault
+    /// is damage to a closed log or a read error.
     pub recovered: Option<u64>,
-    /// The last calls that changed the disk, the oldest first.
+    /// The last calls that changed the disk, oldest first.
     pub calls: Vec<String>,
-    /// Which of the changes that were not durable survived the power cut.
+    /// Which unsynced changes survived the power cut.
     pub decisions: Vec<String>,
     /// The result of the recovery.
     pub verdict: String,
@@ -76,26 +76,26 @@ pub struct Replayed {
     pub first_bad: Option<FirstBad>,
 }
 
-/// The first bytes of a tail that recovery cut.
+/// The first bytes of a torn tail that recovery truncated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct FirstBad {
     /// The file.
     pub file: String,
     /// Where the tail begins.
     pub offset_bytes: u64,
-    /// Its first bytes, in hexadecimal.
+    /// The tail's first bytes, in hexadecimal.
     pub hex: String,
 }
 
 /// The result of a replay.
 pub struct Found {
-    /// The case.
+    /// The report.
     pub replayed: Replayed,
     /// The checks that fail.
     pub findings: Vec<Finding>,
     /// What the last crash left, before it was recovered.
     pub image: Disk,
-    /// The directory on it that holds the log, or the target of the job.
+    /// The directory in `image` that holds the log or the job's target.
     pub root: PathBuf,
 }
 
@@ -103,7 +103,7 @@ pub struct Found {
 pub struct Verdict {
     /// What the last crash left.
     image: Disk,
-    /// How many operations the recovered log holds; `None` if it does not hold what it must.
+    /// How many operations the recovered log holds; `None` if its content is wrong.
     kept: Option<OpNumber>,
     text: String,
     pub failed_checks: Vec<Wrong>,
@@ -141,7 +141,7 @@ fn job_of(options: &Options, case: &Case) -> Result<Job, Error> {
     Ok(Job { mode: *mode, profile: *profile, fault: case.fault })
 }
 
-/// Like [`replay`], but for a run that does `steps`.
+/// Like [`replay`], but with `steps` as the workload.
 pub fn replay_of(options: &Options, steps: &[Step], case: &Case) -> Result<Found, Error> {
     let job = job_of(options, case)?;
     let record = record_run(options, job, steps);
@@ -167,7 +167,7 @@ pub fn replay_of(options: &Options, steps: &[Step], case: &Case) -> Result<Found
     // Failed checks are counted as in a simulation, so that the findings are the same.
     let mut tally = Tally::default();
     if *case == record.end_case(case.seed) {
-        // The case of the end of a run also stands for failures without any crash.
+        // Failures that need no crash are reported under the run's end case.
         record.failed_checks.iter().for_each(|wrong| tally.add_failure(wrong.clone(), case, None));
     }
     let is_during_run = case.fault.is_none_or(|fault| fault.kind.is_during_run());
@@ -203,8 +203,8 @@ pub fn judge_case(
     Ok((verdict, decisions))
 }
 
-/// The disk that a case names, and what became of each pending change. `tries` says how many images
-/// of each moment are tried.
+/// Builds the disk image for `case`, and reports what became of each pending change. `tries`
+/// determines which images each moment has.
 pub fn image_of(disk: &Disk, case: &Case, tries: Tries) -> Result<(Disk, Vec<Decision>), Error> {
     match case.image {
         Some(no) => build_image(disk, tries_at(tries, case.seed, case.point), no),
@@ -266,7 +266,8 @@ fn judge_fastlog(
         return Ok(judge_recovery(record, standing, disk));
     };
     let tries = second_tries(case.seed, moment);
-    // These two moment numbers stand for a crash after the recovery, all others for one during it.
+    // The two reserved moment numbers mean a second crash after recovery. Any other number means a
+    // crash during recovery.
     if !matches!(moment, AFTER_APPENDING | AFTER_REPLACING) {
         let moments = moments_of_recovery(disk, log);
         let crash = moments.get(moment);

@@ -1,5 +1,5 @@
-//! Runs a whole simulation on all processors. It consists of independent parts, such as all power
-//! cuts of one mode, which the threads take from a shared list.
+//! Runs a whole simulation on all processors. The work is split into independent parts, such as all
+//! power cuts in one mode. Threads take these parts from a shared list.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -27,24 +27,24 @@ use raftlog_vfs::sim::Profile;
 /// How often progress is reported.
 const REPORT_EVERY: Duration = Duration::from_millis(50);
 /// What a part adds to the progress when it is done. [`Watch`] counts in thousandths of a part.
-const PROGRESS_OF_PART: u64 = 1000;
+const PROGRESS_PER_PART: u64 = 1000;
 
 /// Work that one thread does.
 #[derive(Clone, Copy)]
 enum Part {
-    /// Cuts the power while the log is written in a mode.
+    /// Cuts the power while the log is being written in one mode.
     Mode(Job),
-    /// Lets single calls to the disk fail.
+    /// Makes disk calls fail, one at a time.
     FailingCalls(Mode),
     /// Damages the files of a closed log.
     DamageAtRest,
-    /// Cuts the power of a job of raftlog, such as a migration.
+    /// Cuts the power during a raftlog job, such as a migration.
     Job(TargetJob),
 }
 
-/// Simulates every mode under every profile. `watch` sees the progress. `row` gets the result of
-/// each mode in order, as soon as all earlier ones are finished. Both `watch` and [`Options::stop`]
-/// can stop the simulation. The outcome then has what was done so far, and its field `complete` is
+/// Simulates every mode under every profile. `watch` receives progress events. `row` receives each
+/// mode's result in order, as soon as all earlier modes have finished. If `watch` or
+/// [`Options::stop`] stops the simulation, the outcome holds the results so far and `complete` is
 /// false.
 pub fn simulate(
     options: &Options,
@@ -53,8 +53,8 @@ pub fn simulate(
     row: &mut dyn FnMut(&ModeResult),
 ) -> Outcome {
     let began = clock.monotonic();
-    // The threads get a new `Stop`. If `watch` set the caller's, it would also stop a later
-    // simulation with the same options.
+    // Give the threads their own `Stop`. Setting the caller's flag when `watch` cancels would also
+    // stop any later simulation with the same options.
     let callers_stop = &options.stop;
     let options = &Options { stop: Stop::default(), ..options.clone() };
     let work = Work {
@@ -116,14 +116,14 @@ struct Work<'a> {
     next: AtomicUsize,
     /// Images tried so far.
     images: AtomicU64,
-    /// How much is done. Each part adds [`PROGRESS_OF_PART`]: [`Part::Mode`] step by step, the
-    /// others at their end.
+    /// Progress so far. Each part adds [`PROGRESS_PER_PART`]: a [`Part::Mode`] adds it gradually,
+    /// and any other part adds it on completion.
     progress: AtomicU64,
 }
 
 impl Work<'_> {
-    /// Does all parts. Returns the outcomes in the order of the parts. If the simulation is
-    /// stopped, outcomes at the end are missing.
+    /// Runs all parts and returns their outcomes in order. If the simulation is stopped, the parts
+    /// that never started have no outcome.
     fn run(&self, watch: &mut dyn Observer, row: &mut dyn FnMut(&ModeResult)) -> Vec<Outcome> {
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
         let threads = processors.min(self.parts.len()).max(1);
@@ -131,7 +131,7 @@ impl Work<'_> {
         let mut all = BTreeMap::new();
         let mut reported = 0;
         let phase = Phase::Simulating;
-        let total_bytes = Some(PROGRESS_OF_PART * self.parts.len() as u64);
+        let total_bytes = Some(PROGRESS_PER_PART * self.parts.len() as u64);
         self.stop_if_asked(watch.on(&Event::Started { phase, total_bytes, total_entries: None }));
         std::thread::scope(|scope| {
             for _ in 0..threads {
@@ -166,14 +166,14 @@ impl Work<'_> {
         }
     }
 
-    /// Does one part after the other until none is left.
+    /// Runs one part after another until none is left.
     fn do_parts(&self, sender: &Sender<(usize, Outcome)>) {
         while !self.options.stop.is_asked() {
             let number = self.next.fetch_add(1, Ordering::Relaxed);
             let Some(part) = self.parts.get(number) else { return };
             let mut done = self.do_part(*part);
             if !matches!(part, Part::Mode(_)) {
-                self.progress.fetch_add(PROGRESS_OF_PART, Ordering::Relaxed);
+                self.progress.fetch_add(PROGRESS_PER_PART, Ordering::Relaxed);
             }
             done.result.complete = !self.options.stop.is_asked();
             if sender.send((number, done)).is_err() {
@@ -182,7 +182,7 @@ impl Work<'_> {
         }
     }
 
-    /// Does one part. Only the fields of the outcome that belong to this kind of part are set.
+    /// Runs one part. Sets only the outcome fields that apply to this kind of part.
     fn do_part(&self, part: Part) -> Outcome {
         let options = self.options;
         let mut watch = |images, share| {

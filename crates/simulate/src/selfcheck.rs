@@ -1,6 +1,6 @@
 //! Tests the simulator itself. The unchanged engine must pass all checks under four file system
-//! profiles. With the feature `planted`, each known way to lose data is then added to a copy of the
-//! engine as a bug, and the check that is meant to find it must fail.
+//! profiles. With the `planted` feature, known data-loss bugs are also planted in a copy of the
+//! engine, and the check meant to catch each bug must fail.
 #![cfg_attr(not(feature = "planted"), allow(dead_code))]
 
 #[cfg(feature = "planted")]
@@ -23,20 +23,20 @@ use raftlog_model::Durability::{self, High, Low, Mid};
 use raftlog_model::{GroupId, LogIndex, SharedBytes, Term};
 use raftlog_vfs::sim::{Profile, Seed, Torn};
 
-/// Maximum number of different images that are tried to find a bug. No bug needs more than a sixth
-/// of them. (An image is one state of the disk that a power cut may leave.)
+/// Maximum number of distinct images to try when searching for a bug. No bug needs more than a
+/// sixth of this. (An image is one state of the disk that a power cut may leave.)
 const IMAGES_MAX: u64 = 50_000;
-/// Maximum number of seeds that are tried to find a bug.
+/// Maximum number of seeds to try when searching for a bug.
 const SEEDS_MAX: u64 = 60;
-/// Like [`SEEDS_MAX`], but for failing calls and damage. One seed tries many of them.
+/// Like [`SEEDS_MAX`], but for failing calls and damage. A single seed covers many such faults.
 const SEEDS_MAX_FAULTS: u64 = 4;
 
-/// What the simulator tries to find a bug.
+/// How the simulator searches for a bug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Search {
     /// Power cuts.
     Crashes,
-    /// Power cuts during a workload in which purged segments are used again.
+    /// Power cuts during a workload that reuses purged segments.
     RecycledSegments,
     /// Calls that fail, followed by power cuts.
     FailingCalls,
@@ -56,9 +56,9 @@ const MID: Mode = mode(Mid, Order::DiskFirst);
 const LOW: Mode = mode(Low, Order::DiskFirst);
 const MEMORY: Mode = mode(High, Order::MemFirst);
 
-/// A workload that uses purged segments again. Each term writes entries 1 to 9 again, so older
-/// segments can be purged without a compaction. All frames have the same length, so an old frame
-/// begins exactly where the log ends, and its entry may have the next index.
+/// A workload that reuses purged segments. Each term rewrites entries 1 to 9, so older segments can
+/// be purged without a compaction. All frames have the same length, so a stale frame begins exactly
+/// where the log ends, and may even hold the next index.
 fn steps_that_recycle_segments() -> Vec<Step> {
     let id = GroupId::named("again");
     let submit = |action| Step::Submit(vec![vec![(id.clone(), action)]]);
@@ -95,8 +95,8 @@ fn options_of(search: Search, seed: u64, profile: Profile) -> Options {
     }
 }
 
-/// Runs `search` with one seed. Power cuts end after `images` different images, or earlier if
-/// `until` names checks and all of them have failed.
+/// Runs `search` with one seed. A power-cut search stops after `images` distinct images, or as soon
+/// as all checks in a non-empty `until` have failed.
 fn try_seed(
     mode: Mode,
     search: Search,
@@ -132,7 +132,7 @@ fn try_seed(
     explore(&options, &record, budget, &mut go_on)
 }
 
-/// Tests that the engine passes all checks in every mode, each time with another seed.
+/// Tests that the engine passes all checks in every mode, with a new seed for each run.
 fn assert_engine_passes(profile: Profile) {
     let (mut images, images_min) = (0, amount(1_000, 20 * IMAGES_MAX));
     for (seed, mode) in (100..10_000).zip(Mode::all().into_iter().cycle()) {

@@ -1,5 +1,5 @@
-//! The shape of a workload: groups, payload sizes and so on. It has default values, or comes from a
-//! real store or from the flag `--shape`.
+//! The shape of a workload: groups, payload sizes and so on. A shape comes from the defaults, from
+//! a real store or from `--shape`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -13,15 +13,14 @@ use crate::tally::Histogram;
 use raftlog_model::{GroupId, IndexRange, LogIndex};
 use raftlog_store::{LogSource, StoreError};
 
-/// Maximum number of groups that are taken from a store. With more groups, each would only get
-/// fewer operations.
+/// Maximum number of groups to take from a store. More would only spread the operations thinner.
 const GROUPS_MAX: usize = 8;
-/// Maximum number of entries that are read from each group of a store, the newest ones.
+/// How many of the newest entries to read from each group of a store.
 const ENTRIES_MAX: u64 = 100_000;
-/// Number of payload sizes in a shape. They represent all sizes of a store.
+/// Number of payload sizes in a shape. Together they approximate a store's size distribution.
 const SIZES: usize = 16;
-/// Larger payloads of a store are capped at this size, because a run has thousands of images and
-/// each is read whole.
+/// Payload sizes taken from a store are capped at this value, because a run reads thousands of disk
+/// images in full.
 const STORE_PAYLOAD_MAX_BYTES: u64 = 16 << 10;
 /// Largest payload that `--shape` accepts. Earlier versions printed shapes with payloads this
 /// large.
@@ -75,9 +74,8 @@ impl Shape {
         }
     }
 
-    /// Whether the workload uses a group as a Raft node would, instead of with arbitrary
-    /// operations. That holds for the second half of the groups. If there is only one group, it is
-    /// used in both ways.
+    /// Whether the workload drives `group` as a Raft node would, rather than with arbitrary
+    /// operations. True for the second half of the groups. A sole group is driven in both ways.
     pub(crate) fn is_node(&self, group: &GroupId) -> bool {
         let at = self.groups.iter().position(|id| id == group).unwrap_or_default();
         self.has_one_group() || at >= self.groups.len().div_ceil(2)
@@ -103,7 +101,7 @@ impl StepList {
         self.0.contains(&step)
     }
 
-    /// The list with more steps.
+    /// A copy of the list with `steps` added.
     pub fn with(&self, steps: Range<usize>) -> StepList {
         StepList(self.0.iter().copied().chain(steps).collect())
     }
@@ -152,7 +150,7 @@ impl FromStr for StepList {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShapeText(Shape);
 
-/// The group without a name in a [`ShapeText`].
+/// The unnamed group in a [`ShapeText`].
 const UNNAMED: &str = "-";
 
 impl ShapeText {
@@ -215,8 +213,8 @@ fn parse_shape(text: &str) -> Option<Shape> {
     })
 }
 
-/// Parses a list with dots between its items; `None` if an item is invalid, or if there are more
-/// than `items_max`.
+/// Parses a dot-separated list; `None` if an item is invalid, or if there are more than
+/// `items_max`.
 fn parse_list<T>(
     text: &str,
     items_max: usize,
@@ -239,7 +237,7 @@ pub fn shape_of(store: &dyn LogSource, steps: usize) -> Result<Shape, StoreError
     for id in &groups {
         let state = store.state(id)?;
         last_term = last_term.max(state.hard.term.unwrap_or_default().0);
-        // The workload writes the keys of term and vote in any case.
+        // The workload always writes the term and vote keys anyway.
         let is_other = |key: &&Vec<u8>| key != &TERM_KEY && !VOTE_KEYS.contains(&key.as_slice());
         keys.extend(state.stable.keys().filter(is_other).take(KEYS_MAX).cloned());
         let Some(bounds) = state.bounds else { continue };
@@ -266,8 +264,8 @@ pub fn shape_of(store: &dyn LogSource, steps: usize) -> Result<Shape, StoreError
     })
 }
 
-/// The largest number of entries that were added to `store` within one second. Only looks at the
-/// newest entries. `None` if the store records no times.
+/// The largest number of entries that were added to `store` within one second. Only the newest
+/// entries are read. `None` if the store records no timestamps.
 ///
 /// # Errors
 /// When the store cannot be read.
@@ -292,7 +290,7 @@ fn newest(bounds: IndexRange) -> IndexRange {
     IndexRange::new(LogIndex(first), bounds.last()).unwrap_or(bounds)
 }
 
-/// Up to [`SIZES`] sizes in ascending order, with about the same distribution as the counted ones.
+/// Up to [`SIZES`] sizes in ascending order, with about the same distribution as `counts`.
 fn representative_sizes(counts: &Histogram) -> Vec<usize> {
     // The quantile in the middle of each of `SIZES` equal parts of the distribution.
     let middles = (0..SIZES as u64).map(|part| 2 * part + 1);
@@ -317,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn a_shape_is_read_as_it_is_printed() {
+    fn a_shape_round_trips_through_text() {
         let shape = Shape::usual(9);
         let text = ShapeText::of(&shape).to_string();
         assert!(text.starts_with("-.616e79.") && !text.contains(' '), "{text}");
@@ -333,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn lists_of_steps_are_read_as_they_are_printed() {
+    fn step_lists_round_trip_through_text() {
         for text in ["3", "3,7-9", "0-2,4,6-7"] {
             assert_eq!(text.parse::<StepList>().expect("a list").to_string(), text);
         }

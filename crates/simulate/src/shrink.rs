@@ -14,18 +14,18 @@ use crate::shape::Shape;
 use crate::tally::{Tally, Violation};
 use raftlog_vfs::sim::{Choice, ImageNo};
 
-/// Maximum number of cases that are shrunk for each mode of raft-fastlog, which fails many checks.
+/// Maximum number of cases to shrink per mode for raft-fastlog, which fails many checks.
 const RAFT_FASTLOG_CASES_MAX: usize = 3;
-/// Maximum number of workloads that are tried for a case.
+/// Maximum number of workloads to try per case.
 const WORKLOADS_MAX: u32 = 120;
-/// Maximum number of different images that are tried for a workload.
+/// Maximum number of distinct images to try per workload.
 const IMAGES_MAX: u64 = 3000;
-/// Maximum number of images with fewer lost writes that are tried in the smallest workload.
+/// Maximum number of images to try when minimising the lost writes in the smallest workload.
 const OTHER_IMAGES_MAX: usize = 40;
-/// Maximum lengths of payloads, tried in this order.
+/// Payload length limits, tried in this order.
 const PAYLOAD_LIMITS_BYTES: [usize; 4] = [0, 10, 100, 700];
 
-/// Shrinks and describes the cases of failed checks. Does nothing once the simulation was stopped.
+/// Shrinks and describes the cases of failed checks. Does nothing once the simulation is stopped.
 pub fn explain(options: &Options, job: Job, tally: &mut Tally) {
     let cases_max = match options.engine {
         Engine::Fastlog => usize::MAX,
@@ -46,11 +46,11 @@ pub fn explain(options: &Options, job: Job, tally: &mut Tally) {
     }
 }
 
-/// Looks for the smallest workload in which `check` still fails, and returns the failure there.
-/// `None` if no workload smaller than that of `options` is found.
+/// Looks for the smallest workload in which `check` still fails, and returns that failure. `None`
+/// if the workload in `options` could not be made smaller.
 pub fn shrink(options: &Options, job: Job, check: Check) -> Option<Violation> {
     if job.fault.is_some_and(|fault| !fault.kind.is_during_run()) {
-        // Such a fault happens after the run, and its number depends on all that the run wrote.
+        // Such a fault happens after the run, and its number depends on everything the run wrote.
         return None;
     }
     let mut search =
@@ -84,10 +84,10 @@ struct Search<'a> {
     check: Check,
     /// How many more workloads may be tried.
     workloads_left: u32,
-    /// How many calls change the disk in the smallest workload found so far. Only counted if the
-    /// case has a fault of the device, and 0 otherwise.
+    /// How many calls change the disk in the smallest workload found so far. 0 unless the case has
+    /// a device fault.
     calls: u64,
-    /// The failure in the smallest workload found so far; `None` if only the original one is known.
+    /// The failure in the smallest workload found so far; `None` until a smaller workload fails.
     best: Option<Violation>,
 }
 
@@ -98,7 +98,7 @@ impl Search<'_> {
         smallest.map_or(&self.options.shape, |(shape, _)| shape).clone()
     }
 
-    /// Tries the workload of this shape. If the check fails in it, it becomes the smallest one.
+    /// Tries the workload with this shape, and keeps it as the smallest so far if the check fails.
     fn fails_with(&mut self, shape: Shape) -> bool {
         if self.options.stop.is_asked() || self.workloads_left == 0 {
             return false;
@@ -106,8 +106,8 @@ impl Search<'_> {
         self.workloads_left -= 1;
         let options = Options { shape, ..self.options.clone() };
         let calls = self.calls_of(&options);
-        // A fault names the call of the disk that fails by its number. If steps before this call
-        // are left out, the call has a lower number.
+        // A fault identifies the failing disk call by number. Leaving out earlier steps lowers that
+        // number.
         let removed_calls = self.calls.saturating_sub(calls);
         let renumbered = |fault: DeviceFault| {
             let number = fault.number.checked_sub(removed_calls)?;
@@ -123,8 +123,8 @@ impl Search<'_> {
         false
     }
 
-    /// How many calls change the disk if none of them fails. 0 if the case has no fault of the
-    /// device, because the number is only needed to renumber a fault.
+    /// How many calls change the disk if none of them fails. 0 if the case has no device fault,
+    /// because the number is only needed to renumber a fault.
     fn calls_of(&self, options: &Options) -> u64 {
         if self.job.fault.is_none() {
             return 0;
@@ -134,7 +134,7 @@ impl Search<'_> {
         record.points.last().map_or(0, |end| end.disk.next_call().0)
     }
 
-    /// Runs a workload, and returns the failure of the check after one of its crashes.
+    /// Runs a workload and returns the violation if any of its crashes fails the check.
     fn find_failure(&self, options: &Options, job: Job) -> Option<Violation> {
         let steps = options.plan();
         let record = record_run(options, job, &steps);
@@ -154,8 +154,8 @@ impl Search<'_> {
         Some(Violation { smallest, ..tally.violations.remove(&self.check)? })
     }
 
-    /// Looks for another image of the same moment with fewer lost writes, in which the check fails
-    /// too. Returns `small` if there is none.
+    /// Looks for an image of the same moment that loses fewer writes and still fails the check.
+    /// Returns `small` if there is none.
     fn with_fewer_losses(&self, small: Violation) -> Violation {
         // A case without an image loses no writes, and one with a second crash (`then`) is left as
         // is.

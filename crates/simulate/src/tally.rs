@@ -1,5 +1,5 @@
-//! Accumulates the results of the images of a run, and turns them into figures and findings. An
-//! image is one state of the disk that a crash may leave.
+//! Accumulates a run's per-image results, and turns them into figures and findings. An image is one
+//! state of the disk that a crash may leave.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::time::Duration;
@@ -24,12 +24,12 @@ use raftlog_model::{GroupId, Severity};
 pub struct Histogram(pub BTreeMap<u64, u64>);
 
 impl Histogram {
-    pub fn add(&mut self, amount: u64) {
-        *self.0.entry(amount).or_default() += 1;
+    pub fn add(&mut self, value: u64) {
+        *self.0.entry(value).or_default() += 1;
     }
 
-    /// The quantile `part / whole`: the smallest value such that at least this share of all values
-    /// is not larger. `None` if the histogram is empty.
+    /// The quantile `part / whole`: the smallest value whose cumulative count reaches this share of
+    /// the total. `None` if the histogram is empty.
     pub fn share(&self, part: u64, whole: u64) -> Option<u64> {
         let total: u64 = self.0.values().sum();
         let wanted = total.saturating_mul(part).div_ceil(whole);
@@ -38,7 +38,7 @@ impl Histogram {
             not_larger += **count;
             not_larger >= wanted
         });
-        found.map(|(amount, _)| *amount)
+        found.map(|(value, _)| *value)
     }
 
     /// The quantile `per_mille / 1000`; 0 if nothing was counted.
@@ -64,13 +64,12 @@ impl Histogram {
 #[derive(Clone, Debug)]
 pub struct Violation {
     pub wrong: Wrong,
-    /// In how many images the check failed.
+    /// The number of images in which the check failed.
     pub count: u64,
     pub case: Case,
     /// What was about to happen in that case.
     pub before: Option<String>,
-    /// The workload of the case and its number of steps, if a smaller one was found in which the
-    /// check still fails.
+    /// The shrunk workload and its number of steps, if the case could be shrunk.
     pub smallest: Option<(Shape, usize)>,
     /// Lines that describe the case.
     pub details: Vec<String>,
@@ -78,10 +77,10 @@ pub struct Violation {
     pub images: HashSet<u128>,
 }
 
-/// Everything that was counted while the images of a run were tried.
+/// Everything counted while trying a run's images.
 #[derive(Clone, Debug, Default)]
 pub struct Tally {
-    /// The counts that are printed as they are. [`result_of`] sets the other fields of this value.
+    /// The plain counters of the final result. [`result_of`] fills in the remaining fields.
     pub counts: ModeResult,
     /// Acknowledged entries lost, by image.
     pub lost: Histogram,
@@ -102,7 +101,7 @@ pub struct Tally {
 
 impl Tally {
     /// Counts a torn tail, which is an incomplete write at the end that recovery cut off.
-    /// `ambiguous` says whether it could also be damage, and is `None` if nothing was cut off.
+    /// `ambiguous` is whether the tail could also be damage, and is `None` if nothing was cut off.
     pub fn count_torn_tail(&mut self, ambiguous: Option<bool>) {
         self.counts.torn_tails += u64::from(ambiguous.is_some());
         self.counts.ambiguous_tails += u64::from(ambiguous == Some(true));
@@ -121,7 +120,7 @@ impl Tally {
         self.groups_hit.extend(loss.groups.iter().cloned());
     }
 
-    /// Notes failed checks in what was left at `point`.
+    /// Records the checks that failed after a crash at `point`.
     pub fn add_failures(
         &mut self,
         failed_checks: impl IntoIterator<Item = Wrong>,
@@ -133,7 +132,7 @@ impl Tally {
         }
     }
 
-    /// Notes a failed check in an image or in the run itself. [`Tally::finish_image`] counts it.
+    /// Records a failed check in an image or in the run itself. [`Tally::finish_image`] counts it.
     pub fn add_failure(&mut self, wrong: Wrong, case: &Case, before: Option<&String>) {
         self.current_failures.insert(wrong.check);
         self.violations.entry(wrong.check).or_insert_with(|| Violation {
@@ -147,9 +146,9 @@ impl Tally {
         });
     }
 
-    /// Call this after each image. If checks failed in it, the image counts once in total, and once
-    /// for each of these checks. An image with the same digest does not count again. Without a
-    /// digest, the failures always count.
+    /// Call this after each image. An image with failures counts once towards the total and once
+    /// towards each failed check. A repeated digest is not counted again. Without a digest, the
+    /// failures always count.
     pub fn finish_image(&mut self, image_digest: Option<u128>) {
         let failed = std::mem::take(&mut self.current_failures);
         if failed.is_empty() {
@@ -244,8 +243,8 @@ fn row_of(mode: &Mode, options: &Options) -> Row {
     }
 }
 
-/// The promise of the mode as it is printed, if a flush or a sync takes `flush`. The images were
-/// judged by the same limits.
+/// The mode's promise in its printed form, assuming that a flush or a sync takes `flush`. The
+/// images were judged by the same limits.
 fn promise_of(mode: &Mode, options: &Options, flush: Duration) -> Promise {
     let row = row_of(mode, options);
     let bound = |loss: MayLose| match loss {
@@ -351,11 +350,11 @@ mod tests {
     }
 
     #[test]
-    fn quantiles_are_amounts_that_occurred() {
+    fn quantiles_are_observed_values() {
         let mut counted = Histogram::default();
         assert_eq!((counted.quantile(500), counted.max()), (0, 0));
-        for amount in [0, 0, 0, 3, 3, 7, 7, 7, 7, 7] {
-            counted.add(amount);
+        for value in [0, 0, 0, 3, 3, 7, 7, 7, 7, 7] {
+            counted.add(value);
         }
         assert_eq!(
             (counted.quantiles().min, counted.quantile(300), counted.quantile(310)),
@@ -364,9 +363,9 @@ mod tests {
         assert_eq!((counted.quantile(500), counted.quantile(990), counted.max()), (3, 7, 7));
     }
 
-    /// The printed limit is the one by which images are judged, however slow the disk is.
+    /// Images are judged against the printed bound, however slow the disk is.
     #[test]
-    fn no_mode_that_keeps_its_promise_loses_more_than_the_bound_that_is_printed() {
+    fn losses_stay_within_the_printed_bound() {
         let (hdd, ssd) = ((DiskModel::Hdd, 0x16c12eb, 400), (DiskModel::Ssd, 0x1eef, 50));
         for (disk, seed, bound_max_ms) in [hdd, ssd, (DiskModel::Nvme, 0x7f3a, 30)] {
             let flushings = [Flushing::Immediate, Flushing::SMALL_BATCH];

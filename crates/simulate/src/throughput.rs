@@ -1,4 +1,4 @@
-//! Measures the throughput and latency of a FastLog mode (durability level, write order and flush
+//! Measures the throughput and latency of a FastLog mode (durability level, strategy and flush
 //! policy) on the simulated disk, with several concurrent callers, as on a server.
 
 use std::time::Duration;
@@ -17,8 +17,8 @@ use raftlog_vfs::sim::{Profile, SimClock, SimFs};
 pub const CALLERS: u64 = 8;
 /// Number of entries that each caller appends.
 const ROUNDS: u64 = 200;
-/// Time that an operation takes without the disk.
-const OPERATION: Duration = Duration::from_micros(1);
+/// Time that an operation takes, excluding disk I/O.
+const CPU_TIME_PER_OPERATION: Duration = Duration::from_micros(1);
 /// Segment size. It exceeds what all callers write together, so the segment never fills up.
 const SEGMENT_BYTES: u64 = 1 << 20;
 
@@ -26,7 +26,7 @@ const SEGMENT_BYTES: u64 = 1 << 20;
 #[derive(Clone, Debug, Default)]
 pub struct Pace {
     pub entries: u64,
-    /// Time that the log needed for all of them, without pauses between calls.
+    /// Total time spent in the log, excluding pauses between calls.
     pub busy: Duration,
     /// Latency of each acknowledgement, in ascending order.
     pub waits: Vec<Duration>,
@@ -62,7 +62,7 @@ pub fn pace(mode: &Mode, times: DiskTimes) -> Result<Pace, Error> {
     for _ in 0..ROUNDS {
         let mut tickets = Vec::new();
         for _ in 0..CALLERS {
-            clock.advance(OPERATION);
+            clock.advance(CPU_TIME_PER_OPERATION);
             pace.entries += 1;
             let entry = Entry::command(LogIndex(pace.entries), Term(1), &[0xee; 40]);
             let actions = vec![(id.clone(), Action::Append(vec![entry]))];

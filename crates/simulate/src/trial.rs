@@ -39,8 +39,8 @@ pub struct FastlogTrial<'a> {
     history: &'a History,
     seed: Seed,
     options: &'a Options,
-    /// Maps the digest of an image to the digest of its recovered log, and to whether the truncated
-    /// torn tail could also be damage (`None` if nothing was truncated).
+    /// Maps an image's digest to the recovered log's digest, and to whether the torn tail could
+    /// also be damage (`None` if there was no torn tail).
     known_logs: HashMap<u128, (u128, Option<bool>)>,
     /// How many images were recovered.
     recovered: u64,
@@ -50,7 +50,7 @@ pub struct FastlogTrial<'a> {
 }
 
 impl<'a> FastlogTrial<'a> {
-    /// Tries images of a run with this seed.
+    /// A trial for the run in `record`. `seed` determines the images of second crashes.
     pub fn new(record: &'a Record, seed: Seed) -> FastlogTrial<'a> {
         FastlogTrial {
             history: &record.history,
@@ -74,7 +74,7 @@ impl<'a> FastlogTrial<'a> {
         Some((kept, torn))
     }
 
-    /// Cuts the power at every sync of the recovery of `disk`.
+    /// Cuts the power before every sync that recovering `disk` performs.
     fn crash_the_recovery(&self, tally: &mut Tally, case: &Case, point: &Point, disk: Disk) {
         for (number, moment) in moments_of_recovery(disk, self.options).iter().enumerate() {
             for Image { no, digest, disk } in second_images(&moment.disk, self.seed, number) {
@@ -90,7 +90,7 @@ impl<'a> FastlogTrial<'a> {
         }
     }
 
-    /// Writes to the recovered log, cuts the power, and checks that everything written is there.
+    /// Writes to the recovered log, cuts the power, and checks that the new writes survive.
     fn write_and_crash(
         &mut self,
         tally: &mut Tally,
@@ -157,13 +157,13 @@ impl Trial for FastlogTrial<'_> {
         let kept = match recovered.judge(history, standing) {
             Ok(kept) => {
                 tally.counts.recovered_ok += 1;
-                // If the log also holds a failed operation, the history cannot say what the log
+                // If the log also holds a failed operation, the history cannot predict what the log
                 // must hold after more writes.
                 let is_known = history.is_after(kept, recovered.digest);
                 if self.recovered.is_multiple_of(CONTINUE_EVERY) && is_known {
                     self.write_and_crash(tally, (case, point), recovered, kept);
                 } else if self.recovered % CRASH_AGAIN_EVERY == 2 {
-                    // Remainder 2, because the images with remainder 1 get a crash during recovery.
+                    // Use remainder 2: images with remainder 1 get a crash during recovery.
                     tally.add_failures(recovered.check_second_recovery(self.options), case, point);
                 }
                 kept
@@ -182,7 +182,7 @@ impl Trial for FastlogTrial<'_> {
     }
 
     fn try_killed(&mut self, tally: &mut Tally, case: &Case, point: &Point) {
-        // Usually one of the images of a power cut has the same content.
+        // One of the power-cut images usually has the same content, so try the cache first.
         if self.known_result(complete_image(&point.disk).digest, &point.kill).is_none() {
             let judged = judge(point.disk.clone(), self.options, self.history, &point.kill);
             tally.add_failures(judged.err().unwrap_or_default(), case, point);
@@ -197,8 +197,8 @@ pub fn moments_of_recovery(disk: Disk, options: &Options) -> Vec<JobMoment> {
     moments(&SimFs::on(disk), Operation::is_sync, |fs| recover_on(fs.clone(), options)).0
 }
 
-/// Adds check S13 to the checks that failed after a crash at this moment of a recovery. S13 demands
-/// that such a crash loses nothing, so it fails together with any other check.
+/// Adds check S13 to the checks that failed after a crash at this moment of a recovery. S13
+/// requires that such a crash loses nothing, so S13 fails whenever another check does.
 pub fn during_recovery(mut failed_checks: Vec<Wrong>, moment: &JobMoment) -> Vec<Wrong> {
     if let Some(first) = failed_checks.first() {
         let before = &moment.before;
@@ -208,26 +208,27 @@ pub fn during_recovery(mut failed_checks: Vec<Wrong>, moment: &JobMoment) -> Vec
     failed_checks
 }
 
-/// A few different images of a second crash, at moment `number`.
+/// A few distinct images of a second crash, at moment `number`.
 fn second_images(disk: &Disk, seed: Seed, number: usize) -> Vec<Image> {
     disk.images(second_tries(seed, number)).distinct().take(SECOND_IMAGES as usize).collect()
 }
 
-/// Which images of moment `number` of a second crash are tried.
+/// Which images to try for a second crash at moment `number`.
 pub fn second_tries(seed: Seed, number: usize) -> Tries {
     let (samples, exhaustive_max) = (SECOND_IMAGES * 2, SECOND_IMAGES * 2);
     let seed = seed.part(u64::MAX - number as u64);
     Tries { samples, exhaustive_max, seed, ..Tries::default() }
 }
 
-/// What is written to a recovered log, and a digest of what the log must hold then.
+/// The operations to write to a recovered log, and the digest that the log must have afterwards.
 pub struct Continuation {
     pub operations: Vec<Actions>,
     pub digest: u128,
 }
 
 impl Continuation {
-    /// The continuation for the reserved moment number of a case; `None` if it is impossible.
+    /// The continuation for `moment`, which is [`AFTER_APPENDING`] or [`AFTER_REPLACING`]. `None`
+    /// if there is nothing to replace.
     pub fn of(history: &History, kept: OpNumber, moment: usize) -> Option<Continuation> {
         match moment {
             AFTER_REPLACING => Continuation::replacing(history, kept),
@@ -251,8 +252,8 @@ impl Continuation {
     }
 
     /// Replaces the entries of the first lost operation with different ones of the same length;
-    /// `None` if it appended none. Later lost entries may still be in the file, right after the new
-    /// ones. They must not come back.
+    /// `None` if that operation was not a single append. Later lost entries may still be in the
+    /// file, right after the new ones, and must not come back.
     fn replacing(history: &History, kept: OpNumber) -> Option<Continuation> {
         let mut model = history.model_after(kept);
         let (actions, _) = history.op(kept.0)?;
@@ -271,8 +272,8 @@ impl Continuation {
         Some(Continuation { operations: vec![actions], digest: model.digest() })
     }
 
-    /// Writes the operations, makes them durable, and returns the disk. If the log refuses them,
-    /// fails check S14 (a recovered log must be writable).
+    /// Writes the operations, makes them durable, and returns the disk. Fails check S14 (a
+    /// recovered log must be writable) if the log refuses the writes.
     pub fn run(&self, recovered: RecoveredLog) -> Result<Disk, Wrong> {
         let RecoveredLog { log, fs, .. } = recovered;
         let write = |actions: &Actions| match actions.as_slice() {

@@ -1,6 +1,7 @@
-//! Judges a recovered log. Its content must be that after some prefix of the operations, and this
-//! prefix must include all promised ones. For any other log, a slow diagnosis finds out which
-//! checks fail. `crate::check` lists the checks, `S01` to `S18`.
+//! Judges a recovered log. Its content must be the result of some prefix of the submitted
+//! operations, and that prefix must include every operation promised to be durable. For any other
+//! log, a slower diagnosis works out which checks fail. `crate::check` lists the checks, `S01` to
+//! `S18`.
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -50,7 +51,7 @@ impl Wrong {
         self
     }
 
-    /// Adds index and term of the entry.
+    /// Adds the entry's index and term.
     pub fn at(mut self, index: LogIndex, term: Option<Term>) -> Wrong {
         self.index = Some(index);
         self.term = term;
@@ -58,9 +59,9 @@ impl Wrong {
     }
 }
 
-/// Returns how many operations a recovered log has, or the checks that it fails. `found` is the
-/// content of the log, and `digest` its digest. `standing` holds the promises at the time of the
-/// crash.
+/// Returns how many operations survived in a recovered log, or the checks that the log fails.
+/// `found` and `digest` are the log's content and digest. `standing` holds the promises at the time
+/// of the crash.
 pub(crate) fn judge(
     history: &History,
     standing: &Standing,
@@ -70,8 +71,7 @@ pub(crate) fn judge(
     kept.ok_or_else(|| diagnose(history, standing, found))
 }
 
-/// The checks that fail in `found`, for a recovered log that `judge` does not accept. Never
-/// empty.
+/// Lists the failed checks for `found`, a recovered log that `judge` rejected. Never empty.
 pub fn diagnose(history: &History, standing: &Standing, found: &State) -> Vec<Wrong> {
     // The log held `states[n]` after `n` operations.
     let states = history.states(OpNumber(0), standing.accepted);
@@ -81,7 +81,7 @@ pub fn diagnose(history: &History, standing: &Standing, found: &State) -> Vec<Wr
         add_missing_operations(history, standing, OpNumber(kept), &mut failed_checks);
         return failed_checks;
     }
-    // The log as a whole never was in this state, so each group is compared alone.
+    // The log as a whole was never in this state, so compare each group separately.
     let mut groups: BTreeSet<&GroupId> = found.keys().collect();
     groups.extend(states.iter().flat_map(|state| state.keys()));
     // For each group whose recovered state occurred in the history: the range of operation counts
@@ -109,7 +109,7 @@ pub fn diagnose(history: &History, standing: &Standing, found: &State) -> Vec<Wr
     failed_checks
 }
 
-/// Adds the checks that fail because only the first `kept` operations are there.
+/// Adds the checks that fail because only the first `kept` operations survived.
 fn add_missing_operations(
     history: &History,
     standing: &Standing,
@@ -146,8 +146,8 @@ fn add_missing_operations(
     }
 }
 
-/// The check that fails if every group has a state that it once had, but not all of them at the
-/// same time. `matches` says after which numbers of operations each group had this state.
+/// The check that fails when each group is in one of its past states, but those states never
+/// coincided. `matches` holds the operation counts at which each group had its recovered state.
 fn inconsistent_groups(history: &History, matches: &[(&GroupId, RangeInclusive<usize>)]) -> Wrong {
     let early = matches.iter().map(|(id, numbers)| (*numbers.end(), *id)).min();
     let late = matches.iter().map(|(id, numbers)| (*numbers.start(), *id)).max();
@@ -185,8 +185,8 @@ impl Group<'_> {
         Wrong::new(check, message).of(self.id)
     }
 
-    /// Adds the checks that fail, if the group is in a state that it never had. `found` is `None`
-    /// if the group is missing.
+    /// Adds the failed checks for a group whose recovered state never occurred in its history.
+    /// `found` is `None` if the group is missing.
     fn diagnose(&self, found: Option<&Held>, failed_checks: &mut Vec<Wrong>) {
         let Some(found) = found else {
             failed_checks.push(self.wrong(Check::S02, "the whole group is gone"));
@@ -241,7 +241,7 @@ impl Group<'_> {
     /// had removed them. An entry is a ghost if it was removed before the newest part of the
     /// recovered log was written.
     fn find_ghosts(&self, found: &Held, failed_checks: &mut Vec<Wrong>) {
-        // The number of operations after which the newest part of the found log was written.
+        // The number of operations after which the newest part of the recovered log was written.
         let mut newest = 0;
         let mut lifetimes = Vec::new();
         for entry in &found.entries {
@@ -260,7 +260,7 @@ impl Group<'_> {
         newest = newest.max(self.state_since(found));
         let ghost = lifetimes.iter().find(|(_, lifetime)| *lifetime.end() < newest);
         let Some((entry, lifetime)) = ghost else { return };
-        let (check, by) = match self.remover(*lifetime.end(), entry) {
+        let (check, by) = match self.removing_action(*lifetime.end(), entry) {
             Some(Action::Compact(_) | Action::Forget(_)) => (Check::S07, "a compaction"),
             Some(Action::Marker(_)) => (Check::S10, "a snapshot marker"),
             _ => (Check::S06, "a truncation or a conflict"),
@@ -270,7 +270,7 @@ impl Group<'_> {
     }
 
     /// The lowest operation count at which the group had the recovered state, ignoring its entries;
-    /// 0 if it never had.
+    /// 0 if that state never occurred.
     fn state_since(&self, found: &Held) -> usize {
         let is_same = |held: &Held| {
             let bounds = found.state.bounds;
@@ -279,8 +279,8 @@ impl Group<'_> {
         self.past.iter().position(|held| held.is_some_and(is_same)).unwrap_or_default()
     }
 
-    /// The action that removed `entry`, which was there for the last time after `last` operations.
-    fn remover(&self, last: usize, entry: &Entry) -> Option<&Action> {
+    /// The action that removed `entry`. `last` is the end of the entry's [`Self::lifetime`].
+    fn removing_action(&self, last: usize, entry: &Entry) -> Option<&Action> {
         let (actions, _) = self.history.op(last)?;
         let of_group = actions.iter().filter(|(id, _)| id == self.id);
         of_group.map(|(_, action)| action).find(|action| action.removes(entry.index))
@@ -298,7 +298,7 @@ impl Group<'_> {
         };
         add_if_lower("term", hard.term < promised_hard.term);
         add_if_lower("vote's term", vote_term(hard) < vote_term(promised_hard));
-        // With a higher term, this is a later HardState, which may have a lower commit index.
+        // A higher term means a later HardState, which may have a lower commit index.
         let is_commit_lower = hard.commit < promised_hard.commit && hard.term <= promised_hard.term;
         add_if_lower("commit index", is_commit_lower);
         let is_same =

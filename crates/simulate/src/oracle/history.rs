@@ -12,8 +12,8 @@ use raftlog_model::{GroupId, LogIndex};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct OpNumber(pub usize);
 
-/// The stable key in which hashicorp/raft keeps its term. Stable keys belong to a small key-value
-/// store beside the entries.
+/// The stable key in which hashicorp/raft keeps its term. Stable keys are the small key-value store
+/// that a log keeps alongside its entries.
 pub const TERM_KEY: &[u8] = b"CurrentTerm";
 /// The stable keys in which hashicorp/raft keeps its vote: the term and the candidate.
 pub const VOTE_KEYS: [&[u8]; 2] = [b"LastVoteTerm", b"LastVoteCand"];
@@ -24,7 +24,7 @@ struct Op {
     actions: Actions,
     changes_vote: bool,
     changes_term: bool,
-    /// When the operation was acknowledged; `None` if it was not.
+    /// When the operation was acknowledged; `None` if it has not been.
     acknowledged: Option<Duration>,
 }
 
@@ -38,8 +38,8 @@ impl Op {
         appended.sum()
     }
 
-    /// Whether the promise about terms and votes covers the operation. It covers every stable key,
-    /// because any of them may hold a term or a vote.
+    /// Whether the durability promise for terms and votes applies to the operation. The promise
+    /// covers every stable key, because any key may hold a term or a vote.
     fn counts_as_vote(&self) -> bool {
         let changes_key =
             |(_, action): &(_, Action)| matches!(action, Action::Put(..) | Action::Delete(_));
@@ -55,8 +55,8 @@ pub struct History {
     ops: Vec<Op>,
     /// `digests[n]` is the digest of the log after `n` operations.
     digests: Vec<u128>,
-    /// The states that the log may have if failed operations reached the disk anyway. Maps the
-    /// digest of such a state to the number of successful operations in it.
+    /// The states that the log may have if failed operations reached the disk anyway. Maps each
+    /// state's digest to the number of successful operations in that state.
     failed: HashMap<u128, OpNumber>,
     /// What the log held before the first operation.
     initial: Model,
@@ -66,13 +66,14 @@ pub struct History {
     synced: OpNumber,
     /// How many operations the log reported as durable.
     watermark: OpNumber,
-    /// How many operations readers saw, in a mode in which they see only durable ones.
+    /// How many operations readers saw. Only set in modes that show readers nothing but durable
+    /// operations.
     seen: OpNumber,
-    /// The longest time for which an earlier call to the log kept the disk busy. Every call counts,
-    /// because a flush may have to begin a new segment or wait for a purge.
+    /// The longest that any earlier call to the log kept the disk busy. Every call counts, because
+    /// a flush may have to begin a new segment or wait for a purge.
     longest_call: Duration,
-    /// How long the disk has been busy with the current call. `None` while the log is being opened,
-    /// which delays no operation and so does not count as a flush.
+    /// How long the disk has been busy with the current call. `None` while the log is being opened:
+    /// opening delays no operation, so it does not count as a flush.
     busy: Option<Duration>,
 }
 
@@ -80,7 +81,7 @@ pub struct History {
 /// covers. Each number is a prefix: `OpNumber(3)` covers the first three operations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Standing {
-    /// The time.
+    /// The time of this moment.
     pub at: Duration,
     /// All operations so far. The log cannot have more after a crash.
     pub accepted: OpNumber,
@@ -94,7 +95,7 @@ pub struct Standing {
     pub by_sync: OpNumber,
     /// Covered because the log reported them as durable.
     pub by_watermark: OpNumber,
-    /// Covered because they were seen by a reader that only sees durable operations.
+    /// Covered because a reader saw them, in a mode that shows readers only durable operations.
     pub by_sight: OpNumber,
     /// Covered because the mode limits how many entries may be lost, and how old lost operations
     /// may be.
@@ -102,7 +103,7 @@ pub struct Standing {
 }
 
 impl Standing {
-    /// Operations that must be there after a crash.
+    /// Operations that must survive a crash.
     pub fn promised(&self) -> OpNumber {
         let by_call = self.by_ack.max(self.by_vote).max(self.by_sync);
         by_call.max(self.by_watermark).max(self.by_sight).max(self.by_bound)
@@ -152,7 +153,7 @@ impl History {
         &self.model
     }
 
-    /// How many operations there are.
+    /// How many operations have been accepted.
     pub fn accepted(&self) -> OpNumber {
         OpNumber(self.ops.len())
     }
@@ -189,9 +190,9 @@ impl History {
         }
     }
 
-    /// Removes all operations after the last acknowledged one, because one of them failed. They may
-    /// still be in the log, until another operation is promised in their place. Returns how many
-    /// were removed.
+    /// Removes all operations after the last acknowledged one, because one of them failed. The
+    /// removed operations may still turn up in a recovered log until a later operation is promised
+    /// to be durable. Returns how many were removed.
     pub fn take_back_unanswered(&mut self) -> usize {
         let last_acknowledged = self.ops.iter().rposition(|op| op.acknowledged.is_some());
         let kept = last_acknowledged.map_or(0, |position| position + 1);
@@ -203,41 +204,42 @@ impl History {
         count
     }
 
-    /// Notes that operation `op` was acknowledged at `now`.
+    /// Records that operation `op` was acknowledged at `now`.
     pub fn acknowledge(&mut self, op: OpNumber, now: Duration) {
         if let Some(op) = op.0.checked_sub(1).and_then(|at| self.ops.get_mut(at)) {
             op.acknowledged.get_or_insert(now);
         }
     }
 
-    /// Notes that a sync or a close returned that covers all operations through `op`.
+    /// Records that a sync or close returned, covering all operations through `op`.
     pub fn synced(&mut self, op: OpNumber) {
         self.synced = self.synced.max(op);
     }
 
-    /// Notes that the log reported all operations through `op` as durable.
+    /// Records that the log reported all operations through `op` as durable.
     pub fn called_durable(&mut self, op: OpNumber) {
         self.watermark = self.watermark.max(op);
     }
 
-    /// Notes that a reader who only sees durable operations saw all through `op`.
+    /// Records that a reader saw all operations through `op`, in a mode that shows readers only
+    /// durable operations.
     pub fn seen(&mut self, op: OpNumber) {
         self.seen = self.seen.max(op);
     }
 
-    /// Notes that a call to the log begins.
+    /// Records the start of a call to the log.
     pub fn call_begins(&mut self) {
         self.longest_call = self.longest_flush();
         self.busy = Some(Duration::ZERO);
     }
 
-    /// Notes that the log is being opened, which does not count towards the duration of a flush.
+    /// Records that the log is being opened, which does not count towards the duration of a flush.
     pub fn opening_begins(&mut self) {
         self.longest_call = self.longest_flush();
         self.busy = None;
     }
 
-    /// Notes that the disk was busy for `time`.
+    /// Records that the disk was busy for `time`.
     pub fn disk_took(&mut self, time: Duration) {
         self.busy = self.busy.map(|busy| busy + time);
     }
@@ -247,7 +249,7 @@ impl History {
         self.longest_call.max(self.busy.unwrap_or_default())
     }
 
-    /// What must survive a power cut at `now`, and what must survive the end of the process.
+    /// What must survive a power cut at `now`, and what must survive a process kill.
     pub fn standing(&self, now: Duration) -> (Standing, Standing) {
         let power = self.standing_for(self.row.power, now);
         let mut kill = self.standing_for(self.row.kill, now);
@@ -255,10 +257,10 @@ impl History {
         (power, kill)
     }
 
-    /// What must survive a crash at `now` that is allowed to lose `may_lose`.
+    /// What must survive a crash at `now`, given the losses that `may_lose` allows.
     fn standing_for(&self, may_lose: MayLose, now: Duration) -> Standing {
-        // The prefix that ends with the last acknowledged operation that `is_wanted` accepts.
-        // `is_wanted` gets each operation and the time since its acknowledgement.
+        // The prefix through the last acknowledged operation matching `is_wanted`, which receives
+        // each operation and the time since its acknowledgement.
         let through_last = |is_wanted: &dyn Fn(&Op, Duration) -> bool| {
             let is_wanted = |op: &Op| {
                 op.acknowledged.is_some_and(|time| is_wanted(op, now.saturating_sub(time)))
@@ -272,7 +274,7 @@ impl History {
             MayLose::Recent { entries, age } => {
                 let flush = self.longest_flush();
                 let by_age = age.map(|limit| {
-                    // A sync is a part of a flush, so it takes no longer.
+                    // A sync is part of a flush, so the flush time also bounds the sync time.
                     let safe_age = limit.bound(flush, flush);
                     through_last(&|_, age| age > safe_age)
                 });
@@ -294,9 +296,9 @@ impl History {
         }
     }
 
-    /// The operations that must be there if at most `entries_max` acknowledged entries may be lost.
+    /// The operations that must survive if at most `entries_max` acknowledged entries may be lost.
     fn safe_by_count(&self, entries_max: u32) -> OpNumber {
-        // Counts the entries from the newest operation back.
+        // Count entries backwards from the newest operation.
         let mut entries = 0;
         let is_safe = |op: &Op| {
             entries += if op.acknowledged.is_some() { op.entry_count() } else { 0 };
@@ -305,7 +307,7 @@ impl History {
         OpNumber(self.ops.iter().rposition(is_safe).map_or(0, |position| position + 1))
     }
 
-    /// The largest operation count from `min` to `max` at which the log has this digest, or `None`.
+    /// The largest operation count from `min` to `max` at which the log has this digest, if any.
     /// Failed operations are not counted, even if they are in the log.
     pub fn fitting(&self, digest: u128, min: OpNumber, max: OpNumber) -> Option<OpNumber> {
         let known = (min.0..=max.0).rev().map(OpNumber).find(|op| self.is_after(*op, digest));
@@ -327,7 +329,7 @@ impl History {
         possible.clone().find(|op| *op >= self.seen).or_else(|| possible.next_back())
     }
 
-    /// What the log holds after `op` operations. This replays them from the start.
+    /// What the log holds after `op` operations. Replays the history from the start.
     pub fn state_after(&self, op: OpNumber) -> State {
         self.model_after(op).state()
     }
@@ -339,7 +341,7 @@ impl History {
         model
     }
 
-    /// The operation at `position`, from 0, and when it was acknowledged.
+    /// The operation at the zero-based `position`, and when it was acknowledged.
     pub fn op(&self, position: usize) -> Option<(&Actions, Option<Duration>)> {
         self.ops.get(position).map(|op| (&op.actions, op.acknowledged))
     }
@@ -356,8 +358,8 @@ impl History {
         states
     }
 
-    /// For each entry that is in the log after `ops` operations, by group and index: the position
-    /// of the operation that appended it.
+    /// Maps each entry in the log after `ops` operations, by group and index, to the position of
+    /// the operation that appended it.
     fn writers(&self, ops: OpNumber) -> BTreeMap<&GroupId, BTreeMap<LogIndex, usize>> {
         let mut writers: BTreeMap<&GroupId, BTreeMap<LogIndex, usize>> = BTreeMap::new();
         for (position, op) in self.ops.iter().enumerate().take(ops.0) {
@@ -372,8 +374,8 @@ impl History {
         writers
     }
 
-    /// What is lost of the operations that were acknowledged at the time of `standing`. Item `n` of
-    /// the result is the loss if the first `n` operations survive.
+    /// The acknowledged operations that a crash at `standing` loses, for every possible outcome:
+    /// item `n` is the loss if the first `n` operations survive.
     pub fn losses(&self, standing: &Standing) -> Vec<Loss> {
         // For each operation, the group of each of its entries that is still in the log.
         let mut groups_of_entries = vec![Vec::new(); self.ops.len()];
@@ -403,8 +405,8 @@ impl History {
         losses
     }
 
-    /// What is lost of the operations that were acknowledged at the time of `standing`, if the
-    /// first `kept` ones survive.
+    /// The acknowledged operations that a crash at `standing` loses if only the first `kept`
+    /// operations survive.
     pub fn loss(&self, kept: OpNumber, standing: &Standing) -> Loss {
         self.losses(standing).into_iter().nth(kept.0).unwrap_or_default()
     }
@@ -420,8 +422,8 @@ impl History {
         self.model.groups().filter(move |id| lost.contains(*id))
     }
 
-    /// For a recovered log that fails a check: how many operations are in `found` before the first
-    /// one that is missing.
+    /// How many operations `found` contains before the first missing one. Used for recovered logs
+    /// that fail a check.
     pub fn intact(&self, standing: &Standing, found: &State) -> OpNumber {
         let expected = self.state_after(standing.acknowledged);
         let writers = self.writers(standing.acknowledged);
@@ -535,8 +537,8 @@ mod tests {
         log.history.accept(actions);
         assert_eq!(log.history.take_back_unanswered(), 1);
         log.append(2);
-        // The log held two operations and the failed one. When a third operation is promised, the
-        // failed one must be gone.
+        // The log held two successful operations and the failed one. Once a third successful
+        // operation is promised, the failed one must be gone.
         let fitting =
             |promised| log.history.fitting(failed.digest(), OpNumber(promised), OpNumber(3));
         assert_eq!(fitting(0), Some(OpNumber(2)));
@@ -546,7 +548,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_that_their_own_operation_removed_are_not_lost() {
+    fn entries_appended_and_removed_in_one_operation_are_not_lost() {
         let mut log = TestLog::new();
         let entry = next_entry(&Held::default());
         let more = Entry { index: LogIndex(2), ..entry.clone() };
@@ -560,7 +562,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_keys_of_terms_and_votes_count_as_such() {
+    fn other_stable_keys_do_not_count_as_lost_terms_or_votes() {
         let put = |key: &[u8]| Action::Put(key.to_vec(), StableValue::bytes(b"7"));
         let mut log = TestLog::new();
         log.add_acknowledged(vec![put(b"k2")]);

@@ -1,9 +1,9 @@
-//! The test oracle of the simulator. It records what callers did to a log and what the log
-//! promised, and computes what the log must hold after each operation. From that it diagnoses a log
-//! that was recovered after a crash.
+//! The simulator's test oracle. It records what callers did to a log and what the log promised, and
+//! computes what the log must hold after each operation. It uses this history to diagnose logs
+//! recovered after a crash.
 //!
-//! It shares no logic with the engine. Apart from the names of checks and modes, it uses only
-//! [`raftlog_model`].
+//! The oracle shares no logic with the engine. Apart from the names of checks and modes, it uses
+//! only [`raftlog_model`].
 
 mod diagnosis;
 mod history;

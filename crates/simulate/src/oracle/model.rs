@@ -1,5 +1,5 @@
 //! A simple in-memory model of a log. It applies the same operations as the real log, to predict
-//! what that must hold after each of them.
+//! the real log's content after each one.
 
 use std::collections::BTreeMap;
 use std::hash::Hash;
@@ -13,7 +13,7 @@ use raftlog_model::{
 /// Everything that a caller can see of a group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Held {
-    /// Everything except the entries, with the first and the last index of the entries.
+    /// The first and last index, and all other state except the entries themselves.
     pub state: LogState,
     /// The entries, ascending by index.
     pub entries: Vec<Entry>,
@@ -22,10 +22,10 @@ pub struct Held {
 /// Everything that a caller can see of a log.
 pub type State = BTreeMap<GroupId, Held>;
 
-/// A change of one group.
+/// A change to one group.
 #[derive(Clone, Debug)]
 pub enum Action {
-    /// Appends entries. They replace all entries from the first of their indexes on.
+    /// Appends entries, replacing any existing entries at or after the first new index.
     Append(Vec<Entry>),
     /// Removes all entries from this index on.
     Truncate(LogIndex),
@@ -34,10 +34,10 @@ pub enum Action {
     /// Removes all entries through this index, without remembering where the log now starts. At
     /// least one entry must stay.
     Forget(LogIndex),
-    /// Writes a snapshot marker: it removes all entries that the snapshot covers, and the log then
-    /// starts after the snapshot, which may end beyond the last entry.
+    /// Writes a snapshot marker, which removes all entries that the snapshot covers. The log then
+    /// starts after the snapshot, even if the snapshot ends beyond the last entry.
     Marker(SnapshotNote),
-    /// Writes a snapshot note: it records the newest snapshot, and removes nothing.
+    /// Writes a snapshot note, which records the newest snapshot without removing any entries.
     Note(SnapshotNote),
     /// Sets term, vote and commit index.
     Hard(HardState),
@@ -128,7 +128,7 @@ impl Held {
         self.entry(index).map(Entry::id)
     }
 
-    /// Whether exactly this entry is there.
+    /// Whether the group contains exactly this entry.
     pub fn holds(&self, entry: &Entry) -> bool {
         self.entry(entry.index) == Some(entry)
     }
@@ -159,7 +159,7 @@ impl Held {
         state.bounds = ends.and_then(|(first, last)| IndexRange::new(first.index, last.index));
     }
 
-    /// Whether a log would accept this change of the group.
+    /// Whether a log would accept this change to the group.
     fn admits(&self, action: &Action) -> bool {
         let next = self.next();
         let compacted = self.state.compacted.map_or(LogIndex(0), |id| id.index);
@@ -189,10 +189,10 @@ pub fn digest_of(log: &impl Hash) -> u128 {
     hasher.digest128()
 }
 
-// raftlog itself does not use the following digests. They stay for other programs that use this
-// crate, and so does the argument `_buffer`: without it, their calls would no longer compile.
+// raftlog itself does not use the following digests. They and the unused `_buffer` argument are
+// kept so that other users of this crate still compile.
 
-/// A digest of the name of a group.
+/// A digest of a group name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct GroupTag(u128);
 
@@ -208,7 +208,7 @@ pub fn entry_mark(group: GroupTag, entry: &Entry, _buffer: &mut Vec<u8>) -> u128
     digest_of(&(group, entry))
 }
 
-/// A digest of the state of a group.
+/// A digest of a group's state.
 pub fn state_mark(group: GroupTag, state: &LogState, _buffer: &mut Vec<u8>) -> u128 {
     digest_of(&(group, state))
 }

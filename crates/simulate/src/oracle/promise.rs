@@ -1,29 +1,30 @@
 //! What FastLog promises in each mode: when it acknowledges an operation, and which acknowledged
 //! operations a crash may lose. A mode is a durability level, a strategy and a flush policy.
 //!
-//! FastLog computes the same in its module `policy`. This independent version is a cross-check.
+//! FastLog computes the same promises in its `policy` module. This independent version is a
+//! cross-check.
 
 use std::time::Duration;
 
 use crate::mode::{Flushing, Mode, Order};
 use raftlog_model::Durability;
 
-/// Time between the beginnings of two syncs at level 0.
+/// Time from the start of one sync to the start of the next at durability level 0.
 pub const SYNC_INTERVAL: Duration = Duration::from_millis(1000);
 
 /// The stage that an operation must reach before it is acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Waits {
-    /// It is queued in memory, and its position in the log is fixed.
+    /// Queued in memory, with a fixed position in the log.
     Accepted,
-    /// It is written to the file, but perhaps not synced.
+    /// Written to the file, but perhaps not synced.
     Written,
-    /// It is synced.
+    /// Synced to disk.
     Durable,
 }
 
 impl Waits {
-    /// The word in every output.
+    /// The name used in all output.
     pub fn as_str(self) -> &'static str {
         match self {
             Waits::Accepted => "accepted",
@@ -33,15 +34,15 @@ impl Waits {
     }
 }
 
-/// The age from which an acknowledged operation is safe. It is a sum of up to three parts, and
+/// The age at which an acknowledged operation becomes safe. It is a sum of up to three parts, and
 /// depends on the speed of the disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Age {
     /// The part that does not depend on the disk.
     pub fixed: Duration,
-    /// How many times the duration of a flush is added.
+    /// How many flush durations to add.
     pub flushes: u32,
-    /// Whether the time from the beginning of one sync to the end of the next one is added.
+    /// Whether to add the sync window: the time from the start of one sync to the end of the next.
     pub window: bool,
 }
 
@@ -60,12 +61,12 @@ pub enum MayLose {
     Nothing,
     /// The newest ones, within both limits.
     Recent {
-        /// How many entries at most; `None` means no limit.
+        /// The maximum number of lost entries; `None` means no limit.
         entries: Option<u32>,
-        /// Only operations that are younger than this; `None` means no limit.
+        /// The maximum age of a lost operation; `None` means no limit.
         age: Option<Age>,
     },
-    /// All since the last sync.
+    /// Everything since the last sync.
     SinceSyncPoint,
 }
 
@@ -76,7 +77,7 @@ pub struct Row {
     pub ack: Waits,
     /// The stage that a change of term or vote must reach before it is acknowledged.
     pub vote: Waits,
-    /// What may be lost when the process ends.
+    /// What may be lost when the process is killed.
     pub kill: MayLose,
     /// What may be lost in a power cut.
     pub power: MayLose,
@@ -86,7 +87,7 @@ pub struct Row {
 pub fn row(mode: &Mode, queue_entries: u32) -> Row {
     use Durability::{High, Low, Mid};
     use Order::{DiskFirst, MemFirst};
-    // How many entries may wait in memory, and how long until a flush for them is due.
+    // How many entries may wait in memory, and how long they may wait before a flush is due.
     let (entries, interval) = match mode.flushing {
         Flushing::Immediate => (queue_entries, Duration::ZERO),
         Flushing::Batch { threshold_entries, interval } => {
@@ -94,8 +95,8 @@ pub fn row(mode: &Mode, queue_entries: u32) -> Row {
             (threshold_entries.saturating_mul(2), interval)
         }
     };
-    // The age at which an acknowledged entry is in the file. With memory first, another flush may
-    // still be running when the entry should be flushed, so the entry waits for two flushes.
+    // The age at which an acknowledged entry is in the file. With mem-first, an earlier flush may
+    // still be running when the entry is due, so the entry may wait for two flushes.
     let written_age = match mode.order {
         DiskFirst => Age::default(),
         MemFirst => Age { fixed: interval, flushes: 2, window: false },
@@ -158,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn fastlog_promises_the_same_as_this_module() {
+    fn fastlog_and_the_oracle_agree_on_every_promise() {
         assert_eq!(SYNC_INTERVAL, raftlog_fastlog::policy::SYNC_INTERVAL);
         let batch = |threshold_entries, ms| Flushing::Batch {
             threshold_entries,
@@ -192,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn an_age_adds_its_parts_up() {
+    fn an_age_is_the_sum_of_its_parts() {
         let ms = Duration::from_millis;
         let age = Age { fixed: ms(20), flushes: 2, window: true };
         assert_eq!(age.bound(ms(3), ms(2)), ms(20 + 6 + 1002));

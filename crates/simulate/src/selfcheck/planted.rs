@@ -1,9 +1,9 @@
 //! Tests that the simulator finds every known way to lose data. `planted.patch` in the same
-//! directory adds the bugs to a copy of the source tree, in which `bash .ci/planted` runs these
-//! tests. A test turns on one bug at a time.
+//! directory contains the bugs. `bash .ci/planted` applies the patch to a copy of the source tree
+//! and runs these tests there. A test turns on one bug at a time.
 //!
-//! Some bugs lose nothing, because another part of the engine prevents it (a defence). Such a bug
-//! is turned on together with another one that removes the defence.
+//! Some bugs lose no data on their own, because another part of the engine (a defence) masks them.
+//! Such a bug is paired with a second bug that removes the defence.
 
 use super::*;
 use crate::case::Case;
@@ -15,9 +15,9 @@ use raftlog_fastlog::planted::{Bug, plant};
 
 /// A way to lose data, and the checks that must all find it.
 struct Planted {
-    /// Its number in the list of known ways; 0 if it is not in that list.
+    /// The number of this way to lose data in [`PLANTED`]; 0 in [`ALSO_PLANTED`].
     number: u8,
-    /// The bug, and those that remove the defences against it.
+    /// The bug itself, plus any bugs that remove the defences against it.
     bugs: &'static [Bug],
     mode: Mode,
     search: Search,
@@ -37,8 +37,8 @@ const fn planted(
 use Check::{S01, S02, S03, S04, S05, S06, S07, S08, S09, S10, S11, S12, S13, S14, S15, S16, S17};
 use Search::{Crashes, Damage, FailingCalls, FailingReads, RecycledSegments};
 
-/// The known ways to lose data, numbered from 1 to 29. For some numbers there are several bugs.
-/// [`Check`] defines the codes.
+/// The known ways to lose data, numbered from 1 to 29. Some numbers have several bugs. [`Check`]
+/// defines the codes.
 const PLANTED: &[Planted] = &[
     planted(1, &[Bug::NameNotSynced], STRICT, Crashes, &[S02]),
     planted(2, &[Bug::AckBeforeSync], STRICT, Crashes, &[S02, S15]),
@@ -98,12 +98,11 @@ const ALSO_PLANTED: &[Planted] = &[
     planted(0, &[Bug::RecoversAlways], LOW, Crashes, &[S13]),
 ];
 
-/// Defences that are removed in [`PLANTED`]. If only the defence is removed, and there is no other
-/// bug, these checks must not fail. Otherwise their failure in [`PLANTED`] would not prove that
-/// they find the bug: the missing defence alone could cause it.
+/// Defences that are removed in [`PLANTED`]. Removing a defence alone must not fail these checks.
+/// Otherwise a failure in [`PLANTED`] would not prove that a check catches the bug itself.
 const DEFENCES: &[Planted] = &[
     planted(10, &[Bug::DamageIsTorn], STRICT, FailingReads, &[S12]),
-    // At level 1 a segment is synced before the next one is begun.
+    // At level 1 a segment is synced before the next one is started.
     planted(16, &[Bug::SegmentsUnchained], STRICT, Crashes, &[S03]),
     planted(28, &[Bug::NoChain], LOW, Crashes, &[S14]),
 ];
@@ -139,8 +138,7 @@ fn search_bug(planted: &Planted) -> Result<u64, Vec<Check>> {
     Err(failed_checks)
 }
 
-/// Replays a case from the text that was printed for it. The same check must fail with the same
-/// message.
+/// Replays a case from its printed form. The same check must fail with the same message.
 fn assert_fails_again(planted: &Planted, seed: u64, violation: &Violation) {
     let Violation { wrong, case, .. } = violation;
     let case: Case = case.to_string().parse().expect("a case is read as it is printed");
@@ -157,8 +155,8 @@ fn assert_fails_again(planted: &Planted, seed: u64, violation: &Violation) {
     assert!(same.message.starts_with(&wrong.message), "{case}: {same:?} in place of {wrong:?}");
 }
 
-/// Searches for some of the planted bugs, and prints how many images each search took. The test
-/// flag `--nocapture` shows the output.
+/// Asserts that the planted bugs selected by `which` are caught. Prints how many images each search
+/// took (run with `--nocapture` to see this).
 #[allow(clippy::print_stdout)]
 fn assert_found(which: impl Fn(&Planted) -> bool) {
     let mut missed = Vec::new();
@@ -257,7 +255,7 @@ fn without_a_bug_a_removed_defence_fails_no_check() {
     for Planted { number, bugs, mode, search, checks } in DEFENCES {
         for seed in 0..amount(1, 40) {
             plant(bugs);
-            // Without checks to wait for, only the number of images ends the search.
+            // With an empty `until`, only the image limit ends the search.
             let profile = Profile::StrictPosix;
             let tally = try_seed(*mode, *search, seed, profile, IMAGES_PER_SEED, &[]);
             plant(&[]);

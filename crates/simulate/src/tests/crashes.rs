@@ -1,5 +1,6 @@
-//! Power cuts in situations that `simulate` does not try: writes past the page cache, slow disks,
-//! large batches, a process that is killed before the power cut, and several failures in a row.
+//! Power cuts in situations that `simulate` does not try: writes that bypass the page cache, slow
+//! disks, large batches, a process that is killed before the power cut, and several failures in a
+//! row.
 //!
 //! A moment at which the power is cut is called a point. An image is one state of the disk that the
 //! power cut may leave.
@@ -34,8 +35,8 @@ fn options(mode: Mode) -> LogOptions {
     engine::options(&mode, Shape::usual(0).segment_bytes)
 }
 
-/// Runs `steps`. Returns what was recorded, and the error if a step failed. The seed decides how
-/// the log writes: through the page cache, past it, or in the way that is faster.
+/// Runs `steps`. Returns what was recorded, and the error if a step failed. The seed decides
+/// whether the log uses the page cache, bypasses it, or picks whichever is faster.
 fn run(
     fs: &SimFs,
     mode: Mode,
@@ -64,8 +65,8 @@ fn explore(record: &Record, mode: Mode, seed: u64, tries: Tries) -> Tally {
     tally
 }
 
-/// Settings that try few images of each point. `torn` determines how finely pages tear.
-fn few(torn: Torn) -> Tries {
+/// Settings that try only a few images per point. `torn` determines how finely pages tear.
+fn few_images(torn: Torn) -> Tries {
     Tries { samples: 16, exhaustive_max: 64, torn, ..Tries::default() }
 }
 
@@ -90,7 +91,7 @@ fn promises_hold_on_every_disk_and_with_writes_past_the_page_cache() {
                 let steps = plan(Seed(seed), &Shape::usual(amount(24, 50)));
                 let (record, error) = run(&SimFs::new(profile), mode, seed, times, &steps);
                 assert!(error.is_none(), "{mode}, seed {seed:x}: {error:?}");
-                let tally = explore(&record, mode, seed, few(torn));
+                let tally = explore(&record, mode, seed, few_images(torn));
                 assert!(tally.counts.images_distinct > 10, "{mode}: {:?}", tally.counts);
             }
         }
@@ -112,13 +113,13 @@ fn a_batch_of_several_frames_survives_completely_or_not_at_all() {
     for durability in [Durability::High, Durability::Low] {
         let mode = Mode { durability, ..Mode::default() };
         let (record, _) = run(&SimFs::new(Profile::StrictPosix), mode, 0, NO_TIME, &steps);
-        let tally = explore(&record, mode, 7, few(Torn::Sectors));
+        let tally = explore(&record, mode, 7, few_images(Torn::Sectors));
         assert!(tally.counts.images_distinct > 30, "{mode}: {:?}", tally.counts);
     }
 }
 
-/// The anchor is the file that describes the log. If it says that the log was closed, nothing may
-/// follow the last synced frame.
+/// The anchor is the file that describes the log. If it marks the log as cleanly closed, nothing
+/// may follow the last synced frame.
 fn check_anchor(disk: &Disk) {
     let Ok(view) = LogView::open(Arc::new(SimFs::on(disk.clone())), engine::dir()) else { return };
     if let Some(anchor) = view.anchor().filter(|anchor| anchor.clean) {
@@ -136,7 +137,7 @@ fn writes_of_a_killed_process_are_made_durable_before_the_log_continues() {
         let steps = plan(Seed(seed), &Shape::usual(24));
         let (record, _) = run(&SimFs::new(Profile::StrictPosix), mode, seed, NO_TIME, &steps);
         for point in &record.points {
-            let tries = Tries { seed: Seed(seed), ..few(Torn::No) };
+            let tries = Tries { seed: Seed(seed), ..few_images(Torn::No) };
             for moment in moments_of_recovery(point.disk.clone(), &options) {
                 for image in moment.disk.images(tries).distinct() {
                     images += 1;
@@ -159,8 +160,8 @@ fn writes_of_a_killed_process_are_made_durable_before_the_log_continues() {
     assert!(images > 100, "{images}");
 }
 
-/// After a failed call, the engine repairs what the call left. In every second run, the first call
-/// of this repair fails too.
+/// After a failed call, the engine repairs what the call left behind. In every other run, the first
+/// call of this repair fails too.
 #[test]
 fn two_failed_calls_in_a_row_lose_nothing_that_was_promised() {
     for (mode, seed) in Mode::all().into_iter().zip(410..) {
@@ -187,10 +188,10 @@ fn two_failed_calls_in_a_row_lose_nothing_that_was_promised() {
                 });
                 let (record, Some(_)) = run(&fs, mode, seed, NO_TIME, &steps) else { continue };
                 failed_runs += 1;
-                // The second failed call may be a sync, which loses pages. So judge as after a
+                // The second failed call may be a sync, which loses pages, so apply the rules for a
                 // failed sync.
                 let pages_lost = DeviceFault { kind: FaultKind::SyncEio, ..fault };
-                let tries = Tries { samples: 8, exhaustive_max: 8, ..few(Torn::No) };
+                let tries = Tries { samples: 8, exhaustive_max: 8, ..few_images(Torn::No) };
                 let is_reported = true;
                 explore(&record.with_failure(pages_lost, is_reported), mode, seed, tries);
             }
@@ -199,8 +200,8 @@ fn two_failed_calls_in_a_row_lose_nothing_that_was_promised() {
     }
 }
 
-/// `simulate` damages closed logs. This log is open, but its last entries are synced. So recovery
-/// must not cut off anything: either the damage has no effect, or the log does not open.
+/// `simulate` only damages closed logs. This log is still open, but its last entries are synced, so
+/// recovery must not truncate anything: either the damage has no effect, or the log does not open.
 #[test]
 fn damage_to_an_idle_log_has_no_effect_or_is_refused() {
     let mode = Mode::default();
@@ -210,9 +211,9 @@ fn damage_to_an_idle_log_has_no_effect_or_is_refused() {
         steps.push(Step::Wait { ms: 500 });
         let (record, _) = run(&SimFs::new(Profile::Drop), mode, seed, NO_TIME, &steps);
         let end = record.points.last().expect("the end");
-        let disk = end.disk.images(few(Torn::No)).distinct().next().expect("one image").disk;
+        let disk = end.disk.images(few_images(Torn::No)).distinct().next().expect("one image").disk;
         let damages = list_damage(FaultKind::Damage, &disk, &record);
-        // An old page, or one from another place, may look like the end of the log.
+        // A stale or misplaced page may look like the end of the log.
         let damages =
             damages.iter().filter(|damage| !matches!(damage.name, "foreign page" | "lost write"));
         for damage in damages.step_by(amount(7, 1)) {

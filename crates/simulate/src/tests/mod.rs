@@ -1,5 +1,5 @@
-//! Tests of the engine in situations that `simulate` does not cover. They use the simulator's
-//! workload, and its oracle, which computes what the log must contain.
+//! Tests of the engine in situations that `simulate` does not cover. They reuse the simulator's
+//! workload generator and its oracle, which computes what the log must contain.
 
 mod crashes;
 mod model;

@@ -27,7 +27,7 @@ struct LogAndModel {
 }
 
 impl LogAndModel {
-    /// A new log. The seed chooses one of the three ways to keep entries in memory.
+    /// A new log. The seed picks one of three [`Memory`] settings.
     fn new(seed: u64) -> LogAndModel {
         let memory = [Memory::Index, Memory::EAGER, Memory::LAZY][(seed % 3) as usize];
         let options = Options { memory, ..engine::options(&Mode::default(), 16 << 10) };
