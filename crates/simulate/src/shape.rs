@@ -294,7 +294,7 @@ fn newest(bounds: IndexRange) -> IndexRange {
 fn representative_sizes(counts: &Histogram) -> Vec<usize> {
     // The quantile in the middle of each of `SIZES` equal parts of the distribution.
     let middles = (0..SIZES as u64).map(|part| 2 * part + 1);
-    let sizes = middles.filter_map(|middle| counts.share(middle, 2 * SIZES as u64));
+    let sizes = middles.filter_map(|middle| counts.quantile_at(middle, 2 * SIZES as u64));
     sizes.filter_map(|size| usize::try_from(size).ok()).collect()
 }
 

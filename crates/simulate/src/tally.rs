@@ -30,7 +30,7 @@ impl Histogram {
 
     /// The quantile `part / whole`: the smallest value whose cumulative count reaches this share of
     /// the total. `None` if the histogram is empty.
-    pub fn share(&self, part: u64, whole: u64) -> Option<u64> {
+    pub fn quantile_at(&self, part: u64, whole: u64) -> Option<u64> {
         let total: u64 = self.0.values().sum();
         let wanted = total.saturating_mul(part).div_ceil(whole);
         let mut not_larger = 0;
@@ -43,7 +43,7 @@ impl Histogram {
 
     /// The quantile `per_mille / 1000`; 0 if nothing was counted.
     pub fn quantile(&self, per_mille: u64) -> u64 {
-        self.share(per_mille, 1000).unwrap_or_default()
+        self.quantile_at(per_mille, 1000).unwrap_or_default()
     }
 
     pub fn max(&self) -> u64 {
