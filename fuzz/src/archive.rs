@@ -1,8 +1,8 @@
 //! Builds an archive, as `raftlog backup` writes it, from a mutated manifest and mutated files.
-//! `src/backup/MANIFEST.md` describes the archives.
+//! `src/backup/MANIFEST.md` describes the archive format.
 //!
-//! The manifest gets a correct digest of itself. With [`Input::fix_checksums`], the digests of the
-//! files are correct too, so that the code that runs after checking them is fuzzed.
+//! The manifest's own digest is recomputed. With [`Input::fix_checksums`], the file digests are
+//! recomputed too, so that the fuzzer reaches the code that runs after they are verified.
 
 use std::path::Path;
 
@@ -13,17 +13,18 @@ use sha2::{Digest, Sha256};
 
 use crate::input::Input;
 
-/// The first member of an archive. It lists all others.
+/// The first member of an archive. It lists the other members.
 pub const MANIFEST_NAME: &str = "MANIFEST.json";
 /// The last member of an archive.
 const END_NAME: &str = "END.json";
 
-/// How a manifest begins. 64 digits follow: the digest of the manifest with zeros in their place.
+/// The start of a manifest. It is followed by the manifest's own digest: 64 hex digits, computed
+/// with those digits set to zero.
 const OPENING: &[u8] = b"{\n  \"manifest_sha256\": \"";
 const DIGEST_DIGITS: usize = 64;
 
 /// A file or directory that the manifest lists.
-struct Line {
+struct ManifestItem {
     path: String,
     is_dir: bool,
     /// Its JSON object in the manifest.
@@ -38,7 +39,7 @@ fn hex(bytes: &[u8]) -> String {
 pub fn build(input: &Input) -> Option<Vec<u8>> {
     let text = input.file(MANIFEST_NAME)?;
     let mut manifest = text.to_vec();
-    let mut lines = Vec::new();
+    let mut listed = Vec::new();
     let mut digests = Vec::new();
     if let Ok(Value::Object(mut object)) = serde_json::from_slice::<Value>(text) {
         for (list, is_dir) in [("directories", true), ("files", false)] {
@@ -57,15 +58,15 @@ pub fn build(input: &Input) -> Option<Vec<u8>> {
                     }
                     digests.push(Sha256::digest(content.unwrap_or_default()).to_vec());
                 }
-                lines.push(Line { path, is_dir, fields: fields.clone() });
+                listed.push(ManifestItem { path, is_dir, fields: fields.clone() });
             }
         }
         manifest = encode_manifest(object);
     } else if manifest.starts_with(OPENING) && manifest.len() > OPENING.len() + DIGEST_DIGITS {
         fix_manifest_digest(&mut manifest);
     }
-    // The members of a backup are sorted by the components of their paths.
-    lines.sort_by(|a, b| a.path.split('/').cmp(b.path.split('/')));
+    // The members of a backup are sorted by path, component by component.
+    listed.sort_by(|a, b| a.path.split('/').cmp(b.path.split('/')));
     let mut packer = Packer::new(Vec::new(), Path::new("a"), 1).ok()?;
     let mut add = |name: &str, kind, fields: &Map<String, Value>, bytes: &[u8]| {
         let mode = fields.get("mode").and_then(Value::as_str).unwrap_or("600");
@@ -82,7 +83,7 @@ pub fn build(input: &Input) -> Option<Vec<u8>> {
     };
     let no_fields = Map::new();
     add(MANIFEST_NAME, MemberKind::File, &no_fields, &manifest)?;
-    for Line { path, is_dir, fields } in &lines {
+    for ManifestItem { path, is_dir, fields } in &listed {
         // A name that an archive cannot hold is left out.
         let _is_added = match is_dir {
             true => add(path, MemberKind::Directory, fields, &[]),
@@ -96,7 +97,7 @@ pub fn build(input: &Input) -> Option<Vec<u8>> {
             hash.update(&manifest);
             digests.iter().for_each(|digest| hash.update(digest));
             let digest = hex(&hash.finalize());
-            let members = lines.len() + 1;
+            let members = listed.len() + 1;
             format!("{{\n  \"members\": {members},\n  \"sha256\": \"{digest}\"\n}}\n").into_bytes()
         }
     };

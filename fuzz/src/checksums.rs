@@ -1,5 +1,5 @@
-//! Corrects the checksums in mutated files, so that the code that runs after checking them is
-//! fuzzed too. A file that is damaged too much keeps its wrong checksums.
+//! Corrects the checksums in mutated files, so that the fuzzer reaches the code that runs after
+//! they are verified. A file that is too damaged to parse keeps its wrong checksums.
 
 use raftlog::bytes::{crc32c_resumed, put_varint, split_varint};
 use raftlog::fastlog::format::{
@@ -19,7 +19,7 @@ fn u32_at(bytes: &[u8], at: usize) -> Option<usize> {
 fn u64_at(bytes: &[u8], at: usize) -> Option<u64> {
     Some(u64::from_le_bytes(bytes.get(at..at.checked_add(8)?)?.try_into().ok()?))
 }
-/// Writes `new` at `at`, unless the file ends before.
+/// Writes `new` at `at`, unless that would go past the end of the file.
 fn put(bytes: &mut [u8], at: usize, new: &[u8]) {
     if let Some(old) = bytes.get_mut(at..at + new.len()) {
         old.copy_from_slice(new);
@@ -53,11 +53,11 @@ fn fnv1a(bytes: &[u8]) -> u64 {
     })
 }
 
-/// In BoltDB, only the first two pages have checksums. Pages have 1 KiB to 128 KiB.
+/// In BoltDB, only the first two pages have checksums. The page size is 1 KiB to 128 KiB.
 fn fix_boltdb(bytes: &mut [u8]) {
     const PAGE_HEADER_BYTES: usize = 16;
     const MAGIC: [u8; 4] = [0xed, 0xda, 0x0c, 0xed];
-    /// Offset of the checksum from the magic number. It covers everything between them.
+    /// Offset of the checksum from the magic number. The checksum covers the bytes up to here.
     const CHECKSUM_AT: usize = 56;
     let pages = std::iter::once(0).chain((0..8).map(|power| 1024usize << power));
     for at in pages.map(|page| page + PAGE_HEADER_BYTES) {
@@ -71,8 +71,8 @@ fn fix_boltdb(bytes: &mut [u8]) {
     }
 }
 
-/// A redb file, which consists of B-trees. The checksum of a page is stored in its parent, and the
-/// checksum of a root beside its page number. The pages are grouped into regions of equal size.
+/// A redb file, which consists of B-trees. A page's checksum is stored in its parent; a root's
+/// checksum is stored next to its page number. Pages are grouped into regions of equal size.
 struct Redb<'b> {
     bytes: &'b mut [u8],
     /// Pages at the beginning of a region that hold no data.
@@ -85,9 +85,9 @@ struct Redb<'b> {
 /// What the leaves of a tree in a redb file hold.
 #[derive(Clone, Copy)]
 struct Content {
-    /// Bytes of each key; `None` if keys have different lengths.
+    /// The fixed key length; `None` for variable-length keys.
     key_bytes: Option<usize>,
-    /// Bytes of each value; `None` if values have different lengths.
+    /// The fixed value length; `None` for variable-length values.
     value_bytes: Option<usize>,
     /// Whether each value describes a table, which is a tree of its own.
     lists_tables: bool,
@@ -96,7 +96,7 @@ struct Content {
 fn fix_redb(bytes: &mut [u8]) {
     /// Offsets of the two commit slots. A slot points to the roots of the trees.
     const SLOTS: [usize; 2] = [64, 192];
-    /// Offsets in a slot of the lists of tables: those of the user, and those of redb itself.
+    /// Offsets, within a slot, of the roots of the two table lists: user tables and system tables.
     const ROOTS: [usize; 2] = [8, 40];
     const SLOT_CHECKSUM_AT: usize = 112;
     const REGION_PAGES_MAX: u64 = 1 << 20;
@@ -140,8 +140,8 @@ impl Redb<'_> {
         const BRANCH: u8 = 2;
         const LEAF: u8 = 1;
         self.reads_left = self.reads_left.checked_sub(1)?;
-        // The number of a page contains its size as a power of two, its region, and its position in
-        // the region, counted in pages of its own size.
+        // A page number encodes the page's size as a power of two, its region, and its position in
+        // the region, counted in pages of that size.
         let order = (page >> 59).min(20);
         let page_bytes = 4096u64 << order;
         let region = page >> 20 & 0xf_ffff;
@@ -155,8 +155,8 @@ impl Redb<'_> {
         }
         let key_count = u16_at(self.bytes, at + 2)?;
         let len = match *self.bytes.get(at)? {
-            // Checksums of the children, their page numbers, the end offset of each key, and the
-            // keys.
+            // A branch holds the children's checksums, their page numbers, the end offset of each
+            // key, and the keys.
             BRANCH => {
                 let children = key_count + 1;
                 for n in 0..children {
@@ -171,8 +171,8 @@ impl Redb<'_> {
                     None => u32_at(self.bytes, at + key_ends + 4 * key_count.checked_sub(1)?)?,
                 }
             }
-            // The end offset of each key and of each value, the keys, and the values. If all keys
-            // or all values have the same length, their ends are not stored.
+            // A leaf holds the end offsets of its keys and values, then the keys, then the values.
+            // End offsets are omitted for fixed-length keys or values.
             LEAF => {
                 let last = key_count.checked_sub(1)?;
                 let mut keys_start = 4;
@@ -210,13 +210,13 @@ impl Redb<'_> {
     /// Corrects the checksums of the table that is described at `at`.
     fn fix_table(&mut self, at: usize, depth: u32) {
         const MULTIMAP: u8 = 4;
-        // If all keys or all values have the same length, a flag byte of 1 precedes this length.
+        // A flag byte of 1 means that a fixed key or value length follows.
         let fixed_bytes = |bytes: &[u8], at: usize| match bytes.get(at) {
             Some(1) => u32_at(bytes, at + 1),
             _ => None,
         };
         let key_bytes = fixed_bytes(self.bytes, at + 42);
-        // In a multimap, a key has a list of values. These lists have different lengths.
+        // In a multimap, each key has a list of values, so the value length is never fixed.
         let is_multimap = self.bytes.get(at) == Some(&MULTIMAP);
         let value_bytes = fixed_bytes(self.bytes, at + 47).filter(|_| !is_multimap);
         let has_root = self.bytes.get(at + 9) == Some(&1);
@@ -227,7 +227,7 @@ impl Redb<'_> {
     }
 }
 
-/// In a segment of hashicorp/raft-wal, a commit frame has a checksum of everything since the
+/// In a hashicorp/raft-wal segment, a commit frame has a checksum of everything since the
 /// previous commit frame.
 fn fix_raft_wal(bytes: &mut [u8]) {
     const FILE_HEADER_BYTES: usize = 32;
@@ -250,7 +250,7 @@ fn fix_raft_wal(bytes: &mut [u8]) {
     }
 }
 
-/// A record of etcd's log is a protobuf message with the fields type, checksum and data. Their tags
+/// An etcd WAL record is a protobuf message with the fields type, checksum and data. Their tags
 /// are 0x08, 0x10 and 0x1a. The checksum covers the data of this record and of all earlier ones.
 struct EtcdRecord<'b> {
     kind: u8,
@@ -296,16 +296,16 @@ fn fix_etcd(input: &mut Input) {
     }
 }
 
-/// Copies a segment of etcd's log with correct checksums. A record can become longer or shorter,
-/// because a checksum is stored as a varint. `previous` is the checksum of the previous record, and
-/// `None` before the first one.
+/// Copies an etcd WAL segment, correcting its checksums. A record can become longer or shorter,
+/// because a checksum is stored as a varint. `previous` is the checksum of the previous record, or
+/// `None` before the first record.
 fn with_etcd_checksums(bytes: &[u8], previous: &mut Option<u32>) -> Vec<u8> {
     /// A record of this type only repeats the previous checksum, at the beginning of a segment.
     const CHECKSUM_RECORD: u8 = 4;
     let (mut out, mut at) = (Vec::with_capacity(bytes.len()), 0);
-    // Before each record is a word of 64 bits. The lower 56 bits are the length of the record. If
-    // the highest bit is set, the lowest three bits of the top byte are the size of the padding
-    // after the record.
+    // Each record is preceded by a 64-bit word whose low 56 bits are the record length. If the top
+    // bit is set, the low three bits of the top byte are the length of the padding after the
+    // record.
     while let Some(word) = u64_at(bytes, at).filter(|word| *word != 0) {
         let len = (word & ((1 << 56) - 1)) as usize;
         let padding_bytes = if word >> 63 == 1 { (word >> 56 & 7) as usize } else { 0 };
@@ -352,7 +352,7 @@ fn with_etcd_checksums(bytes: &[u8], previous: &mut Option<u32>) -> Vec<u8> {
     out
 }
 
-/// A snapshot file of etcd is a protobuf message with a checksum (tag 0x08) and the data that it
+/// An etcd snapshot file is a protobuf message with a checksum (tag 0x08) and the data that it
 /// covers (tag 0x12).
 fn fix_etcd_snapshot(bytes: &mut Vec<u8>) {
     let [0x08, rest @ ..] = bytes.as_slice() else { return };
@@ -365,7 +365,7 @@ fn fix_etcd_snapshot(bytes: &mut Vec<u8>) {
     *bytes = out;
 }
 
-/// Corrects the checksum at the end of a sector of a FastLog file.
+/// Corrects the checksum at the end of a sector in a FastLog file.
 fn fix_sector(bytes: &mut [u8], at: usize, salt: Salt) {
     let checksum_at = at + SECTOR_BYTES - 4;
     let Some(covered) = bytes.get(at..checksum_at) else { return };
@@ -373,14 +373,14 @@ fn fix_sector(bytes: &mut [u8], at: usize, salt: Salt) {
     put(bytes, checksum_at, &checksum.0.to_le_bytes());
 }
 
-/// The identity of the log in a sector of a FastLog file.
+/// Reads the log UID from the FastLog sector at offset `sector`.
 fn log_uid(bytes: &[u8], sector: usize) -> Option<LogUid> {
     Some(LogUid(bytes.get(sector + 16..sector + 32)?.try_into().ok()?))
 }
 
-/// Corrects the checksums in the files of a FastLog. `crates/fastlog/src/FORMAT.md` describes them.
+/// Corrects the checksums in a FastLog store. See `crates/fastlog/src/FORMAT.md` for the format.
 fn fix_fastlog(input: &mut Input) {
-    /// Offsets in the header of a segment.
+    /// Offsets in the segment header.
     const SEGMENT_NO_AT: usize = 32;
     const PREVIOUS_CHECKSUM_AT: usize = 56;
     // The checksum of the last frame of the previous segment.
@@ -418,11 +418,11 @@ fn fix_fastlog(input: &mut Input) {
     }
 }
 
-/// Corrects the checksums of all frames in a segment of FastLog. Each frame also repeats the
-/// checksum of the frame before it, which is `previous` for the first one. Returns the checksum of
+/// Corrects the checksums of all frames in a FastLog segment. Each frame also repeats the checksum
+/// of the preceding frame; `previous` is that value for the first frame. Returns the checksum of
 /// the last frame.
 fn fix_frames(bytes: &mut [u8], salt: Salt, mut previous: u32) -> u32 {
-    /// Offsets in the header of a frame. The checksum comes first, and covers everything after it.
+    /// Offsets in the frame header. The checksum comes first, and covers everything after it.
     const LEN_AT: usize = 4;
     const TYPE_AT: usize = 8;
     const PREVIOUS_AT: usize = 12;

@@ -25,9 +25,9 @@ use crate::archive::MANIFEST_NAME;
 use crate::fail;
 use crate::input::{Input, parts_with_data};
 
-/// The directory with the files of the input, in a file system in memory.
+/// The directory that holds the input's files, on an in-memory file system.
 pub const ROOT: &str = "/d";
-/// Maximum number of groups that are read from a store, and of entries that are read from a group.
+/// Limits on the groups read per store, and on the entries read per group.
 const GROUPS_MAX: usize = 64;
 const ENTRIES_MAX: usize = 20_000;
 
@@ -94,8 +94,8 @@ fn read_entries(store: &dyn Store, group: &GroupId) -> (Vec<Entry>, Option<Strin
     (entries, first_error)
 }
 
-/// Checks that reading entries without their payloads gives the same index, term and other metadata
-/// as reading them in full.
+/// Checks that reading only the entry heads (index, term and other metadata, without the payload)
+/// agrees with reading the entries in full.
 fn check_heads(store: &dyn Store, group: &GroupId, entries: &[Entry]) {
     let Ok(heads) = store.heads(group, IndexRange::ALL) else { return };
     let heads: Vec<_> = heads.take(ENTRIES_MAX).flatten().map(|located| located.head).collect();
@@ -111,7 +111,7 @@ fn check_heads(store: &dyn Store, group: &GroupId, entries: &[Entry]) {
     }
 }
 
-/// Checks that reading a short range in the middle gives the same entries as reading all.
+/// Checks that reading a short range from the middle of the log agrees with a full read.
 fn check_range(store: &dyn Store, group: &GroupId, entries: &[Entry]) {
     let Some(middle) = entries.get(entries.len() / 2) else { return };
     let Some(range) = IndexRange::new(middle.index, LogIndex(middle.index.0.saturating_add(2)))
@@ -185,8 +185,8 @@ pub fn migrate_to(
 }
 
 /// Migrates a store to the format `to` and opens the target. The migration compares both stores and
-/// must find no difference. A FastLog target must have the entries in `groups`. If the store
-/// `is_sound`, the migration must not report damage.
+/// must find no difference. A FastLog target must hold the entries listed in `groups`. If
+/// `is_sound` is set, the migration must not report damage.
 fn check_migration(
     fs: &Arc<dyn Fs>,
     opened: &Opened,
@@ -236,9 +236,9 @@ fn check_migration(
     }
 }
 
-/// Repairs a store and verifies the new one. If the store was sound, `sound_entries` is how many
-/// entries it has, and all of them must be in the new store. `unreadable` says whether the damage
-/// prevents opening the store.
+/// Repairs a store and verifies the result. If the original was sound, `sound_entries` is its entry
+/// count, and the repair must keep that many entries. `unreadable` is true if the original is too
+/// damaged to open.
 fn check_repair(fs: &Arc<dyn Fs>, path: &Path, sound_entries: Option<u64>, unreadable: bool) {
     let clock = SimClock::new();
     let options = OpenOptions::default();
@@ -269,9 +269,9 @@ fn check_repair(fs: &Arc<dyn Fs>, path: &Path, sound_entries: Option<u64>, unrea
         let details = format!("{entries} entries verify, {} are repaired", repair.entries);
         fail("property repair-loses-sound", details);
     }
-    let is_whole =
+    let is_complete =
         matches!(repair.wholeness(), repair::Wholeness::Whole | repair::Wholeness::Noted);
-    if unreadable && is_whole && repair.entries == 0 {
+    if unreadable && is_complete && repair.entries == 0 {
         fail("property repair-whole-of-nothing", String::new());
     }
     // A redb file opens only with the `--redb-` flags that `repair` reports for it.
@@ -286,7 +286,7 @@ fn check_repair(fs: &Arc<dyn Fs>, path: &Path, sound_entries: Option<u64>, unrea
     };
     let first_error = verified.findings.kept().find(|fault| fault.severity == Severity::Error);
     if let Some(fault) = first_error
-        && is_whole
+        && is_complete
         && repair.broken_rules == 0
     {
         fail("property repaired-unsound", format!("{} {fault}", fault.code));
@@ -351,7 +351,7 @@ pub fn store(target: &str, input: &Input, choice: u32) {
             check_migration(&fs, &opened, to, &groups, errors == 0);
         }
     }
-    // Repair one store in four, and one in two if it is damaged.
+    // Repair a quarter of the sound stores, and half of the damaged stores.
     if choice & 0x300 == 0 || sound_entries.is_none() && choice & 0x100 == 0 {
         check_repair(&fs, &path, sound_entries, unreadable);
     }
@@ -360,7 +360,7 @@ pub fn store(target: &str, input: &Input, choice: u32) {
 /// Verifies and restores a backup. It must be restored if it is sound, and refused if it is
 /// damaged.
 pub fn archive(input: &Input) {
-    // With a manifest, the files are the members of a backup. Otherwise the first file is a backup.
+    // If there is a manifest, pack the files into a backup. Otherwise the first file is the backup.
     let bytes = match input.file(MANIFEST_NAME) {
         Some(_) => match crate::archive::build(input) {
             Some(bytes) => bytes,
@@ -405,7 +405,7 @@ const DIALECTS: [Dialect; 9] = [
     Dialect::Sorock,
 ];
 
-/// Decodes a payload as that of each program, and as each kind of entry. Nothing may panic.
+/// Decodes a payload with each program's decoder, and as each entry kind. Nothing may panic.
 pub fn payload(data: &[u8]) {
     for program in PROGRAMS {
         for values in [Values::Sizes, Values::Shown] {
@@ -426,18 +426,18 @@ pub fn payload(data: &[u8]) {
             }
             let _ = decode::tells_membership(dialect, kind, data);
         }
-        // Apply a change of membership twice: the second time, the server exists or is gone
-        // already.
+        // Apply the membership change twice. The second time, the server has already been added or
+        // removed.
         let mut servers = Vec::new();
         decode::take_change(kind, data, &mut servers);
         decode::take_change(kind, data, &mut servers);
     }
 }
 
-/// Decodes the values that stores have in their tables: encoded entries, and state. Reading only
+/// Decodes the values that stores keep in their tables: encoded entries and state. Reading only
 /// the head of an entry (its metadata without the payload) must agree with decoding all of it.
-/// Encoding a decoded entry must give the same bytes again. The first two bytes of `data` are the
-/// key, which is the index of the entry.
+/// Re-encoding a decoded entry must produce the same bytes. The first two bytes of `data` are the
+/// key, which is the entry's index.
 pub fn values(data: &[u8]) {
     let Some((key, value)) = data.split_first_chunk::<2>() else { return };
     let key = LogIndex(u16::from_le_bytes(*key).into());
@@ -486,7 +486,7 @@ pub fn values(data: &[u8]) {
 }
 
 /// Checks an entry as hashicorp/raft-wal encodes it. There are two ways to read its head: a fast
-/// one for entries of the usual form, and one for all entries.
+/// path for entries of the usual form, and a general path. They must agree.
 fn check_raft_wal_entry(buffer: &SharedBytes, value: &[u8]) {
     let (fast_head, head) = (codec::usual_wal_head(value), codec::wal_head(value));
     if fast_head.is_some() && fast_head != head.clone().ok() {

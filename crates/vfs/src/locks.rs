@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::{Held, Holder, LockError, LockMode, LockState};
 
-/// The locks of one file. Clones share them.
+/// The lock state of one file, shared between clones.
 #[derive(Clone, Default)]
 pub(crate) struct Locks(Arc<Mutex<Holders>>);
 
@@ -39,7 +39,7 @@ impl Locks {
         Ok(Box::new(MemoryLock { locks: self.clone(), mode }))
     }
 
-    /// Whether somebody holds a lock that excludes readers.
+    /// Whether the file is locked exclusively.
     pub(crate) fn state(&self) -> LockState {
         if self.holders().exclusive { LockState::Held(Holder::default()) } else { LockState::Free }
     }

@@ -1,5 +1,4 @@
-//! The real operating system. Only this module may call `std::fs` and read the clocks of the
-//! system.
+//! The real operating system. Only this module may call `std::fs` and read the system clocks.
 
 #![allow(clippy::disallowed_methods)]
 
@@ -34,7 +33,7 @@ pub use machine::{
 
 const NS_PER_SECOND: i128 = 1_000_000_000;
 
-/// The clocks of this machine.
+/// The system clocks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct OsClock;
 
@@ -53,7 +52,7 @@ impl Clock for OsClock {
     }
 }
 
-/// The file system of this machine.
+/// The real file system.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct OsFs;
 
@@ -134,7 +133,7 @@ impl Fs for OsFs {
     fn exchange(&self, one: &Path, other: &Path) -> io::Result<()> {
         check_same_directory(one, other)?;
         match renameat_with(CWD, one, CWD, other, RenameFlags::EXCHANGE) {
-            // A file system that does not know the flag, such as NFS, answers `EINVAL`.
+            // A file system that does not support the flag, such as NFS, returns `EINVAL`.
             Err(Errno::INVAL | Errno::NOSYS | Errno::OPNOTSUPP) => {
                 let message = "the file system cannot exchange two names atomically";
                 Err(io::Error::new(io::ErrorKind::Unsupported, message))
@@ -158,8 +157,8 @@ impl Fs for OsFs {
     }
 
     fn hand_over(&self, path: &Path, owner: Owner, mode: u32) -> io::Result<()> {
-        // Another user may own the directory, and could put a link in place of the file between two
-        // calls. So this opens the file once, and then only uses the opened file.
+        // Another user may own the directory, and could replace the file with a link between two
+        // calls, so open the file once and use only the descriptor from then on.
         // `NONBLOCK`: opening a pipe must not wait for a writer.
         let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
         let file = File::from(openat(CWD, path, flags, Mode::empty())?);
@@ -224,10 +223,9 @@ fn metadata(found: &fs::Metadata) -> Metadata {
     }
 }
 
-/// Renames on file systems that lack `RENAME_NOREPLACE`. A file gets a hard link with the new name,
-/// which fails if the name exists. Directories cannot have hard links. For them, this checks
-/// whether the name exists, and then renames; a name that appears between the two steps can be
-/// replaced.
+/// Fallback for file systems that lack `RENAME_NOREPLACE`. A file is hard-linked to the new name,
+/// which fails if the name exists. Directories cannot be hard-linked, so this checks that the name
+/// is free and then renames. That is racy: a name created between the two steps may be replaced.
 fn rename_new_in_two_steps(from: &Path, to: &Path) -> io::Result<()> {
     if !fs::symlink_metadata(from)?.is_dir() {
         match fs::hard_link(from, to) {

@@ -4,8 +4,8 @@
 //! never change. The overlay keeps written pages, and the names that were created, removed or
 //! renamed. Memory grows with what is written, not with what is read. Syncs do nothing.
 //!
-//! A lock excludes other users of the same overlay, but not those of the file system below.
-//! [`Fs::probe_lock`] finds locks of both.
+//! A lock excludes other users of the same overlay, but not users of the file system below.
+//! [`Fs::probe_lock`] detects locks in both layers.
 
 mod file;
 
@@ -21,7 +21,7 @@ use crate::{
     parent_of,
 };
 
-/// An argument of [`Overlay::file`].
+/// Names the boolean argument of [`Overlay::file`] at call sites.
 const ADD_TO_CHANGES: bool = true;
 
 /// A copy-on-write view of another file system. Clones share their writes.
@@ -40,37 +40,37 @@ enum Node {
 
 #[derive(Clone)]
 struct Dir {
-    /// The path of the directory below; `None` if it was created in the overlay. The names below
+    /// The path of the directory below; `None` if it was created in the overlay. Its entries
     /// stay visible unless [`State::changes`] overrides them.
     below: Option<PathBuf>,
-    /// [`Metadata::identity`] of a directory that was created here.
+    /// [`Metadata::identity`] of a directory that was created in the overlay.
     identity: (u64, u64),
-    /// Permission bits and modification time, if they were set here.
+    /// Permission bits and modification time, if they were set in the overlay.
     attributes: Option<(u32, i128)>,
 }
 
 /// The result of a path lookup.
 enum Found<'a> {
     Changed(&'a Node),
-    /// Nothing was changed. The file or directory has this path below, if it exists.
+    /// Unchanged in the overlay. Holds the path to look up in the file system below.
     Below(PathBuf),
 }
 
 #[derive(Default)]
 struct State {
-    /// Everything that differs from below, by its resolved path (see [`Overlay::resolve`]); `None`
-    /// if it was removed.
+    /// Everything that differs from the file system below, keyed by resolved path (see
+    /// [`Overlay::resolve`]). `None` marks a removed path.
     changes: BTreeMap<PathBuf, Option<Node>>,
     /// The open files from below, by device and inode. Opening one again must return the same
     /// [`OverlayFile`], so that all users see each other's writes.
     open_files: HashMap<(u64, u64), Weak<OverlayFile>>,
-    /// How many files and directories were created here.
+    /// How many files and directories were created in the overlay.
     created: u64,
 }
 
 impl State {
-    /// Looks up a resolved path. The nearest change decides: that of the path itself, or of one of
-    /// its ancestors.
+    /// Looks up a resolved path. If the path itself has no change, its nearest changed ancestor
+    /// determines the result.
     fn find(&self, path: &Path) -> io::Result<Found<'_>> {
         let mut changed = path.ancestors().filter_map(|at| Some((at, self.changes.get(at)?)));
         let Some((at, change)) = changed.next() else { return Ok(Found::Below(path.to_owned())) };
@@ -85,7 +85,7 @@ impl State {
         }
     }
 
-    /// Removes and returns all changes of `path` and its descendants.
+    /// Removes and returns all changes to `path` and its descendants.
     fn take_changes(&mut self, path: &Path) -> Vec<(PathBuf, Option<Node>)> {
         let inside = self.changes.range(path.to_owned()..).map(|(changed, _)| changed.clone());
         let inside: Vec<PathBuf> = inside.take_while(|changed| changed.starts_with(path)).collect();
@@ -118,10 +118,10 @@ impl Overlay {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The form of `path` in [`State::changes`]: absolute, and without links in the directories
-    /// that exist below. The last name can still be a link.
+    /// Converts `path` to a key of [`State::changes`]: an absolute path, with links resolved in the
+    /// directories that exist below. The last component can still be a link.
     fn resolve(&self, path: &Path) -> io::Result<PathBuf> {
-        // The names at the end of the path, the last one first. They may exist only in the overlay.
+        // The trailing path components, in reverse order. They may exist only in the overlay.
         let mut names = Vec::new();
         let mut dir = path;
         let mut resolved = loop {
@@ -203,7 +203,7 @@ impl Overlay {
             Found::Below(below) => below,
         };
         match self.below.symlink_metadata(&below)?.kind {
-            // The identity is not used, because a directory below has its own.
+            // `identity` is a placeholder: the real one comes from the directory below.
             FileKind::Dir => {
                 Ok(Node::Dir(Dir { below: Some(below), identity: (0, 0), attributes: None }))
             }
@@ -270,8 +270,8 @@ impl Overlay {
         Ok(())
     }
 
-    /// Creates a file or directory. Its name must be free, and its parent must exist. `new` makes
-    /// the node from its identity.
+    /// Creates a file or directory. Its name must be free, and its parent must exist. `new` builds
+    /// the node, given its [`Metadata::identity`].
     fn create(&self, path: &Path, new: impl FnOnce((u64, u64)) -> Node) -> io::Result<()> {
         let path = self.resolve(path)?;
         let mut state = self.state();

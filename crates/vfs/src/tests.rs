@@ -1,5 +1,5 @@
-//! One suite of tests for every implementation of [`Fs`], and random calls that must have the same
-//! results on all of them.
+//! A test suite shared by every implementation of [`Fs`], and property tests which check that
+//! random calls have the same results across implementations.
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -78,7 +78,7 @@ fn files_are_created_once_and_opened_only_if_they_exist() {
 }
 
 #[test]
-fn reads_are_short_at_the_end_only() {
+fn reads_are_short_only_at_the_end_of_the_file() {
     on_each_fs(|fs, root| {
         let path = root.join("f");
         write_new(fs, &path, &[7; 10_000]);
@@ -118,7 +118,7 @@ fn holes_growth_and_allocation_read_as_zeros() {
 }
 
 #[test]
-fn a_handle_outlives_the_name_and_sees_what_others_write() {
+fn a_handle_sees_other_writers_and_outlives_its_file_name() {
     on_each_fs(|fs, root| {
         let path = root.join("f");
         write_new(fs, &path, b"one");
@@ -137,7 +137,7 @@ fn a_handle_outlives_the_name_and_sees_what_others_write() {
 }
 
 #[test]
-fn a_handle_for_reading_does_not_write() {
+fn a_read_only_handle_refuses_writes() {
     on_each_fs(|fs, root| {
         write_new(fs, &root.join("f"), b"content");
         let file = fs.open(&root.join("f"), OpenMode::Read).expect("opened");
@@ -241,7 +241,7 @@ fn removing_needs_a_file_or_an_empty_directory() {
 }
 
 #[test]
-fn locks_exclude_until_they_are_dropped() {
+fn a_lock_blocks_conflicting_locks_until_it_is_dropped() {
     on_each_fs(|fs, root| {
         let path = root.join("LOCK");
         assert!(matches!(fs.lock(&path, LockMode::Shared), Err(LockError::Io(_))));
@@ -275,9 +275,9 @@ fn metadata_describes_files_and_directories() {
         let dir = fs.metadata(&root.join("d")).expect("there");
         assert_eq!((dir.kind, dir.size_bytes), (FileKind::Dir, 0));
         assert_ne!(dir.identity, metadata.identity);
-        let whole = fs.canonicalize(&root.join("d/../f")).expect("there");
-        assert_eq!(fs.metadata(&whole).expect("there").identity, metadata.identity);
-        assert!(whole.is_absolute());
+        let canonical = fs.canonicalize(&root.join("d/../f")).expect("there");
+        assert_eq!(fs.metadata(&canonical).expect("there").identity, metadata.identity);
+        assert!(canonical.is_absolute());
         assert_eq!(error_kind(fs.metadata(&root.join("no"))), Err(ErrorKind::NotFound));
         assert_eq!(error_kind(fs.canonicalize(&root.join("no"))), Err(ErrorKind::NotFound));
     });

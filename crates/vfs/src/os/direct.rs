@@ -1,6 +1,6 @@
 //! Direct I/O (`O_DIRECT`): writes that bypass the page cache and are durable when the call
-//! returns. The system accepts only whole, aligned pages, so the other bytes of a partly written
-//! page are written again unchanged.
+//! returns. The kernel accepts only whole, aligned pages, so the rest of a partly written page is
+//! rewritten unchanged.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -11,7 +11,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use memmap2::{Advice, MmapMut};
 use rustix::fs::OFlags;
 
-/// Offset, length and memory address of every write must be multiples of this number of bytes.
+/// The required alignment of every write's offset, length and memory address.
 const PAGE_BYTES: usize = 4096;
 
 /// Buffers consist of huge pages. A huge page is physically contiguous, so the disk can transfer it
@@ -27,16 +27,16 @@ static BUFFERS: Mutex<Vec<MmapMut>> = Mutex::new(Vec::new());
 /// A second descriptor of an open file, for direct writes.
 pub(super) struct Direct {
     file: File,
-    known: Mutex<Known>,
+    known: Mutex<KnownState>,
 }
 
-/// Cached facts about the file, which save system calls.
+/// File state that is cached to save system calls.
 #[derive(Default)]
-struct Known {
+struct KnownState {
     /// Offset and content of the last page of the previous write. The next write usually continues
     /// in this page.
     last_page: Option<(u64, Vec<u8>)>,
-    /// The file has at least this length. A `stat` before each write would be slow, because it
+    /// A lower bound on the file length. A `stat` before each write would be slow, because it
     /// makes Linux record a fine-grained timestamp for the next write.
     file_len_min: u64,
 }
@@ -47,7 +47,7 @@ impl Direct {
         let flags = OFlags::DIRECT | OFlags::DSYNC | OFlags::NONBLOCK;
         let mut options = OpenOptions::new();
         options.write(true).custom_flags(flags.bits().cast_signed());
-        // The name of the file may belong to another file by now, so it is opened through procfs.
+        // Reopen through procfs, because the path may refer to a different file by now.
         let file = options.open(format!("/proc/self/fd/{}", cached.as_raw_fd()))?;
         Ok(Direct { file, known: Mutex::default() })
     }
@@ -57,14 +57,14 @@ impl Direct {
         lock(&self.known).last_page = None;
     }
 
-    /// Forgets the length of the file. This must be called before the file becomes shorter.
+    /// Forgets the file length. This must be called before the file is truncated.
     pub(super) fn forget_file_len(&self) {
         lock(&self.known).file_len_min = 0;
     }
 
-    /// Writes `pieces` one after the other. `Unsupported` if the last page extends past the end of
-    /// the file, or if there is no memory for a buffer; then nothing was written. `cached` is the
-    /// same file, opened for reads through the page cache.
+    /// Writes `pieces` contiguously at `offset`. Returns `Unsupported` without writing anything if
+    /// the last page extends past the end of the file, or if no buffer can be allocated. `cached`
+    /// is the same file, opened for reads through the page cache.
     pub(super) fn write(&self, cached: &File, offset: u64, pieces: &[&[u8]]) -> io::Result<()> {
         let mut known = lock(&self.known);
         let page_bytes = PAGE_BYTES as u64;

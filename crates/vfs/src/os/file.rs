@@ -1,5 +1,5 @@
 //! Regular files of the operating system. Most writes go through its page cache and are durable
-//! after a sync. The module `direct` has the writes that bypass the page cache.
+//! after a sync. Writes that bypass the page cache are in the `direct` module.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, IoSlice};
@@ -66,7 +66,7 @@ pub fn open_direct(path: &Path) -> io::Result<Box<dyn VfsFile>> {
 pub(super) fn open_regular(path: &Path, mode: OpenMode, flags: OFlags) -> io::Result<File> {
     let is_new = mode == OpenMode::CreateNew;
     if !is_new {
-        // Opening a pipe or a device may already have an effect.
+        // Check first: merely opening a pipe or a device can have side effects.
         refuse_irregular(&std::fs::metadata(path)?)?;
     }
     // A pipe may have replaced the file since the check. With this flag, opening it cannot block.
@@ -121,7 +121,7 @@ impl VfsFile for OsFile {
         self.note_cached_write();
         let mut pieces: Vec<IoSlice<'_>> = pieces.iter().map(|piece| IoSlice::new(piece)).collect();
         let mut rest = pieces.as_mut_slice();
-        // This skips empty pieces at the beginning, for which `pwritev` could return 0.
+        // Skip leading empty pieces, for which `pwritev` could return 0.
         IoSlice::advance_slices(&mut rest, 0);
         while !rest.is_empty() {
             match pwritev(&self.file, rest.get(..PIECES_MAX).unwrap_or(rest), offset) {
@@ -193,7 +193,7 @@ impl VfsFile for OsFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        // This must come before the sync. Otherwise, a write during the sync would count as synced.
+        // Clear the flag before syncing, or a write made during the sync would count as synced.
         self.has_unsynced.store(false, Ordering::SeqCst);
         self.file.sync_data().inspect_err(|_| self.has_unsynced.store(true, Ordering::SeqCst))
     }
@@ -205,8 +205,8 @@ impl VfsFile for OsFile {
             return self.sync_data();
         }
         if self.has_unsynced.load(Ordering::SeqCst) {
-            // To the caller, `Unsupported` means that the file system has no direct I/O, so an
-            // error of this sync must not have that kind.
+            // To the caller, `Unsupported` means that the file system has no direct I/O, so a
+            // failed sync must not be reported with that error kind.
             self.sync_data().map_err(io::Error::other)?;
         }
         direct.write(&self.file, offset, pieces).map_err(|error| match error.kind() {

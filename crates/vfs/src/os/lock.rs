@@ -1,8 +1,8 @@
-//! File locks of the operating system, and the processes that hold them.
+//! Takes operating system file locks and identifies the processes that hold them.
 //!
-//! Linux has several kinds: `flock` locks a whole file, POSIX locks and OFD locks lock a range of
-//! bytes. POSIX locks belong to a process, the other two to an open descriptor. raftlog takes
-//! `flock` locks, and recognises all of them.
+//! Linux has three kinds of lock. `flock` locks cover a whole file, while POSIX and OFD locks cover
+//! a byte range. POSIX locks belong to a process, the other two to an open descriptor. raftlog
+//! takes `flock` locks, but detects all three kinds.
 
 use std::fs::{self, File, TryLockError};
 use std::io;
@@ -59,8 +59,8 @@ fn lock_file(path: &Path, open_mode: OpenMode, mode: LockMode) -> Result<Box<dyn
 ///
 /// This takes a shared `flock` lock and releases it at once, and then does the same with a shared
 /// POSIX lock on the whole file. The POSIX lock conflicts with POSIX locks of other processes and
-/// with all OFD locks, even those of this process. If the file system does not support one kind,
-/// nobody holds such a lock.
+/// with all OFD locks, even those of this process. A kind of lock that the file system does not
+/// support counts as not held.
 pub(super) fn probe(path: &Path) -> io::Result<LockState> {
     let file = open_regular(path, OpenMode::Read, OFlags::empty())?;
     match file.try_lock_shared() {
@@ -102,8 +102,8 @@ fn holder(file: &File, mode: LockMode) -> Holder {
         rustix::fs::minor(device),
         found.ino()
     );
-    // A read of the table can skip a line while other processes take and release locks, so try up
-    // to three times.
+    // Reading `/proc/locks` can miss a line while other processes take and release locks, so try
+    // up to three times.
     let named = (0..3).find_map(|_| {
         let table = fs::read_to_string("/proc/locks").unwrap_or_default();
         let mut pids = pids_in_lock_table(&table, &file_id, mode);
@@ -126,9 +126,9 @@ fn holder(file: &File, mode: LockMode) -> Holder {
 
 /// The processes in `table` that prevent a lock of `mode` on the file `file_id`.
 ///
-/// `table` is the text of `/proc/locks`. One of its lines is
-/// `1: FLOCK  ADVISORY  WRITE 4711 08:01:1234 0 EOF`, with the process 4711 and the file
-/// `08:01:1234` (device and inode). A process that only waits for a lock has `->` after the first
+/// `table` is the text of `/proc/locks`. A line looks like
+/// `1: FLOCK  ADVISORY  WRITE 4711 08:01:1234 0 EOF`, where 4711 is the pid and `08:01:1234` is the
+/// file (device and inode). If the process is still waiting for the lock, `->` follows the first
 /// number.
 fn pids_in_lock_table<'t>(
     table: &'t str,

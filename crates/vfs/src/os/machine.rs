@@ -1,5 +1,5 @@
-//! Facts about processes and the machine. Most of them come from procfs (the files in `/proc`), and
-//! are `None` without it.
+//! Information about processes and the machine. Most functions read procfs (`/proc`), and return
+//! `None` if it is unavailable.
 
 use std::fs;
 use std::os::fd::AsFd;
@@ -11,7 +11,7 @@ pub fn peak_memory_bytes(pid: u32) -> Option<u64> {
     bytes_in_line(&format!("/proc/{pid}/status"), "VmHWM:")
 }
 
-/// The memory of the machine, in bytes.
+/// The machine's total memory, in bytes.
 pub fn memory_bytes() -> Option<u64> {
     bytes_in_line("/proc/meminfo", "MemTotal:")
 }
@@ -37,7 +37,7 @@ pub fn ignores_signal(signal: i32) -> Option<bool> {
     Some(ignored.checked_shr(bit)? & 1 == 1)
 }
 
-/// Whether `output` is a pipe or a socket that nobody reads any more. Writes nothing to `output`.
+/// Whether `output` is a pipe or a socket whose reader has closed it. Writes nothing to `output`.
 pub fn reader_has_left(output: impl AsFd) -> bool {
     let mut outputs = [PollFd::new(&output, PollFlags::empty())];
     let closed = PollFlags::ERR | PollFlags::HUP;
@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_reader_that_leaves_is_noticed_without_a_write() {
+    fn a_closed_pipe_is_detected_without_a_write() {
         let (reader, writer) = std::io::pipe().expect("a pipe");
         assert!(!reader_has_left(&writer));
         drop(reader);
@@ -68,7 +68,7 @@ mod tests {
 
     #[test]
     fn procfs_reports_this_process_and_this_machine() {
-        let peak = peak_memory_bytes(std::process::id()).expect("a process that runs");
+        let peak = peak_memory_bytes(std::process::id()).expect("a running process");
         let memory = memory_bytes().expect("a machine");
         assert!(peak > 0 && peak < memory, "{peak} of {memory}");
         assert_eq!(bytes_in_line("/proc/meminfo", "NoSuchLine:"), None);

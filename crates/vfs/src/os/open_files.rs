@@ -1,5 +1,5 @@
 //! Finds other processes that have a file open. `/proc/PID/fd` has a link for each open descriptor
-//! of a process, and `/proc/PID/fdinfo` a file that says how it was opened.
+//! of a process, and `/proc/PID/fdinfo` records how each was opened.
 
 use std::fs;
 use std::io;
@@ -16,7 +16,7 @@ const ACCESS_MODE: u32 = 0o3;
 pub(super) struct ProcessCounts {
     /// Processes that were examined.
     examined: u64,
-    /// Processes that this one has no permission to examine.
+    /// Processes that could not be examined for lack of permission.
     hidden: u64,
 }
 
@@ -33,7 +33,7 @@ fn other_processes() -> Vec<(u32, PathBuf)> {
     processes
 }
 
-/// When a process started, in clock ticks since the system started.
+/// When a process started, in clock ticks since boot.
 fn start_time(process: &Path) -> Option<u64> {
     let stat = fs::read(process.join("stat")).ok()?;
     // This is the 20th field after the name, which is in parentheses and may contain any bytes.
@@ -41,9 +41,9 @@ fn start_time(process: &Path) -> Option<u64> {
     str::from_utf8(after_name).ok()?.split_whitespace().nth(19)?.parse().ok()
 }
 
-/// Calls `visit` for each descriptor with which another process has `file` open, until `visit`
-/// returns true. `visit` gets the pid and the text of the descriptor's `fdinfo`.
-/// Returns how many processes were examined until then.
+/// Calls `visit` for each descriptor for `file` that is open in another process, until `visit`
+/// returns true. `visit` receives the pid and the text of the descriptor's `fdinfo`.
+/// Returns how many processes were examined up to that point.
 pub(super) fn visit_descriptors(
     file: &fs::Metadata,
     mut visit: impl FnMut(u32, Option<&str>) -> bool,
@@ -89,7 +89,7 @@ pub(super) fn writers(path: &Path) -> io::Result<Writers> {
 }
 
 /// Looks for a process that still has the deleted file `path` open, or a file that was in the
-/// deleted directory `path`. Returns the process, and the path that still leads to the file.
+/// deleted directory `path`. Returns the process, and the procfs path that still reaches the file.
 pub(super) fn deleted_file(path: &Path) -> Option<(Holder, PathBuf)> {
     let parent = parent_of(path);
     let parent = fs::canonicalize(parent).or_else(|_| std::path::absolute(parent)).ok()?;
@@ -97,7 +97,7 @@ pub(super) fn deleted_file(path: &Path) -> Option<(Holder, PathBuf)> {
     for (pid, process) in other_processes() {
         for descriptor in fs::read_dir(process.join("fd")).into_iter().flatten().flatten() {
             let Ok(link) = fs::read_link(descriptor.path()) else { continue };
-            // Linux adds this to the former path of a deleted file.
+            // Linux appends this suffix to the former path of a deleted file.
             let deleted = link.to_str().and_then(|link| link.strip_suffix(" (deleted)"));
             if deleted.is_some_and(|deleted| Path::new(deleted).starts_with(&wanted)) {
                 let holder = Holder { pid: Some(pid), name: process_name(pid) };
@@ -115,7 +115,7 @@ pub(super) fn process_name(pid: u32) -> Option<String> {
 }
 
 /// Whether a descriptor may write. `fdinfo` contains a line such as `flags: 0100002`, in octal.
-/// Without such a line, the answer is yes.
+/// Returns true if there is no such line.
 fn may_write(fdinfo: &str) -> bool {
     let flags = fdinfo.lines().find_map(|line| line.strip_prefix("flags:"));
     let flags = flags.and_then(|digits| u32::from_str_radix(digits.trim(), 8).ok());

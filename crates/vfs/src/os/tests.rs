@@ -1,4 +1,4 @@
-//! Tests of what only the real file system has: special files, locks, owners, holes, direct I/O.
+//! Tests specific to the real file system: special files, locks, owners, holes, direct I/O.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -12,7 +12,7 @@ fn temporary_dir() -> tempfile::TempDir {
     tempfile::tempdir().expect("a directory")
 }
 
-/// The error with which `path` cannot be opened.
+/// Expects opening `path` to fail, and returns the error.
 fn open_error(path: &Path, mode: OpenMode) -> io::Error {
     match OsFs.open(path, mode) {
         Ok(_) => panic!("{} was opened", path.display()),
@@ -69,7 +69,7 @@ fn a_file_opened_for_reading_cannot_be_written() {
 }
 
 #[test]
-fn locks_exclude_and_name_their_holder() {
+fn conflicting_locks_are_refused_and_the_holder_is_reported() {
     let dir = temporary_dir();
     let path = dir.path().join("f");
     fs::write(&path, b"").expect("written");
@@ -100,7 +100,7 @@ fn locks_exclude_and_name_their_holder() {
 }
 
 #[test]
-fn a_walk_neither_follows_links_nor_passes_its_limit() {
+fn a_walk_neither_follows_links_nor_exceeds_its_limit() {
     let dir = temporary_dir();
     let outside = temporary_dir();
     fs::write(outside.path().join("secret"), b"").expect("written");
@@ -149,10 +149,10 @@ fn attributes_are_set_and_read_back() {
     assert!(OsFs.free_bytes(dir.path()).expect("known").is_some());
 }
 
-/// Direct writes replace whole pages. They must keep the bytes around the new ones, even if those
-/// were written through the cache.
+/// Direct writes replace whole pages. They must preserve the surrounding bytes, even bytes that
+/// were written through the page cache.
 #[test]
-fn writes_past_the_cache_can_be_read_and_keep_the_bytes_around_them() {
+fn direct_writes_read_back_and_preserve_the_surrounding_bytes() {
     const SIZE: usize = 64 << 10;
     let dir = temporary_dir();
     let path = dir.path().join("file");
@@ -160,7 +160,7 @@ fn writes_past_the_cache_can_be_read_and_keep_the_bytes_around_them() {
     // No byte is 0, because lost pages would read as zeros.
     let mut expected: Vec<u8> = (0..SIZE).map(|at| at as u8 | 1).collect();
     file.write_at(0, &expected).expect("written");
-    // A xorshift generator, which gives the same numbers in each run.
+    // A xorshift generator, so that every run uses the same numbers.
     let mut random = 88_172_645_463_325_252u64;
     let mut random_below = |limit: usize| {
         random ^= random << 13;
@@ -199,12 +199,12 @@ fn writes_past_the_cache_can_be_read_and_keep_the_bytes_around_them() {
 }
 
 #[test]
-fn a_write_past_the_cache_may_be_larger_than_its_buffer() {
+fn a_direct_write_may_be_larger_than_its_buffer() {
     let dir = temporary_dir();
     let path = dir.path().join("file");
     let file = OsFs.open(&path, OpenMode::CreateNew).expect("created");
     file.set_size(10 << 20).expect("grown");
-    // 251 is a prime number, so a page in the wrong place has other bytes.
+    // 251 is prime, so a page written at the wrong offset does not match the pattern.
     let large = (0..251).collect::<Vec<u8>>().repeat(36_000);
     match file.write_past_cache(100, &[&large[..5_000_000], &large[5_000_000..]]) {
         Err(error) if error.kind() == ErrorKind::Unsupported => return,
@@ -237,7 +237,7 @@ fn holes_are_skipped_and_written_bytes_are_not() {
 }
 
 #[test]
-fn the_owner_of_links_and_of_files_with_two_names_cannot_be_changed() {
+fn hand_over_refuses_symlinks_and_hard_linked_files() {
     let dir = temporary_dir();
     let path = |name: &str| dir.path().join(name);
     fs::write(path("f"), b"").expect("written");
@@ -253,7 +253,7 @@ fn the_owner_of_links_and_of_files_with_two_names_cannot_be_changed() {
     let result = OsFs.hand_over(dir.path(), other, 0o700);
     let found = OsFs.metadata(dir.path()).expect("there").owner;
     match own.uid {
-        // Only root may give files to others.
+        // Only root may change a file's owner.
         0 => assert!(result.is_ok() && found == other),
         _ => assert_eq!(result.expect_err("refused").kind(), ErrorKind::PermissionDenied),
     }

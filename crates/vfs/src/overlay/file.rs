@@ -1,5 +1,5 @@
-//! The files of an overlay. Written pages are in memory. All other bytes come from a file in the
-//! file system below.
+//! Copy-on-write files for the overlay. Written pages are kept in memory. All other bytes come from
+//! the file "below": the original in the underlying file system.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -24,7 +24,7 @@ struct State {
     /// Number of bytes at the beginning of the file below that are still visible. Truncating the
     /// file lowers this number, and nothing raises it again.
     below_bytes: u64,
-    /// Pages that were written, by their number in the file.
+    /// The written pages, keyed by page number.
     pages: BTreeMap<u64, Box<[u8; PAGE_BYTES]>>,
 }
 
@@ -65,8 +65,8 @@ impl OverlayFile {
         self.state.write().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Fills `buf` from the file below, starting at `offset`. Bytes from `below_bytes` on read as
-    /// zeros.
+    /// Fills `buf` from the file below, starting at `offset`. Bytes at or past `below_bytes` are
+    /// filled with zeros.
     fn read_below(&self, below_bytes: u64, offset: u64, buf: &mut [u8]) -> io::Result<()> {
         let left = below_bytes.saturating_sub(offset);
         let visible_len = usize::try_from(left).unwrap_or(usize::MAX).min(buf.len());
@@ -153,8 +153,8 @@ impl VfsFile for OverlayHandle {
         let mut state = self.file.write_state();
         state.metadata.size_bytes = size;
         state.below_bytes = state.below_bytes.min(size);
-        // Pages after the new end are dropped. The rest of the last page becomes zeros, because it
-        // is visible again if the file grows.
+        // Pages after the new end are dropped. The rest of the last page is zeroed, because it
+        // becomes visible again if the file grows.
         state.pages.split_off(&size.div_ceil(PAGE_BYTES as u64));
         if let Some(page) = state.pages.get_mut(&(size / PAGE_BYTES as u64)) {
             page[(size % PAGE_BYTES as u64) as usize..].fill(0);

@@ -9,7 +9,7 @@ use crate::Clock;
 #[derive(Clone, Debug)]
 pub struct SimClock {
     elapsed: Arc<Mutex<Duration>>,
-    /// The wall time at the start, since 1970-01-01T00:00:00Z.
+    /// The initial wall-clock time, measured from the Unix epoch.
     wall_start: Duration,
 }
 
@@ -19,7 +19,7 @@ impl SimClock {
         SimClock::starting_at(Duration::from_secs(1_700_000_000))
     }
 
-    /// A clock that begins at `wall_start`, counted from 1970-01-01T00:00:00Z.
+    /// A clock that begins at `wall_start`, measured from the Unix epoch.
     pub fn starting_at(wall_start: Duration) -> SimClock {
         SimClock { elapsed: Arc::default(), wall_start }
     }

@@ -1,11 +1,11 @@
 //! The contents that a file may have after a power cut.
 //!
 //! Each page may have one of several *versions*: its content before all pending changes, called its
-//! *base*, and its content after each pending write. Shrinking a file removes pages, and growing it
-//! again adds zeros. So the versions of a page depend on which shrinks survive.
+//! *base*, and its content after each pending (unsynced) write. A *shrink*, or truncation, removes
+//! pages, and growing the file again adds zeros, so the versions depend on which shrinks survive.
 //!
-//! ext4 and XFS have a journal, of which a prefix survives. It holds names, and sizes that were set
-//! by a shrink or an allocation.
+//! Under ext4 and XFS, some prefix of the journal survives. The journal records name changes and
+//! the file sizes set by shrinks and allocations.
 
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -29,19 +29,19 @@ pub(super) struct PossibleContents {
     page_sets: Vec<Vec<PossiblePage>>,
     /// How many contents are possible.
     pub(super) count: u64,
-    /// Each call that changed the size, with the position of the new size in `sizes`.
+    /// Each call that changed the size, with the index of the new size in `sizes`.
     pub(super) sizes_after: Vec<(CallNo, usize)>,
-    /// Whether these sizes come from growth alone. Then the file has the largest of the surviving
-    /// sizes, otherwise the newest of them.
+    /// Whether these sizes come from growth alone. If so, the file has the largest surviving size;
+    /// otherwise it has the newest surviving size.
     pub(super) only_grew: bool,
 }
 
-/// A possible size, and the pages that are visible with it.
+/// A possible size, and the pages that are visible at that size.
 pub(super) struct PossibleSize {
     pub(super) size_bytes: u64,
-    /// Position of its pages in [`PossibleContents::page_sets`].
+    /// Index of this size's page set in [`PossibleContents::page_sets`].
     page_set: usize,
-    /// How many of these pages are completely visible.
+    /// How many pages of that set are completely visible.
     whole_pages: usize,
     /// The page that is partly visible, with zeros after the end of the file.
     cut_page: Option<PossiblePage>,
@@ -53,10 +53,10 @@ pub(super) struct PossibleSize {
 pub(super) struct PossiblePage {
     pub(super) no: PageNo,
     pub(super) versions: Vec<Version>,
-    /// Position of the version without any pending write. `None` if a write must have survived:
-    /// ext4 writes a new page before it extends the file to this page.
+    /// Index of the version without any pending write. `None` if a write must have survived: ext4
+    /// writes a new page before it extends the file to include that page.
     base: Option<usize>,
-    /// Each call that wrote to the page, with the position of the version that it left.
+    /// Each call that wrote to the page, with the index of the resulting version.
     history: Vec<(CallNo, usize)>,
 }
 
@@ -66,7 +66,7 @@ pub(super) struct Version {
     pub(super) digest: u128,
 }
 
-/// The changes that survive: all with a lower number than this.
+/// The changes that survive: every change numbered below this bound.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Surviving(ChangeNo);
 
@@ -84,7 +84,7 @@ impl Surviving {
         Surviving(ChangeNo(change.0 + 1))
     }
 
-    /// The lowest number of a change that does not survive.
+    /// The first change that does not survive.
     pub(super) fn end(self) -> ChangeNo {
         self.0
     }
@@ -93,14 +93,14 @@ impl Surviving {
         event.change_no < self.0
     }
 
-    /// Whether a change of size survives. One that the journal made durable always does.
+    /// Whether a size change survives. It always does if the journal has made it durable.
     fn has_size(self, event: &Event) -> bool {
         self.has(event) || event.is_durable_size()
     }
 }
 
 impl PossiblePage {
-    /// Position of the version left by the newest write whose call `keep` accepts.
+    /// Index of the version produced by the newest write for which `keep` returns true.
     pub(super) fn latest_kept(&self, mut keep: impl FnMut(CallNo) -> bool) -> usize {
         let kept = self.history.iter().rev().find(|(call, _)| keep(*call)).map(|(_, at)| *at);
         // If there is no base, at least the first write has survived.
@@ -117,7 +117,7 @@ impl PossiblePage {
         new
     }
 
-    /// Adds a version if it is new, and returns its position.
+    /// Adds a version if it is new, and returns its index.
     fn add_version(&mut self, page: Page) -> usize {
         let digest = page.digest();
         if let Some(at) = self.versions.iter().position(|other| other.page.digest() == digest) {
@@ -128,7 +128,7 @@ impl PossiblePage {
         self.versions.len() - 1
     }
 
-    /// The page in a file that ends at `size_bytes`.
+    /// This page as it appears if the file ends at `size_bytes`.
     fn cut(&self, size_bytes: u64) -> PossiblePage {
         let kept = self.no.bytes_before(size_bytes);
         let page = |at: &usize| self.versions.get(*at).map(|version| masked(&version.page, kept));
@@ -145,15 +145,15 @@ pub(super) fn digest_at(no: PageNo, page: &Page) -> u128 {
         return 0;
     }
     let mut bytes = [0; 24];
-    let (digest, place) = bytes.split_at_mut(16);
+    let (digest, page_no) = bytes.split_at_mut(16);
     digest.copy_from_slice(&page.digest().to_le_bytes());
-    place.copy_from_slice(&no.0.to_le_bytes());
+    page_no.copy_from_slice(&no.0.to_le_bytes());
     xxh3_128(&bytes)
 }
 
 impl PossibleContents {
     /// The possible contents of `file` if the `surviving` changes survive. [`Profile::StrictPosix`]
-    /// ignores `surviving`, because there any change may survive without those before it.
+    /// ignores `surviving`, since that profile lets any change survive without the earlier ones.
     pub(super) fn of(file: &FileNode, profile: Profile, surviving: Surviving) -> PossibleContents {
         match profile {
             Profile::StrictPosix => PossibleContents::strict(file),
@@ -180,8 +180,8 @@ impl PossibleContents {
         }
     }
 
-    /// Splits the number of a possible content into the position of its size in `sizes`, and its
-    /// number among the contents with this size.
+    /// Splits `number`, an index over all possible contents, into an index into `sizes` and an
+    /// index among the contents of that size.
     pub(super) fn locate(&self, mut number: u64) -> (usize, u64) {
         for (at, size) in self.sizes.iter().enumerate() {
             if number < size.count {
@@ -192,7 +192,7 @@ impl PossibleContents {
         (0, 0)
     }
 
-    /// The pages that are visible with the size at position `size`.
+    /// The pages that are visible at the size `self.sizes[size]`.
     pub(super) fn visible(&self, size: usize) -> impl Iterator<Item = &PossiblePage> {
         let size = &self.sizes[size];
         self.page_sets[size.page_set].iter().take(size.whole_pages).chain(&size.cut_page)
@@ -225,8 +225,8 @@ impl PossibleContents {
         possible
     }
 
-    /// For ext4 and XFS: the file has the newest size in the surviving part of the journal, or has
-    /// grown from there to the end of a page or to a size that it had after a call.
+    /// For ext4 and XFS: the file has at least the newest size in the surviving journal prefix.
+    /// It may have grown beyond that, to a page boundary or to a size that it had after a call.
     fn journalled(file: &FileNode, profile: Profile, surviving: Surviving) -> PossibleContents {
         let mut sizes = vec![(None, file.durable.size_bytes)];
         let mut grown_sizes = Vec::new();
@@ -252,7 +252,7 @@ impl PossibleContents {
                 Change::Write { no, .. } => grown_sizes.push((event.call, no.end_bytes())),
             }
         }
-        // Since the newest size in the journal, the file has only grown.
+        // The file has only grown since the newest journalled size was set.
         let journalled_bytes = sizes.first().map_or(0, |(_, size)| *size);
         grown_sizes.retain(|(_, end)| (journalled_bytes + 1..=newest_bytes).contains(end));
         grown_sizes.sort_by_key(|(call, end)| (*call, *end));
@@ -307,7 +307,7 @@ impl PossibleContents {
 }
 
 impl PossibleSize {
-    /// `pages` is the page set at position `page_set` in [`PossibleContents::page_sets`].
+    /// `pages` is the page set at index `page_set` in [`PossibleContents::page_sets`].
     fn new(size_bytes: u64, pages: &[PossiblePage], page_set: usize) -> PossibleSize {
         let whole_pages = pages.partition_point(|page| page.no.end_bytes() <= size_bytes);
         let next = pages.get(whole_pages).filter(|page| page.no.start_bytes() < size_bytes);
@@ -356,12 +356,12 @@ struct PageVersions {
     is_base_possible: bool,
     /// The page after each write.
     history: Vec<(CallNo, Page)>,
-    /// Among the lost shrinks, the one that would have left the fewest bytes of this page.
+    /// The lost shrink that would have left the fewest bytes of this page.
     lost_shrink: Option<LostShrink>,
 }
 
-/// A shrink that does not survive. The bytes that it would have removed stay as they were before
-/// it, whatever is written there later.
+/// A shrink that does not survive. The range that it would have removed keeps its content from
+/// before the shrink, regardless of later writes.
 struct LostShrink {
     /// The page before the shrink.
     page: Page,
@@ -426,7 +426,7 @@ impl PageVersions {
         PageVersions { no, base, is_base_possible: true, history, lost_shrink: None }
     }
 
-    /// Adds a write. With `excludes_base`, the page cannot survive without any pending write.
+    /// Adds a write. With `excludes_base`, the page's base version is no longer possible.
     fn write(&mut self, call: CallNo, page: &Page, excludes_base: bool) {
         let page = match &self.lost_shrink {
             Some(LostShrink { left_bytes: 0, .. }) => return,

@@ -1,12 +1,12 @@
 //! The content of a simulated disk, and the calls that change it.
 //!
-//! Programs see the *current* content of a file and the *current* names in a directory. What
-//! certainly survives a power cut is called *durable*. The changes between the two are *pending*
-//! until a sync makes them durable.
+//! Programs see the *current* content of a file and the *current* names in a directory. State that
+//! is guaranteed to survive a power cut is *durable*. The changes that lead from the durable state
+//! to the current state are *pending* until a sync makes them durable.
 //!
 //! The [`Profile`] of the disk determines the side effects of a sync. For example, ext4 and XFS
-//! have one journal for the names and sizes of all files, and a sync of one file may commit all of
-//! it.
+//! have one journal for the names and sizes of all files, and syncing one file may commit the whole
+//! journal.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -18,11 +18,11 @@ use super::file::FileNode;
 use super::profile::Profile;
 use crate::{FileKind, Metadata, Owner, PRIVATE_DIR_MODE, check_file_size};
 
-/// Number of a call that changes the disk, from 0.
+/// The zero-based sequence number of a call that changes the disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CallNo(pub u64);
 
-/// Number of a change of one page, one name or one size, from 0. A call may make several changes.
+/// The sequence number of a change to one page, name or size. A call may make several changes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct ChangeNo(pub(super) u64);
 
@@ -32,7 +32,7 @@ pub(super) struct Ino(pub(super) usize);
 
 pub(super) const ROOT: Ino = Ino(0);
 
-/// An arbitrary device number, which the metadata of every file contains.
+/// An arbitrary device number, reported in every file's metadata.
 const DEVICE: u64 = 0x51;
 const EINVAL: i32 = 22;
 
@@ -56,12 +56,12 @@ pub(super) struct Attributes {
 pub(super) struct DirNode {
     /// The names that programs see.
     pub(super) current: Arc<Names>,
-    /// The names that are certainly on the disk.
+    /// The names that are guaranteed to be on the disk.
     pub(super) durable: Arc<Names>,
     pub(super) attributes: Attributes,
 }
 
-/// A pending change of a directory entry.
+/// A pending change to a directory entry.
 #[derive(Clone)]
 pub(super) struct NameEvent {
     pub(super) change_no: ChangeNo,
@@ -103,8 +103,8 @@ impl NameChange {
 }
 
 impl NameEvent {
-    /// Whether both change the same name. Then the later change cannot survive without the earlier
-    /// one.
+    /// Whether both events change the same name, in which case the later event cannot survive
+    /// without the earlier one.
     pub(super) fn changes_same_name(&self, other: &NameEvent) -> bool {
         let others = other.change.names();
         self.dir == other.dir && self.change.names().iter().any(|name| others.contains(name))
@@ -116,10 +116,10 @@ impl NameEvent {
 #[derive(Clone)]
 pub struct Disk {
     pub(super) profile: Profile,
-    /// All files and directories, indexed by [`Ino`]. `None` for one that a power cut left
+    /// All files and directories, indexed by [`Ino`]. `None` marks a node that a power cut left
     /// unreachable.
     pub(super) nodes: Vec<Option<Arc<Node>>>,
-    /// The pending changes of names, oldest first.
+    /// The pending name changes, oldest first.
     pub(super) name_events: Vec<NameEvent>,
     pub(super) next_change: ChangeNo,
     pub(super) next_call: CallNo,
@@ -143,7 +143,7 @@ impl Disk {
         self.profile
     }
 
-    /// Number of the next call that changes the disk, which equals the number of such calls so far.
+    /// The sequence number of the next call that changes the disk: the count of such calls so far.
     pub fn next_call(&self) -> CallNo {
         self.next_call
     }
@@ -153,8 +153,8 @@ impl Disk {
     pub fn with_profile(mut self, profile: Profile) -> Disk {
         let before = self.profile;
         if profile != before {
-            // If the journal has made the size of a file durable but not its pages, the durable
-            // content depends on the old profile. So compute it before the switch.
+            // If the journal has made a file's size durable but not its pages, the durable content
+            // depends on the old profile, so compute it before switching.
             self.change_files(|file| file.apply_journalled_sizes(before));
         }
         self.profile = profile;
@@ -224,16 +224,16 @@ impl Disk {
         }
     }
 
-    /// Looks up a path. Relative paths begin at the root, too.
+    /// Looks up a path. Relative paths are resolved from the root.
     pub(super) fn find(&self, path: &Path) -> io::Result<Ino> {
-        let mut above = Vec::new();
+        let mut ancestors = Vec::new();
         let mut at = ROOT;
         for component in path.components() {
             match component {
                 Component::Prefix(_) | Component::RootDir | Component::CurDir => {}
-                Component::ParentDir => at = above.pop().unwrap_or(ROOT),
+                Component::ParentDir => at = ancestors.pop().unwrap_or(ROOT),
                 Component::Normal(name) => {
-                    above.push(at);
+                    ancestors.push(at);
                     at = *self.dir(at)?.current.get(name).ok_or(io::ErrorKind::NotFound)?;
                 }
             }
@@ -241,7 +241,7 @@ impl Disk {
         Ok(at)
     }
 
-    /// The directory of a path that is not the root, and the name in it.
+    /// Splits `path` into its parent directory and file name. Fails for the root.
     fn parent_and_name(&self, path: &Path) -> io::Result<(Ino, Name)> {
         let (Some(parent), Some(name)) = (path.parent(), path.file_name()) else {
             return Err(io::ErrorKind::ResourceBusy.into());
@@ -282,7 +282,7 @@ impl Disk {
         self.add(path, Node::Dir(DirNode::new(Arc::default(), PRIVATE_DIR_MODE))).map(|_| ())
     }
 
-    /// Renames within one directory, so only the name is taken from `to`.
+    /// Renames within one directory, so only the file name of `to` is used.
     pub(super) fn rename(&mut self, from: &Path, to: &Path, replace: bool) -> io::Result<()> {
         let ino = self.find(from)?;
         let (dir, from_name) = self.parent_and_name(from)?;
@@ -358,7 +358,7 @@ impl Disk {
                     NameChange::Add { ino: added, .. } => added == ino,
                     NameChange::Remove { .. } | NameChange::Move { .. } => false,
                 });
-                // `sync_data` need not commit the journal if only the data of the file has changed.
+                // `sync_data` need not commit the journal if only the file's data has changed.
                 let needs_journal = !data_only || is_new || self.file(ino)?.has_pending_size();
                 self.file_mut(ino)?.make_durable();
                 if needs_journal {
@@ -395,7 +395,7 @@ impl Disk {
         Ok(())
     }
 
-    /// Makes everything in the journal durable: all names, and the sizes that are recorded there.
+    /// Makes everything in the journal durable: all names and all journalled sizes.
     fn make_journal_durable(&mut self) -> io::Result<()> {
         self.change_files(FileNode::make_journalled_sizes_durable);
         self.make_names_durable(None)

@@ -11,7 +11,7 @@ use super::page::{PAGE_BYTES, PageNo, SECTOR_BYTES, page_of, zero_page};
 
 const EIO: i32 = 5;
 
-/// The error of a call that fails.
+/// The error that an injected fault returns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Refusal {
     /// The device failed.
@@ -21,7 +21,7 @@ pub enum Refusal {
 }
 
 impl Refusal {
-    /// The error that callers get.
+    /// The corresponding I/O error.
     pub fn error(self) -> io::Error {
         match self {
             Refusal::Eio => io::Error::from_raw_os_error(EIO),
@@ -33,26 +33,26 @@ impl Refusal {
 /// How a call that changes the disk fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Fault {
-    /// A sync of a file fails with EIO. The unsynced pages of the file then count as clean, and
-    /// never reach the disk unless they are written again. A later sync succeeds, and makes the new
-    /// size of the file durable. If the call is not a sync of a file, it succeeds.
+    /// A file sync fails with EIO. The file's unsynced pages then count as clean, and never reach
+    /// the disk unless they are written again. A later sync succeeds, and makes the new file size
+    /// durable. Any other kind of call is unaffected.
     SyncFails {
-        /// Whether later reads of these pages return what is on the disk, and not what was written.
+        /// Whether later reads of these pages return the old on-disk data, not the written data.
         read_old: bool,
     },
-    /// A write fails after some of its bytes. If the call is not a write, it succeeds.
+    /// A write fails partway through. Any other kind of call is unaffected.
     WriteFails {
         /// The error.
         refusal: Refusal,
         /// How many bytes are written.
         written_bytes: u64,
     },
-    /// The call fails, whatever it is. A sync of a file fails as with [`Fault::SyncFails`]; other
-    /// calls have no effect.
+    /// The call fails, regardless of its kind. A file sync fails as with [`Fault::SyncFails`]; any
+    /// other call fails without changing the disk.
     Fails(Refusal),
 }
 
-/// Number of a read, from 0. Reads are counted separately from the calls that change the disk.
+/// The zero-based sequence number of a read. Reads are counted separately from disk changes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ReadNo(pub u64);
 
@@ -64,7 +64,7 @@ pub struct FaultPlan {
 }
 
 impl FaultPlan {
-    /// No call fails.
+    /// An empty plan: no call fails.
     pub fn new() -> FaultPlan {
         FaultPlan::default()
     }
@@ -85,26 +85,26 @@ impl FaultPlan {
 /// Damage to a file that is not in use.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Damage {
-    /// A bit changes.
+    /// One bit is flipped.
     FlippedBit {
-        /// Byte of the file.
+        /// Byte offset in the file.
         offset_bytes: u64,
-        /// Bit of the byte, 0 to 7.
+        /// Bit number within the byte, 0 to 7.
         bit: u8,
     },
     /// A sector of 512 bytes reads as zeros.
     ZeroedSector {
-        /// Sector of the file, from 0.
+        /// Zero-based sector number.
         sector: u64,
     },
     /// A page of 4096 bytes reads as zeros.
     ZeroedPage {
-        /// Page of the file, from 0.
+        /// Zero-based page number.
         page: u64,
     },
-    /// A page has another content: that of another page, or its own from earlier.
+    /// A page holds the wrong data: another page's content, or a stale version of its own.
     ForeignPage {
-        /// Page of the file, from 0.
+        /// Zero-based page number.
         page: u64,
         /// The content, at most 4096 bytes. The rest is zeros.
         bytes: Vec<u8>,
@@ -114,12 +114,12 @@ pub enum Damage {
         /// The new size.
         size_bytes: u64,
     },
-    /// The file is not there.
+    /// The file is removed.
     Missing,
 }
 
 impl Disk {
-    /// This disk with a damaged file. All pending changes of the file become durable.
+    /// A copy of this disk with one file damaged. The file's pending changes become durable.
     ///
     /// # Errors
     /// When there is no such file.

@@ -1,7 +1,7 @@
 //! A file on the simulated disk, with its pending changes: those that no sync has made durable.
 //!
-//! ext4 and XFS have a journal for all files. It records names and some changes of sizes, but no
-//! pages. So a sync of another file can make the size of a file durable before its pages are.
+//! ext4 and XFS have a journal for all files. It records names and some size changes, but no pages,
+//! so syncing one file can make another file's size durable before its pages are.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use super::page::{Content, PAGE_BYTES, Page, PageNo, masked, page_of};
 use super::profile::Profile;
 use crate::PRIVATE_FILE_MODE;
 
-/// A file: what programs see, what is certainly durable, and every change in between.
+/// A file: what programs see, what is durable, and every change in between.
 #[derive(Clone)]
 pub(super) struct FileNode {
     pub(super) current: Arc<Content>,
@@ -24,7 +24,7 @@ pub(super) struct FileNode {
     pub(super) attributes: Attributes,
 }
 
-/// A pending change of a file.
+/// A pending change to a file.
 #[derive(Clone)]
 pub(super) struct Event {
     pub(super) change_no: ChangeNo,
@@ -45,15 +45,15 @@ pub(super) enum Change {
         from_bytes: u64,
         to_bytes: u64,
         cause: Cause,
-        /// Whether the journal has made this size durable, although the pages of the file are not.
+        /// Whether the journal has made this size durable, ahead of the file's pages.
         is_durable: bool,
-        /// Whether the file has this size at the end of the call. A write of several pages changes
+        /// Whether the file has this size at the end of the call. A multi-page write changes
         /// the size once for each page.
         is_final: bool,
     },
 }
 
-/// The call that changed a size.
+/// The kind of call that changed a file's size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Cause {
     Write,
@@ -193,8 +193,8 @@ impl FileNode {
             self.lost_pages = lost;
             return;
         }
-        // If the file was truncated in the meantime, the bytes after its smallest size read as
-        // zeros, whatever the disk still holds.
+        // If the file was truncated in the meantime, everything past the smallest size it had reads
+        // as zeros, regardless of what the disk still holds.
         let shortest_bytes = self
             .events
             .iter()
@@ -211,9 +211,9 @@ impl FileNode {
         self.lost_pages.clear();
     }
 
-    /// Moves the newest size that the journal has made durable into the durable content, and drops
-    /// it and all earlier sizes from the pending changes. `profile` determines which bytes the file
-    /// certainly has at that size.
+    /// Updates the durable content with the newest size change that the journal has committed.
+    /// That change and all earlier size changes are then no longer pending. `profile` determines
+    /// which bytes the file is guaranteed to contain at the new size.
     pub(super) fn apply_journalled_sizes(&mut self, profile: Profile) {
         let Some(newest) = self.events.iter().rposition(Event::is_durable_size) else { return };
         let certain = certain_content(self, profile);
@@ -240,14 +240,14 @@ impl FileNode {
         });
     }
 
-    /// Whether the file has a size that is not durable.
+    /// Whether the file has a size change that is not yet durable.
     pub(super) fn has_pending_size(&self) -> bool {
         self.events
             .iter()
             .any(|event| matches!(event.change, Change::Size { is_durable: false, .. }))
     }
 
-    /// Marks the journalled sizes of this file as durable, after a sync of the journal.
+    /// Marks the journalled sizes of this file as durable, after a journal commit.
     pub(super) fn make_journalled_sizes_durable(&mut self) {
         for event in &mut self.events {
             if let Change::Size { cause, is_durable, .. } = &mut event.change
@@ -260,12 +260,12 @@ impl FileNode {
 }
 
 impl Event {
-    /// Whether the journal has made this change of size durable.
+    /// Whether the journal has made this size change durable.
     pub(super) fn is_durable_size(&self) -> bool {
         matches!(self.change, Change::Size { is_durable: true, .. })
     }
 
-    /// Whether this is a change of size that becomes durable with the next sync of the journal.
+    /// Whether this is a size change that becomes durable with the next journal commit.
     pub(super) fn waits_for_journal(&self) -> bool {
         match self.change {
             Change::Size { cause, is_durable, .. } => cause.is_journalled() && !is_durable,
@@ -274,7 +274,7 @@ impl Event {
     }
 }
 
-/// `page` with the bytes from `start` on replaced by `part`.
+/// A copy of `page` with `part` written at offset `start`.
 fn overwritten(page: &Page, start: usize, part: &[u8]) -> Page {
     if let Ok(whole) = <[u8; PAGE_BYTES]>::try_from(part) {
         return page_of(whole);

@@ -17,8 +17,8 @@ use crate::{
     check_same_directory,
 };
 
-/// A file system on a simulated disk. Clones share the disk. Relative paths begin at the
-/// root, as absolute ones do.
+/// A file system on a simulated disk. Clones share the disk. Relative paths are resolved from the
+/// root.
 #[derive(Clone)]
 pub struct SimFs {
     state: Arc<Mutex<State>>,
@@ -29,7 +29,7 @@ type Watcher = Box<dyn FnMut(&Moment<'_>) + Send>;
 struct State {
     disk: Disk,
     faults: FaultPlan,
-    /// How many planned faults have happened.
+    /// How many planned faults have been triggered.
     faults_hit: u64,
     next_read: ReadNo,
     /// The calls so far; `None` if they are not recorded.
@@ -63,13 +63,13 @@ impl SimFs {
         self.state().disk.clone()
     }
 
-    /// How many calls have changed this disk. This is also the number of the next such call.
+    /// How many calls have changed this disk. This is also the next such call's sequence number.
     pub fn calls(&self) -> CallNo {
         self.state().disk.next_call()
     }
 
     /// Calls `watcher` before every call that changes the disk, in the same thread. The watcher
-    /// must not use this file system, because it is locked. The [`Moment`] holds the disk.
+    /// must not use this file system, which is locked, but can read the disk from the [`Moment`].
     pub fn watch(&self, watcher: impl FnMut(&Moment<'_>) + Send + 'static) {
         self.state().watcher = Some(Box::new(watcher));
     }
@@ -79,7 +79,7 @@ impl SimFs {
         self.state().watcher = None;
     }
 
-    /// Makes calls fail from now on.
+    /// Replaces the plan of which calls fail.
     pub fn set_faults(&self, faults: FaultPlan) {
         self.state().faults = faults;
     }
@@ -89,7 +89,7 @@ impl SimFs {
         self.state().faults_hit
     }
 
-    /// Starts to record all calls.
+    /// Starts recording all calls.
     pub fn start_trace(&self) {
         self.state().trace = Some(Vec::new());
     }
@@ -103,7 +103,7 @@ impl SimFs {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Runs a call that changes the disk, other than a write or a sync of a file. An injected
+    /// Runs a call that changes the disk, other than a write or a file sync. An injected
     /// failure leaves the disk unchanged.
     fn mutate<T>(
         &self,
@@ -341,9 +341,9 @@ impl Fs for SimFs {
 
     fn canonicalize(&self, path: &Path) -> io::Result<PathBuf> {
         self.state().disk.find(path)?;
-        let mut whole = PathBuf::from("/");
-        append_components(&mut whole, path.components());
-        Ok(whole)
+        let mut absolute = PathBuf::from("/");
+        append_components(&mut absolute, path.components());
+        Ok(absolute)
     }
 
     fn rename_new(&self, from: &Path, to: &Path) -> io::Result<()> {

@@ -1,8 +1,9 @@
 //! The images of a disk: the states in which a power cut may leave it.
 //!
 //! If few images are possible, all of them are *listed* (enumerated). Otherwise some are *sampled*
-//! at random. An image has a *layout*, the set of names that survived, and a content for each file
-//! in it. A page is *torn* if it is a mixture of two of its versions.
+//! at random. An image has a *layout*, the set of names that survived, and the content of each
+//! file. A page's *versions* are its contents before and after each unsynced write. A *torn* page
+//! is a mixture of two versions.
 
 use std::collections::{HashMap, HashSet};
 use std::path::Path;
@@ -19,7 +20,7 @@ use super::profile::{Profile, Torn};
 use super::random::{Dice, Seed};
 use super::sample::{Draw, plan_draws, torn_page};
 
-/// Number of an image. For the same disk and [`Tries`] it always means the same image.
+/// An image number. For a given disk and [`Tries`], it always identifies the same image.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ImageNo(pub u64);
 
@@ -30,13 +31,13 @@ pub struct Tries {
     pub torn: Torn,
     /// If all images are listed, this many images with torn pages are sampled as well.
     pub torn_more: u64,
-    /// Determines the samples.
+    /// The seed for sampling.
     pub seed: Seed,
     /// If at most this many images are possible, all of them are tried.
     pub exhaustive_max: u64,
     /// If more images are possible, this many are sampled.
     pub samples: u64,
-    /// Power-safe overwrite: whether a write that the power cut interrupts leaves the bytes outside
+    /// Power-safe overwrite: whether a write interrupted by a power cut leaves the bytes outside
     /// its range intact, even those in the same sector.
     pub psow: bool,
 }
@@ -54,7 +55,7 @@ impl Default for Tries {
     }
 }
 
-/// The images of a disk that are tried. The listed ones come first, and then the sampled ones.
+/// The images to try for one disk. Listed images come first, followed by sampled images.
 pub struct Images {
     disk: Disk,
     tries: Tries,
@@ -92,10 +93,10 @@ pub struct Choice {
 
 #[derive(Clone)]
 struct ChosenFile {
-    /// Position of its size in [`PossibleContents::sizes`].
+    /// Index of the file's size in [`PossibleContents::sizes`].
     size: usize,
-    /// For each page that is visible with this size: its version, and the torn page that replaces
-    /// this version, if any.
+    /// For each page that is visible at this size: the index of its version and, if the page is
+    /// torn, its torn content.
     pages: Vec<(usize, Option<Page>)>,
 }
 
@@ -126,7 +127,7 @@ impl ChosenFile {
 /// A state in which a power cut may leave a disk.
 #[derive(Clone)]
 pub struct Image {
-    /// Its number.
+    /// The image number.
     pub no: ImageNo,
     /// A digest of all names and contents. Equal images have equal digests.
     pub digest: u128,
@@ -137,27 +138,27 @@ pub struct Image {
 /// The outcome of one pending change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Decision {
-    /// A change of names.
+    /// A name change: a file or directory was created, removed or renamed.
     Name {
         /// The call that made it.
         call: CallNo,
         /// Whether it survived.
         kept: bool,
     },
-    /// The size of a file that could also have another size.
+    /// The size chosen for a file that has several possible sizes.
     Size {
         /// The file.
         path: Arc<Path>,
-        /// Its size.
+        /// The chosen size.
         size_bytes: u64,
     },
-    /// A page that could also have another content.
+    /// The version chosen for a page that has several possible versions.
     Page {
         /// The file.
         path: Arc<Path>,
-        /// Number of the page, from 0.
+        /// Zero-based page number.
         page: u64,
-        /// The version that survived, from 0; the oldest is the first.
+        /// The version that survived; 0 is the oldest.
         version: usize,
         /// How many versions there are.
         versions: usize,
@@ -167,7 +168,7 @@ pub enum Decision {
 }
 
 impl Disk {
-    /// The images that a power cut may leave of this disk.
+    /// The states in which a power cut may leave this disk.
     pub fn images(&self, tries: Tries) -> Images {
         Images::new(self.clone(), tries)
     }
@@ -291,8 +292,7 @@ impl Images {
         digest
     }
 
-    /// Builds the disk of a chosen image. Everything on it is durable, and calls count from 0
-    /// again.
+    /// Builds a chosen image as a disk. Everything on it is durable, and call numbers restart at 0.
     pub fn build(&self, choice: &Choice) -> Disk {
         let mut disk = Disk::new(self.disk.profile);
         let Some(layout) = &choice.layout else { return disk };
@@ -315,8 +315,8 @@ impl Images {
         disk
     }
 
-    /// The decisions behind a chosen image: which changes of names survived, and which size and
-    /// which page version survived where there were several.
+    /// The decisions behind a chosen image: which name changes survived, and which file size or
+    /// page version was chosen wherever several were possible.
     pub fn decisions(&self, choice: &Choice) -> Vec<Decision> {
         let Some(layout) = &choice.layout else { return Vec::new() };
         let names = self.disk.name_events.iter().zip(layout.kept.flags());
@@ -339,7 +339,7 @@ impl Images {
         decisions
     }
 
-    /// All images that are tried, without repetitions.
+    /// All images that are tried, without duplicates.
     pub fn distinct(mut self) -> impl Iterator<Item = Image> {
         let mut seen = HashSet::new();
         let mut choice = Choice::default();
@@ -384,7 +384,7 @@ impl Images {
         true
     }
 
-    /// The changes of names among the `surviving` changes.
+    /// The name changes among the `surviving` changes.
     fn names_in(&self, surviving: Surviving) -> KeptNames {
         KeptNames::before(&self.disk.name_events, surviving.end())
     }
@@ -395,7 +395,7 @@ impl Images {
         self.pending(|event| in_order || event.waits_for_journal())
     }
 
-    /// The pending changes of names, and those of files that `is_wanted` accepts, oldest first.
+    /// All pending name changes, plus the file changes that `is_wanted` accepts, oldest first.
     fn pending(&self, is_wanted: impl Fn(&Event) -> bool) -> Vec<(CallNo, ChangeNo)> {
         let names = self.disk.name_events.iter().map(|event| (event.call, event.change_no));
         let events = self.disk.files().flat_map(|(_, file)| &file.events);

@@ -1,13 +1,13 @@
-//! The simulated disk: a file system in memory that can enumerate its possible states after a power
-//! cut.
+//! The simulated disk: an in-memory file system that can enumerate its possible states after a
+//! power cut.
 //!
-//! Files consist of pages of 4096 bytes. Changes of pages, sizes and names are pending until a sync
+//! Files consist of pages of 4096 bytes. Changes to pages, sizes and names are pending until a sync
 //! makes them durable. [`SimFs::disk`] copies the disk at any moment, which is cheap because copies
 //! share pages.
 //!
 //! An *image* is a state in which a power cut may leave the disk. [`Disk::images`] lists all
-//! images, or samples them if there are many. The [`Profile`] of the disk says what its file system
-//! does with pending changes. Each image is a disk again, and [`SimFs::on`] opens it for recovery.
+//! images, or samples them if there are many. The disk's [`Profile`] determines which pending
+//! changes may survive. Each image is itself a disk, which [`SimFs::on`] opens for recovery.
 //!
 //! ```
 //! use std::path::Path;
@@ -21,7 +21,7 @@
 //! let survivors = images.distinct().filter(|image| {
 //!     SimFs::on(image.disk.clone()).open(Path::new("/a"), OpenMode::Read).is_ok()
 //! });
-//! // If the name survives, the file is empty, or holds five zeros, or holds the bytes.
+//! // If the name survives, the file is empty, holds five zeros, or holds "hello".
 //! assert_eq!(survivors.count(), 3);
 //! # Ok::<(), std::io::Error>(())
 //! ```
@@ -30,14 +30,14 @@
 //!
 //! - strict-posix: a file may have any size that it had after a call. If that call came after a
 //!   shrink, the shrink has survived too. One write call adds one size, not one for each page.
-//! - If a shrink does not survive, the bytes that it removed are as they were just before it,
-//!   whatever is written there later. The bytes before them may have any version.
+//! - If a shrink (truncation) does not survive, the truncated range keeps its content from just
+//!   before the shrink, regardless of later writes. The rest of the file may have any version.
 //! - ext4-ordered: a page that a write added to the file always has one of its written versions,
-//!   unless an allocation in the surviving journal covers it. A file may end at the end of a page,
-//!   and also have any size that it had after a call. Without the second rule, an image could be
+//!   unless an allocation in the surviving journal covers it. A file may end at a page boundary, or
+//!   at any size that it had after a call. If only page boundaries were allowed, an image could be
 //!   possible at one moment and impossible after the next write.
 //! - After a failed `sync_dir`, the names in the directory are still pending.
-//! - After a failed sync of a file, the sizes of the file are still pending.
+//! - After a failed file sync, the file's size changes are still pending.
 
 mod clock;
 mod crash_contents;

@@ -1,6 +1,6 @@
-//! Which names may survive a power cut, and which files they lead to.
+//! Works out which file names may survive a power cut, and the resulting directory tree.
 //!
-//! Creating, removing and renaming files are changes of names. They are pending until the directory
+//! Creating, removing and renaming files are *name changes*. They are pending until the directory
 //! is synced. A power cut may keep some of the pending changes and lose the others.
 
 use std::collections::HashSet;
@@ -18,7 +18,7 @@ use super::disk::{ChangeNo, DirNode, Disk, Ino, NameEvent, Node, ROOT};
 pub(super) struct KeptNames(Vec<bool>);
 
 impl KeptNames {
-    /// Keeps the changes that `keep` accepts, unless an earlier change of the same name was lost.
+    /// Keeps the changes that `keep` accepts, unless an earlier change to the same name was lost.
     pub(super) fn choose(
         events: &[NameEvent],
         mut keep: impl FnMut(&NameEvent) -> bool,
@@ -36,7 +36,7 @@ impl KeptNames {
         KeptNames(events.iter().map(|event| event.change_no < end).collect())
     }
 
-    /// Whether the next change can survive: no earlier change of the same name is lost.
+    /// Whether `next` can survive, which requires all earlier changes to its name to survive.
     fn can_keep(&self, events: &[NameEvent], next: &NameEvent) -> bool {
         let mut earlier = events.iter().zip(&self.0);
         !earlier.any(|(event, survives)| !survives && event.changes_same_name(next))
@@ -88,7 +88,7 @@ pub(super) struct TreeFile {
 }
 
 impl Tree {
-    /// The names on `disk` if the changes in `kept` survive.
+    /// The directory tree of `disk` if the changes in `kept` survive.
     pub(super) fn of(disk: &Disk, kept: &KeptNames) -> Tree {
         let mut tree = Tree { dirs: Vec::new(), files: Vec::new(), dirs_digest: 0, identity: 0 };
         let mut waiting = vec![(ROOT, Vec::new())];

@@ -1,4 +1,4 @@
-//! The content of files as pages of 4096 bytes. A page never changes, so copies of a disk share it.
+//! File contents as 4096-byte pages. Pages are immutable, so copies of a disk can share them.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock, OnceLock};
@@ -10,7 +10,7 @@ pub(super) const PAGE_BYTES: usize = 4096;
 /// A power cut may tear a page between sectors.
 pub(super) const SECTOR_BYTES: usize = 512;
 
-/// Position of a page in its file, from 0.
+/// A zero-based page number within a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct PageNo(pub(super) u64);
 
@@ -28,14 +28,14 @@ impl PageNo {
         self.start_bytes().saturating_add(PAGE_BYTES as u64)
     }
 
-    /// How many bytes of this page lie before `offset_bytes` of the file.
+    /// How many bytes of this page precede the file offset `offset_bytes`.
     pub(super) fn bytes_before(self, offset_bytes: u64) -> usize {
         let inside = offset_bytes.saturating_sub(self.start_bytes());
         usize::try_from(inside).unwrap_or(PAGE_BYTES).min(PAGE_BYTES)
     }
 }
 
-/// The content of one page. It never changes.
+/// The immutable content of one page.
 pub(super) struct PageData {
     bytes: [u8; PAGE_BYTES],
     digest: OnceLock<u128>,
@@ -45,7 +45,6 @@ pub(super) type Page = Arc<PageData>;
 
 static ZERO: LazyLock<Page> = LazyLock::new(|| page_of([0; PAGE_BYTES]));
 
-/// The page of zeros.
 pub(super) fn zero_page() -> Page {
     Arc::clone(&ZERO)
 }
@@ -87,7 +86,7 @@ pub(super) fn masked(page: &Page, kept: usize) -> Page {
     }
 }
 
-/// The pages of a file by their position. Missing pages are zeros.
+/// A file's pages, keyed by page number. Missing pages read as zeros.
 #[derive(Clone, Default)]
 pub(super) struct PageMap(BTreeMap<PageNo, Page>);
 
@@ -121,8 +120,8 @@ pub(super) struct Content {
 }
 
 impl Content {
-    /// Copies from `offset` into `buf`, and returns the length. It is short only at the end of the
-    /// file.
+    /// Copies from `offset` into `buf`, and returns the number of bytes copied. A short read
+    /// happens only at the end of the file.
     pub(super) fn read(&self, offset: u64, buf: &mut [u8]) -> usize {
         let left = self.size_bytes.saturating_sub(offset);
         let len = usize::try_from(left).unwrap_or(usize::MAX).min(buf.len());
@@ -151,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_was_cut_and_grows_again_has_zeros_after_the_cut() {
+    fn a_truncated_file_is_filled_with_zeros_when_it_grows_again() {
         let mut content = Content { size_bytes: 3 * 4096, pages: PageMap::default() };
         for no in 0..3 {
             content.pages.put(PageNo(no), filled(7));

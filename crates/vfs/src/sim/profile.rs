@@ -2,21 +2,21 @@
 
 use std::fmt;
 
-/// Which unsynced changes may survive a power cut on a file system.
+/// Which unsynced changes may survive a power cut.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Profile {
     /// Only what POSIX promises: names, sizes and pages reach the disk in any order.
     #[default]
     StrictPosix,
-    /// ext4 with `data=ordered`: names and sizes are in a journal, which survives up to some point.
+    /// ext4 with `data=ordered`: names and sizes are journalled, and a journal prefix survives.
     /// Data is written before the size that makes it visible.
     Ext4Ordered,
-    /// XFS: names and sizes are in a journal, which survives up to some point. A new size may make
-    /// zeros visible, because the data is written later.
+    /// XFS: names and sizes are journalled, and a journal prefix survives. A new size may expose
+    /// zeros, because the data is written later.
     Xfs,
     /// Everything reaches the disk in the order of the calls.
     NoReorder,
-    /// Only the process is killed, and the power stays on: everything that was written is there.
+    /// Only the process is killed, and the power stays on: every write survives.
     Kill,
     /// Nothing reaches the disk without a sync.
     Drop,
@@ -33,7 +33,7 @@ impl Profile {
         Profile::Drop,
     ];
 
-    /// The name in every output and on the command line.
+    /// The name used in output and on the command line.
     pub fn as_str(self) -> &'static str {
         match self {
             Profile::StrictPosix => "strict-posix",
@@ -45,7 +45,7 @@ impl Profile {
         }
     }
 
-    /// The profile of a name, or `None`.
+    /// Looks up a profile by name.
     pub fn from_name(name: &str) -> Option<Profile> {
         Profile::ALL.into_iter().find(|profile| profile.as_str() == name)
     }
@@ -57,21 +57,21 @@ impl fmt::Display for Profile {
     }
 }
 
-/// How finely a power cut may mix the old and the new bytes of a page of 4096 bytes. Such a page is
-/// called torn. [`Tries`](super::Tries) says when torn pages are tried.
+/// How finely a power cut may mix old and new bytes within a 4096-byte page. Such a page is called
+/// torn. [`Tries`](super::Tries) controls when torn pages are tried.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Torn {
-    /// Not at all.
+    /// Pages are never torn.
     No,
-    /// By sectors of 512 bytes.
+    /// Pages tear at 512-byte sector boundaries.
     #[default]
     Sectors,
-    /// By bytes: the boundary may be inside a sector.
+    /// Pages may tear at any byte, even inside a sector.
     Bytes,
 }
 
 impl Torn {
-    /// The name in every output and on the command line.
+    /// The name used in output and on the command line.
     pub fn as_str(self) -> &'static str {
         match self {
             Torn::No => "no",

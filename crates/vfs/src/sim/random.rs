@@ -1,8 +1,8 @@
-//! The random number generator of simulations. The same seed always yields the same numbers, so a
+//! The random number generator for simulations. The same seed always yields the same numbers, so a
 //! failed run can be reproduced.
 
 /// A splitmix64 generator. It is implemented here because a new version of a library could return
-/// other numbers for the same seed.
+/// different numbers for the same seed.
 #[derive(Clone, Debug)]
 pub struct Dice {
     state: u64,
@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_are_those_of_splitmix64() {
+    fn output_matches_splitmix64() {
         let mut dice = Dice::new(Seed(1_234_567));
         let known = [6_457_827_717_110_365_317, 3_203_168_211_198_807_973];
         assert_eq!([dice.next_u64(), dice.next_u64()], known);

@@ -9,9 +9,9 @@ use super::profile::Torn;
 use super::random::{Dice, Seed};
 
 /// Maximum number of calls that get a [`Draw::Only`] and a [`Draw::Except`] image of their own.
-const ALONE_MAX: usize = 64;
+const ISOLATED_CALLS_MAX: usize = 64;
 
-/// How one image is drawn.
+/// The strategy for sampling one image.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Draw {
     /// Keeps only the changes of one call.
@@ -21,7 +21,7 @@ pub(super) enum Draw {
     /// Gives every possible size, every version of a page and every prefix of the journal the same
     /// chance.
     Uniform,
-    /// Keeps each change with this probability, in eighths: none of them with 0, and all with 8.
+    /// Keeps each change with this probability, in eighths: 0 keeps none, and 8 keeps all.
     Eighths(u64),
     /// Like [`Draw::Uniform`], but every page that can be torn is torn: it becomes a mixture of two
     /// of its versions.
@@ -30,25 +30,25 @@ pub(super) enum Draw {
 
 /// One [`Draw`] for each sampled image. `calls` are the calls with pending changes.
 pub(super) fn plan_draws(calls: &[CallNo], tries: Tries) -> Vec<Draw> {
-    let alone = sample_calls(calls, tries.seed);
+    let isolated = sample_calls(calls, tries.seed);
     let mut draws = vec![Draw::Eighths(0), Draw::Eighths(8)];
-    draws.extend(alone.iter().map(|call| Draw::Only(*call)));
-    draws.extend(alone.iter().map(|call| Draw::Except(*call)));
+    draws.extend(isolated.iter().map(|call| Draw::Only(*call)));
+    draws.extend(isolated.iter().map(|call| Draw::Except(*call)));
     let random = [Draw::Uniform, Draw::Eighths(7), Draw::Eighths(1), Draw::Eighths(4)];
     draws.extend(random.into_iter().cycle().take(usize::try_from(tries.samples).unwrap_or(0)));
     draws.truncate(usize::try_from(tries.samples).unwrap_or(usize::MAX).max(2));
     draws
 }
 
-/// At most [`ALONE_MAX`] random calls, in their order.
+/// A random sample of at most [`ISOLATED_CALLS_MAX`] calls, in call order.
 fn sample_calls(calls: &[CallNo], seed: Seed) -> Vec<CallNo> {
     let mut dice = Dice::new(seed.part(u64::MAX));
     let mut chosen = calls.to_vec();
-    for at in 0..ALONE_MAX.min(chosen.len()) {
+    for at in 0..ISOLATED_CALLS_MAX.min(chosen.len()) {
         let other = at + dice.index(chosen.len() - at);
         chosen.swap(at, other);
     }
-    chosen.truncate(ALONE_MAX);
+    chosen.truncate(ISOLATED_CALLS_MAX);
     chosen.sort_unstable();
     chosen
 }
@@ -91,7 +91,7 @@ impl Draw {
         }
     }
 
-    /// Chooses a position in [`PossibleContents::sizes`].
+    /// Chooses an index into [`PossibleContents::sizes`].
     pub(super) fn choose_size(self, possible: &PossibleContents, dice: &mut Dice) -> usize {
         if matches!(self, Draw::Uniform | Draw::Torn) {
             return dice.index(possible.sizes.len());
@@ -108,7 +108,7 @@ impl Draw {
         kept.unwrap_or_default()
     }
 
-    /// Chooses a position in [`PossiblePage::versions`].
+    /// Chooses an index into [`PossiblePage::versions`].
     pub(super) fn choose_version(self, page: &PossiblePage, dice: &mut Dice) -> usize {
         if page.versions.len() < 2 {
             0
@@ -120,8 +120,8 @@ impl Draw {
     }
 }
 
-/// A mixture of the chosen version of a page and a random other one; `None` if this page is not
-/// torn.
+/// Mixes the chosen version of a page with another, randomly picked version. Returns `None` if this
+/// page is not to be torn.
 pub(super) fn torn_page(
     page: &PossiblePage,
     chosen: usize,
@@ -142,7 +142,7 @@ pub(super) fn torn_page(
     let other = if other >= chosen { other + 1 } else { other };
     let (chosen, other) = (&page.versions[chosen], &page.versions[other]);
     let mut bytes = *chosen.page.bytes();
-    // Each bit says whether a sector comes from the other version.
+    // Each bit selects whether a sector comes from the other version.
     let sectors_from_other = dice.next_u64();
     let sources = other.page.bytes().chunks_exact(SECTOR_BYTES);
     let targets = bytes.chunks_exact_mut(SECTOR_BYTES).zip(sources);

@@ -1,5 +1,5 @@
-//! Calls to the simulated disk. A watcher sees a call before it changes the disk, and a trace lists
-//! all calls that were made.
+//! Calls to the simulated disk. A *watcher* is a callback that sees each call before it changes the
+//! disk. A *trace* lists all calls that were made.
 
 use std::io;
 use std::path::Path;
@@ -56,11 +56,11 @@ impl Operation {
 
 /// What a watcher sees just before a call that changes the disk.
 pub struct Moment<'a> {
-    /// Number of the call.
+    /// The call's sequence number.
     pub call: CallNo,
     /// The call.
     pub operation: &'a Operation,
-    /// Its file or directory.
+    /// The file or directory that the call acts on.
     pub path: &'a Path,
     /// The disk before the call.
     pub disk: &'a Disk,
@@ -69,12 +69,12 @@ pub struct Moment<'a> {
 /// A call that was made.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TracedCall {
-    /// Its number if it changes the disk, otherwise `None`.
+    /// The call's sequence number, or `None` for a call that does not change the disk.
     pub call: Option<CallNo>,
     /// The call.
     pub operation: Operation,
-    /// Its file or directory.
+    /// The file or directory that the call acted on.
     pub path: Arc<Path>,
-    /// Its result.
+    /// The call's result.
     pub outcome: Result<(), io::ErrorKind>,
 }

@@ -1,13 +1,13 @@
-//! Short histories of calls. Each test lists, for each profile, every image that a power cut after
-//! the last call may leave.
+//! Each test runs a short history of calls, and lists every image (the disk state after a power
+//! cut) that is then possible under each file system profile.
 
 use std::path::Path;
 
 use super::*;
 use crate::{FileKind, Fs, OpenMode, Vfs, VfsFile};
 
-/// All files and directories in one line: `d/` is a directory, and `a=A100,.20` is a file `a` with
-/// a hundred letters A and twenty zeros.
+/// Describes the whole tree in one line: `d/` is a directory, and `a=A100,.20` is a file `a` that
+/// holds 100 `A`s followed by 20 zero bytes.
 pub(super) fn describe(fs: &dyn Fs, root: &Path) -> String {
     let mut words = Vec::new();
     for (path, metadata) in fs.walk(root, 1000).expect("walked") {
@@ -44,7 +44,7 @@ fn describe_images(disk: &Disk) -> Vec<String> {
     shown
 }
 
-/// Makes the calls of a history on a file system. All of them must succeed.
+/// Shorthand for the file system calls in a history. Each method panics on failure.
 struct Calls<'a>(&'a SimFs);
 
 impl Calls<'_> {
@@ -93,7 +93,7 @@ impl Calls<'_> {
         self.0.remove(Path::new(name)).expect("removed");
     }
 
-    /// Creates a durable file that consists of `len` times `letter`.
+    /// Creates a durable file that holds `len` copies of `letter`.
     fn create_durable(&self, name: &str, letter: char, len: usize) {
         self.create(name);
         if len > 0 {
@@ -367,7 +367,7 @@ fn writing_into_allocated_space() {
     );
 }
 
-/// Under ext4 and XFS, `sync_data` writes the journal if the size of the file changed. The journal
+/// Under ext4 and XFS, `sync_data` commits the journal if the file size changed. The journal
 /// contains the names of all files.
 #[test]
 fn sync_data_makes_other_names_durable_only_if_the_size_changed() {
@@ -405,7 +405,7 @@ fn sync_data_makes_other_names_durable_only_if_the_size_changed() {
 }
 
 #[test]
-fn a_sync_of_one_file_can_make_the_shrink_of_another_durable() {
+fn syncing_one_file_can_make_the_truncation_of_another_durable() {
     let prepare = |fs: &Calls| {
         fs.create_durable("a", 'A', 8192);
         fs.create_durable("b", 'B', 10);
@@ -495,7 +495,7 @@ fn a_write_past_the_end_leaves_zeros_before_it() {
 }
 
 #[test]
-fn a_write_past_the_cache_is_durable_and_needs_whole_pages() {
+fn a_direct_write_is_durable_and_needs_whole_pages() {
     let prepare = |fs: &Calls| fs.create_durable("a", 'A', 5000);
     let history = |fs: &Calls| {
         let file = fs.file("a");

@@ -1,8 +1,8 @@
 //! Invariants of the simulated disk under random calls, and the effects of faults and damage.
 //!
 //! An image is a state in which a power cut may leave the disk. A profile defines which images a
-//! file system allows. Under [`Profile::Kill`] the only image has everything that was written, and
-//! under [`Profile::Drop`] everything that was synced.
+//! file system allows. Under [`Profile::Kill`] the only image holds everything that was written;
+//! under [`Profile::Drop`] it holds only what was synced.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
@@ -17,9 +17,9 @@ use crate::tests::{Call, any_call, contents, perform};
 use crate::{OpenMode, Vfs, VfsFile};
 
 const ROOT: &str = "/";
-/// The errno of Linux for an I/O error.
+/// The Linux errno for an I/O error.
 const EIO: i32 = 5;
-/// For tests that must succeed with every seed.
+/// An arbitrary seed, for tests that must pass with any seed.
 const ANY_SEED: Seed = Seed(11_755_305_465_781_230);
 /// The profiles that allow several images.
 const POWER_CUTS: [Profile; 4] =
@@ -38,7 +38,7 @@ fn only_digest(disk: &Disk, profile: Profile) -> u128 {
     images[0].digest
 }
 
-/// The files of a disk as text: `a=A4096` is the file `/a` with 4096 letters A.
+/// The files of a disk as text: `a=A4096` is the file `/a`, holding 4096 `A`s.
 fn describe_disk(disk: &Disk) -> String {
     describe(&SimFs::on(disk.clone()), Path::new(ROOT))
 }
@@ -51,7 +51,7 @@ fn create(fs: &SimFs, name: &str) -> Box<dyn VfsFile> {
     fs.open(Path::new(name), OpenMode::CreateNew).expect("created")
 }
 
-/// A file system with the durable file `/a`, which holds 4096 letters A. The file is open.
+/// A file system with a durable file `/a` that holds 4096 `A`s, and an open handle to that file.
 fn fs_with_one_page(profile: Profile) -> (SimFs, Box<dyn VfsFile>) {
     let fs = SimFs::new(profile);
     let file = create(&fs, "/a");
@@ -94,7 +94,7 @@ proptest! {
         for profile in POWER_CUTS {
             let fs = fs_after(&before, profile);
             let mut earlier = BTreeMap::new();
-            // The first round makes no call. It lists the images before the first one.
+            // The first round makes no call. It only lists the initial images.
             let calls = after.iter().filter(|call| !is_sync(call)).map(Some);
             for call in [None].into_iter().chain(calls) {
                 if let Some(call) = call {
@@ -158,7 +158,7 @@ proptest! {
             let torn = Tries { torn: Torn::Bytes, ..tries };
             let once: Vec<u128> = disk.images(torn).distinct().map(|image| image.digest).collect();
             let twice: Vec<u128> = disk.images(torn).distinct().map(|image| image.digest).collect();
-            prop_assert_eq!(once, twice, "the same seed gives other samples");
+            prop_assert_eq!(once, twice, "the same seed gave different samples");
         }
     }
 
@@ -168,7 +168,7 @@ proptest! {
             let fs = fs_after(&calls, profile);
             let tries = Tries { exhaustive_max: 40, ..Tries::default() };
             for image in fs.disk().images(tries).distinct().take(40) {
-                // So another power cut can only leave the same image again.
+                // With nothing pending, a second power cut can only leave the same image.
                 let images = digests(&image.disk, Tries::default());
                 prop_assert_eq!(images, BTreeSet::from([image.digest]));
             }
@@ -178,7 +178,7 @@ proptest! {
 
 /// If all writes survive, a later write to an earlier page must not make the file shorter.
 #[test]
-fn the_largest_surviving_size_counts_if_a_file_only_grew() {
+fn a_file_that_only_grew_has_its_largest_surviving_size() {
     for profile in POWER_CUTS {
         let fs = SimFs::new(profile);
         let file = create(&fs, "/a");
@@ -192,10 +192,10 @@ fn the_largest_surviving_size_counts_if_a_file_only_grew() {
     }
 }
 
-/// Under ext4 and XFS, a sync of a directory makes the shrinks and allocations of all files
-/// durable, but not their pages. These sizes must stay durable if the disk gets another profile.
+/// Under ext4 and XFS, a directory sync makes the truncations and allocations of all files durable,
+/// but not their pages. These sizes must stay durable when the disk switches to another profile.
 #[test]
-fn a_size_that_the_journal_made_durable_stays_so_under_another_profile() {
+fn a_journalled_size_stays_durable_under_another_profile() {
     let grown: fn(&dyn VfsFile) = |file| file.allocate(9000).expect("allocated");
     let cut: fn(&dyn VfsFile) = |file| {
         file.write_at(4000, &[b'B'; 9000]).expect("written");
@@ -281,7 +281,7 @@ fn torn_pages_mix_two_versions_by_sector_or_byte() {
 }
 
 #[test]
-fn images_with_torn_pages_can_be_added_to_all_others() {
+fn torn_images_are_sampled_after_the_listed_images() {
     let (fs, file) = fs_with_one_page(Profile::StrictPosix);
     file.write_at(0, &[b'B'; 4096]).expect("written");
     let all = |tries| fs.disk().images(tries).distinct().map(|image| image.digest);
@@ -291,7 +291,7 @@ fn images_with_torn_pages_can_be_added_to_all_others() {
     assert!(images.is_exhaustive());
     let with_torn: Vec<u128> = images.distinct().map(|image| image.digest).collect();
     assert!(with_torn.len() > whole.len() + 4, "{} and {}", whole.len(), with_torn.len());
-    assert!(with_torn.starts_with(&whole), "an image has another number than before");
+    assert!(with_torn.starts_with(&whole), "the listed images were renumbered");
     let never = Tries { torn: Torn::No, torn_more: 8, ..Tries::default() };
     assert_eq!(all(never).collect::<Vec<_>>(), whole);
     // Nothing is pending that could be torn.
@@ -299,7 +299,7 @@ fn images_with_torn_pages_can_be_added_to_all_others() {
     assert_eq!(fs.disk().images(Tries { torn_more: 8, ..Tries::default() }).len(), 1);
 }
 
-/// Settings that sample all images instead of listing them, and tear no page.
+/// Settings that always sample images instead of listing them, and never tear a page.
 fn untorn_samples(seed: Seed) -> Tries {
     Tries { torn: Torn::No, seed, exhaustive_max: 0, samples: 64, ..Tries::default() }
 }
@@ -362,7 +362,7 @@ fn the_size_can_become_durable_without_the_pages_that_a_failed_sync_lost() {
 }
 
 #[test]
-fn a_failed_write_leaves_the_planned_part() {
+fn a_failed_write_writes_only_the_planned_prefix() {
     let (fs, file) = fs_with_one_page(Profile::NoReorder);
     let fault = Fault::WriteFails { refusal: Refusal::Enospc, written_bytes: 5000 };
     fs.set_faults(FaultPlan::new().at(fs.calls(), fault));
@@ -481,7 +481,7 @@ fn a_watcher_sees_each_mutating_call_before_it_happens() {
 }
 
 #[test]
-fn a_copy_of_a_disk_stays_as_it_was() {
+fn a_copy_of_a_disk_is_unaffected_by_later_changes() {
     let (fs, file) = fs_with_one_page(Profile::StrictPosix);
     let copy = fs.disk();
     file.write_at(0, &[b'B'; 9000]).expect("written");
