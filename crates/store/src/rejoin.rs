@@ -3,15 +3,15 @@
 
 use std::path::PathBuf;
 
-/// What to do if nothing of a log can be used. A node is only restored from a backup if it is the
-/// only voter. In a cluster, a restored node would have forgotten newer entries and votes.
+/// What to do if no part of a log is usable. Restoring a backup is safe only for a sole voter. In a
+/// cluster, a restored node would have forgotten newer entries and votes.
 pub const NO_LOG_LEFT: &str = "restore a backup if this is the only voter, or let the node join \
                                again when the others have a leader";
 
-/// Returns advice on how the node gets a log again. It never tells the operator to delete anything,
-/// and keeps the data directory in place until the other nodes have a leader that can send a new
-/// log. `is_only_voter` is `None` if that is not known. `other_logs` are the other logs in the same
-/// data directory.
+/// Returns advice on getting the node a working log again. The operator is never told to delete
+/// anything, nor to move the data directory before the other nodes have a leader that can send a
+/// new log. `is_only_voter` is `None` if unknown. `other_logs` are the other logs in the same data
+/// directory.
 pub fn rejoin(is_only_voter: Option<bool>, other_logs: &[PathBuf]) -> String {
     if let Some(other) = other_logs.first() {
         return format!(

@@ -39,7 +39,7 @@ pub enum Releases {
     Through(Release),
     /// This release and newer ones.
     From(Release),
-    /// From the first to the last, both included.
+    /// An inclusive range of releases.
     Between(Release, Release),
 }
 
@@ -71,18 +71,18 @@ impl fmt::Display for Releases {
 /// A log store that a server can open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogStore {
-    /// Its format.
+    /// The store's format.
     pub format: Format,
     /// The releases that can open it.
     pub releases: Releases,
-    /// Which server opens the store, and with which settings. The text begins with "by". Scripts
-    /// read it in the JSON output, so it does not change.
+    /// Which server opens the store, and with which settings. The text begins with "by". It must
+    /// not change, because scripts read it from the JSON output.
     pub opened: &'static str,
-    /// The setting that the server's configuration needs, and other notes for the operator.
+    /// Completes the sentence "its configuration needs ...", and may add notes for the operator.
     pub configure: &'static str,
 }
 
-/// How a server handles a `peers.json` beside its log.
+/// How a server handles a `peers.json` next to its log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeersFile {
     /// Whether the server deletes the file without using it if `peers.info` is missing.
@@ -90,17 +90,16 @@ pub struct PeersFile {
     /// Why the server refuses a list of addresses and requires objects with `id` and `address`;
     /// `None` if it accepts both.
     pub refuses_addresses: Option<&'static str>,
-    /// Why the server refuses members without a vote; `None` if it accepts them.
+    /// Why the server refuses non-voters; `None` if it accepts them.
     pub refuses_nonvoters: Option<&'static str>,
 }
 
 /// A state of a data directory that makes some releases fail to start or lose data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Trouble {
-    /// The log has append times in this form.
+    /// The log's append times (the entry timestamps of hashicorp/raft) use this encoding.
     Times(TimeForm),
-    /// Entries were deleted from the end of a raft-wal. This happens on every follower now and
-    /// then.
+    /// The tail of a raft-wal log was truncated, as happens occasionally on any follower.
     TruncatedWal,
     /// etcd: the log begins at a snapshot whose `.snap` file is missing.
     NoSnapFile,
@@ -138,8 +137,8 @@ pub struct Server {
     pub peers: Option<PeersFile>,
     /// The states of a data directory that keep some releases from starting.
     pub refuses: &'static [Refusal],
-    /// How many seconds the server waits for the lock of its files before it gives up; `None` if it
-    /// waits without limit.
+    /// How many seconds the server waits for its file lock before giving up; `None` if it waits
+    /// indefinitely.
     pub lock_wait_s: Option<u32>,
     /// The sources of these facts.
     pub source: &'static str,
@@ -151,8 +150,9 @@ impl Server {
         self.stores.iter().find(|store| store.format == format)
     }
 
-    /// Why a log of OpenBao is not converted to a `format` that only Vault can open; `None` in all
-    /// other cases. OpenBao is a fork of Vault, so operators may expect the same formats.
+    /// The reason for refusing to convert an OpenBao log to a `format` that only Vault can open;
+    /// `None` in all other cases. OpenBao is a fork of Vault, so operators may expect the same
+    /// formats.
     pub fn missing_backend(&self, format: Format) -> Option<String> {
         let name = self.name;
         let is_missing =
@@ -165,7 +165,7 @@ impl Server {
         })
     }
 
-    /// Which releases do not start with `trouble`; `None` if no such release is known.
+    /// The releases that `trouble` keeps from starting; `None` if no such release is known.
     pub fn refusal(&self, trouble: Trouble) -> Option<&'static Refusal> {
         self.refuses.iter().find(|refusal| refusal.trouble == trouble)
     }
@@ -179,8 +179,8 @@ impl Server {
     }
 }
 
-/// The command that creates a new member of etcd from a member's key-value store. According to the
-/// change logs, `etcdutl` exists since 3.5, and `etcdctl` had this command through 3.5.
+/// The command that creates a new etcd member from an existing member's key-value store. According
+/// to the changelogs, `etcdutl` was added in 3.5, and `etcdctl` kept this command through 3.5.
 pub fn etcd_restore(release: Release) -> &'static str {
     match release < Release(3, 5, 0) {
         true => "ETCDCTL_API=3 etcdctl snapshot restore",
@@ -188,7 +188,8 @@ pub fn etcd_restore(release: Release) -> &'static str {
     }
 }
 
-/// Lists the servers that can read append times in `form`, and those that cannot.
+/// Lists the servers that can read append times (entry timestamps) in `form`, and those that
+/// cannot.
 pub fn readers_of_times(form: TimeForm) -> String {
     const SERVERS: [&Server; 5] = [&DKRON, &CONSUL, &NOMAD, &VAULT, &OPENBAO];
     let (mut reading, mut others) = (Vec::new(), Vec::new());
@@ -254,7 +255,7 @@ impl Product {
     }
 }
 
-/// These releases do not start on a log with append times in `form`.
+/// Records that `releases` fail to start on a log with append times in `form`.
 const fn refuses_times(form: TimeForm, releases: Releases) -> Refusal {
     Refusal { trouble: Trouble::Times(form), releases, effect: "does not start on this log" }
 }
@@ -559,7 +560,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ranges_of_releases_are_compared_and_displayed() {
+    fn release_ranges_are_compared_and_displayed() {
         let vault = Product::Vault.server();
         let old = vault.refusal(Trouble::Times(TimeForm::Old)).expect("a refusal");
         assert!(old.releases.has(Release(1, 15, 6)) && !old.releases.has(Release(1, 16, 0)));
@@ -578,7 +579,7 @@ mod tests {
     }
 
     #[test]
-    fn each_server_opens_what_its_sources_say() {
+    fn servers_support_the_documented_formats_and_time_forms() {
         let opens = |product: Product, format| product.server().store(format).is_some();
         assert!(opens(Product::Vault, Format::RaftWal));
         assert!(!opens(Product::OpenBao, Format::RaftWal), "it never had a raft-wal");

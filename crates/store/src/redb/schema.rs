@@ -18,11 +18,10 @@ use raftlog_model::{GroupId, LogIndex};
 pub struct TableRole {
     /// Whether the table holds entries. Otherwise it holds votes and other records.
     pub is_log: bool,
-    /// The group of the table. `None` if several groups share the table; its keys then contain the
-    /// numbers of the groups.
+    /// The group of the table. `None` if several groups share the table; its keys then contain
+    /// group numbers.
     pub group: Option<GroupId>,
-    /// How a key contains the index of an entry. `None` for a table without entries, and for one
-    /// that several groups share.
+    /// How keys encode the entry index. `None` for a record table or a shared table.
     pub key: Option<KeyForm>,
 }
 
@@ -53,7 +52,7 @@ pub struct GroupLog {
     pub table: Table,
     pub key: KeyForm,
     pub value: ValueForm,
-    /// The number of the group, if several groups share the table.
+    /// The group number, if several groups share the table.
     pub group_number: Option<u64>,
     pub codec: ValueCodec,
     /// The lowest index that the programs with this schema write.
@@ -93,12 +92,13 @@ pub struct AssignedTables {
     pub groups: BTreeMap<GroupId, GroupTables>,
     /// Tables that belong to no log.
     pub others: Vec<Table>,
-    /// Tables with a name of this schema but other types. They may belong to another schema.
+    /// Tables whose name matches this schema but whose types do not. They may belong to another
+    /// schema.
     pub wrong_types: Vec<Table>,
 }
 
 impl AssignedTables {
-    /// Finds the role of each table in `layout`. Both its name and its types have to fit.
+    /// Finds the role of each table in `layout`. Both the name and the types must match.
     pub fn new(schema: &'static Schema, layout: Layout, tables: &[Table]) -> AssignedTables {
         let (groups, others, wrong_types) = Default::default();
         let mut assigned = AssignedTables { schema, layout, groups, others, wrong_types };
@@ -147,8 +147,7 @@ impl AssignedTables {
     }
 
     /// Creates a group for each of `numbers`, the group numbers found in the keys of shared tables.
-    /// If the groups share the table with the entries, a record table without group numbers belongs
-    /// to no group.
+    /// If the groups share the log table, a record table without group numbers belongs to no group.
     pub fn split_groups(&mut self, numbers: &BTreeSet<u64>) {
         let Some(GroupTables { log, record_tables }) = self.groups.remove(&GroupId::Unnamed) else {
             return;
@@ -173,7 +172,7 @@ impl AssignedTables {
         }
     }
 
-    /// Whether one table has the entries of all groups. Its keys are pairs of group and index.
+    /// Whether one table, keyed by (group, index), holds the entries of all groups.
     fn is_log_shared(&self) -> bool {
         self.layout.logs.key == KeyForm::Pair
     }
@@ -185,7 +184,7 @@ impl AssignedTables {
         self.is_log_shared() || record_tables.any(|(records, _)| records.key.contains_group())
     }
 
-    /// Names and numbers of rows of the tables that belong to no log.
+    /// Names and row counts of the tables that belong to no log.
     pub fn other_contents(&self) -> Vec<(String, u64)> {
         let others = self.others.iter().chain(&self.wrong_types);
         others.map(|table| (table.name.clone(), table.definition.rows)).collect()
@@ -220,8 +219,7 @@ impl AssignedTables {
     }
 }
 
-/// Whether the values of a table have the type `value`, and `fits_key` accepts the type of its
-/// keys.
+/// Whether a table's value type is `value` and its key type satisfies `fits_key`.
 fn has_types(table: &Table, value: ValueForm, fits_key: impl Fn(KeyForm) -> bool) -> bool {
     !table.definition.is_multimap
         && ValueForm::of(table) == Some(value)

@@ -1,9 +1,9 @@
-//! The schemas of known projects that keep their Raft log in redb. For logs of other projects there
-//! is one schema for each encoding.
+//! The schemas of known projects that keep their Raft log in redb. Other projects are covered by
+//! generic schemas, one per encoding.
 //!
-//! A schema describes the tables of a log, their types and encoding, and what they can hold. The
-//! copy of a log in another format keeps the name of the schema, so that the log can be written
-//! back to the same tables.
+//! A schema describes the tables of a log, their types and encoding, and what they can hold. A log
+//! that is converted to another format keeps its schema name, so that it can be written back to the
+//! same tables.
 
 use std::borrow::Cow;
 use std::sync::LazyLock;
@@ -15,20 +15,19 @@ use raftlog_model::EntryKind;
 
 /// How a project keeps its Raft log in redb.
 pub struct Schema {
-    /// What its tables can hold. The name of the schema is [`Profile::schema`].
+    /// What the tables can hold. The schema name is [`Profile::schema`].
     pub profile: Profile,
-    /// What a directory with one file for each group can hold.
+    /// What a directory with one file per group can hold.
     profile_of_files: Profile,
     /// Name, version and encoding of the project, in one line.
     pub project: &'static str,
-    /// Its tables.
     pub layout: Layout,
-    /// How its entries are encoded.
+    /// How entries are encoded.
     pub codec: ValueCodec,
-    /// Whether the project always uses these tables. Otherwise the tables are found by their
-    /// contents.
+    /// Whether this is a known project with fixed tables. In a generic schema, tables are
+    /// identified by their contents.
     pub known: bool,
-    /// Whether a node may have one file for each group. If not, files with numbered names are
+    /// Whether a node may have one file per group. If not, files with numbered names are treated as
     /// copies.
     pub file_a_group: bool,
     /// The file format that the project's release of redb writes.
@@ -45,7 +44,7 @@ impl Schema {
         self.profile.schema
     }
 
-    /// The tables for a log that was never in a redb file. A schema that is not `known` has no
+    /// The layout for a log that did not come from a redb file. A schema that is not `known` has no
     /// record table, so the vote and other records go into the table `conf`.
     pub fn layout_of_new(&self) -> Layout {
         let confs =
@@ -162,7 +161,7 @@ static BALLOTS: [RecordTables; 1] =
 static BALLOT_TABLE: [RecordTables; 1] =
     [record_tables(Names::one("ballot"), KeyForm::Group, ValueForm::Vec, "ballot")];
 
-/// Tables with the vote and other records. `label` is the prefix of their stable keys.
+/// Tables with the vote and other records. When a row is read, `label` is prepended to its key.
 const fn record_tables(
     names: Names,
     key: KeyForm,
@@ -172,7 +171,7 @@ const fn record_tables(
     RecordTables { names, key, value, label: Cow::Borrowed(label) }
 }
 
-/// One table with the vote and other records. The key of a row is the name of its record.
+/// A single table with the vote and other records, keyed by record name.
 const fn records(table: &'static str) -> RecordTables {
     record_tables(Names::one(table), KeyForm::Text, ValueForm::Bytes, "")
 }
@@ -203,7 +202,7 @@ const fn schema(
         file_a_group: matches!(codec, ValueCodec::Nodedb),
         redb_format,
         // When sorock reads an entry, it uses the term of the previous entry as the entry's own, so
-        // a log may get entries whose terms are too low.
+        // a log may contain entries whose terms are too low.
         terms_may_fall: matches!(codec, ValueCodec::Sorock),
         takes_any: matches!(codec, ValueCodec::RaftLog),
     }
@@ -213,40 +212,40 @@ const fn schema(
 const MANY_GROUPS: bool = true;
 
 const fn profile(schema: &'static str, codec: ValueCodec, many_groups: bool) -> Profile {
-    let is_of_hashicorp = matches!(codec, ValueCodec::RaftLog);
+    let is_hashicorp = matches!(codec, ValueCodec::RaftLog);
     Profile {
         format: Format::Redb,
         schema,
-        // All schemas except that of hashicorp only accept logs that were read in the same schema,
-        // so they can hold everything in these logs.
+        // Every schema except raft-boltdb accepts only logs that were read in that same schema, so
+        // it can hold everything they contain.
         holds: Holds {
             many_groups,
             holes: true,
             terms: !matches!(codec, ValueCodec::Raw),
-            appended_at: is_of_hashicorp,
+            appended_at: is_hashicorp,
             time_form_matters: false,
-            extensions: is_of_hashicorp,
+            extensions: is_hashicorp,
             notes: false,
             nil_payload: true,
-            commit: !is_of_hashicorp,
-            vote: if is_of_hashicorp { VoteForm::Bytes } else { VoteForm::Both },
+            commit: !is_hashicorp,
+            vote: if is_hashicorp { VoteForm::Bytes } else { VoteForm::Both },
             stable_keys: true,
-            snapshot_marker: !is_of_hashicorp,
+            snapshot_marker: !is_hashicorp,
         },
-        kinds: if is_of_hashicorp { &HASHICORP_KINDS } else { &EntryKind::ALL },
+        kinds: if is_hashicorp { &HASHICORP_KINDS } else { &EntryKind::ALL },
         index_min: 0,
         // openraft's logs begin at 0.
-        index_usual_min: if is_of_hashicorp { INDEX_USUAL_MIN } else { 0 },
+        index_usual_min: if is_hashicorp { INDEX_USUAL_MIN } else { 0 },
         // The largest value that redb accepts.
         entry_bytes_max: 3 << 30,
-        memberships: if is_of_hashicorp { &HASHICORP_MEMBERSHIPS } else { &[] },
+        memberships: if is_hashicorp { &HASHICORP_MEMBERSHIPS } else { &[] },
     }
 }
 
-/// For each encoding, the schema of a log in tables of any name.
-static OF_ENCODINGS: LazyLock<Vec<Schema>> = LazyLock::new(|| {
+/// One generic schema per encoding, for logs with arbitrary table names.
+static GENERIC: LazyLock<Vec<Schema>> = LazyLock::new(|| {
     let any = |codec: ValueCodec| {
-        // Known projects already have the names of these encodings.
+        // These encodings share their name with a known project's schema, so add a suffix.
         let name = match codec {
             ValueCodec::Sorock => "sorock-any",
             ValueCodec::Nodedb => "nodedb-any",
@@ -262,9 +261,9 @@ static OF_ENCODINGS: LazyLock<Vec<Schema>> = LazyLock::new(|| {
     ValueCodec::ALL.into_iter().map(any).collect()
 });
 
-/// All schemas: those of known projects, then those of encodings.
+/// All schemas: the known projects first, then the generic schemas.
 pub fn all() -> impl Iterator<Item = &'static Schema> {
-    KNOWN.into_iter().chain(OF_ENCODINGS.iter())
+    KNOWN.into_iter().chain(GENERIC.iter())
 }
 
 /// The schema with this name.
@@ -272,9 +271,9 @@ pub fn named(name: &str) -> Option<&'static Schema> {
     all().find(|schema| schema.name() == name)
 }
 
-/// The schema of a log with this encoding in tables of any name.
+/// The generic schema for this encoding.
 pub fn of_codec(codec: ValueCodec) -> &'static Schema {
-    OF_ENCODINGS.iter().find(|schema| schema.codec == codec).unwrap_or(default())
+    GENERIC.iter().find(|schema| schema.codec == codec).unwrap_or(default())
 }
 
 /// The schema of the known project that this encoding identifies. `None` if other programs may use
@@ -285,19 +284,19 @@ pub fn told_by(codec: ValueCodec) -> Option<&'static Schema> {
 }
 
 /// The default schema. The unnamed group has the tables `logs` and `conf`, and the group NAME has
-/// `logs/NAME` and `conf/NAME`. Values have the bytes that raft-boltdb would store.
+/// `logs/NAME` and `conf/NAME`. Values are encoded exactly as in raft-boltdb.
 pub fn default() -> &'static Schema {
     let [default, ..] = KNOWN;
     default
 }
 
-/// The schema of a target.
+/// The schema requested in `options`, or the default.
 pub fn of_target(options: &SinkOptions) -> &'static Schema {
     let given = options.redb_schema.as_deref().and_then(named);
     given.unwrap_or_else(default)
 }
 
-/// What a directory with one file in `schema` for each group can hold.
+/// What a directory can hold if it has one file per group, each in `schema`.
 pub fn profile_of_files(schema: &'static Schema) -> &'static Profile {
     &schema.profile_of_files
 }

@@ -1,9 +1,9 @@
 //! Writes a redb file with the redb crates, through the virtual file system (VFS).
 //!
-//! In the default schema, values have the bytes that raft-boltdb would write. In another schema,
-//! values are written as they were read. A transaction has a limited size, so that memory does not
-//! grow with the log. Nothing is synced before the database is closed, because until then the file
-//! has a temporary name.
+//! In the default schema, values are encoded exactly as in raft-boltdb. In other schemas, they are
+//! written as they were read. Transactions are limited in size, so that memory use does not grow
+//! with the log. Nothing is synced before the database is closed, because until then the file has a
+//! temporary name.
 
 mod backend;
 mod directory;
@@ -29,9 +29,9 @@ use raftlog_vfs::{VfsFile, read_exact_at};
 
 /// Argument of [`Transaction::begin_table`]: the table holds entries.
 const IS_LOG: bool = true;
-/// A transaction is written when it has this many bytes.
+/// A transaction is written once it holds this many bytes.
 const TRANSACTION_BYTES_MAX: usize = 4 << 20;
-/// A transaction is also written when it has this many rows, because rows may be very small.
+/// A transaction is also written once it holds this many rows, because rows may be very small.
 const TRANSACTION_ROWS_MAX: usize = 1 << 16;
 
 pub struct TableRows {
@@ -46,25 +46,25 @@ pub struct TableRows {
 
 #[derive(Default)]
 pub struct Transaction {
-    /// The tables, in the order in which they began. Only the last one still grows.
+    /// The tables, in the order they were begun. Rows are only added to the last one.
     pub tables: Vec<TableRows>,
-    /// The values of all rows, one after the other.
+    /// The values of all rows, concatenated.
     pub values: Vec<u8>,
     /// Number of rows. A new table counts as one, because it takes space too.
     row_count: usize,
 }
 
 impl Transaction {
-    /// Begins a table, which is created even if it gets no row.
+    /// Begins a table, which is created even if it stays empty.
     pub fn begin_table(&mut self, name: String, (key, value): (KeyForm, ValueForm), is_log: bool) {
-        // Groups are sorted by name: 10 comes before 9. So keys that contain the number of their
-        // group may be out of order.
+        // Groups are sorted by name (10 before 9), so keys that contain a group number may arrive
+        // out of order.
         let (is_appended, rows) = (is_log && key != KeyForm::Pair, Vec::new());
         self.tables.push(TableRows { name, key, value, is_appended, rows });
         self.row_count += 1;
     }
 
-    /// Adds a row to the last table. Its value was just added to `values`.
+    /// Adds a row to the last table. The row's value must already have been appended to `values`.
     pub fn add_key(&mut self, key: Vec<u8>) {
         let end = self.values.len();
         if let Some(table) = self.tables.last_mut() {
@@ -80,7 +80,7 @@ struct CurrentLog {
     table: String,
     key: KeyForm,
     value: ValueForm,
-    /// The number of the group, if the keys contain it.
+    /// The group number, if the keys contain it.
     group_number: u64,
 }
 
@@ -128,7 +128,7 @@ impl RedbSink {
     }
 
     fn failed(&self, error: std::io::Error) -> StoreError {
-        // The first error of the file shows the cause better than the error of the database.
+        // The first I/O error on the file explains the failure better than redb's error does.
         let source = self.file.take_error().unwrap_or(error);
         IoError::new("write", self.partial.path(), source).into()
     }
@@ -176,14 +176,14 @@ impl RedbSink {
         drop(self.writer.take());
         self.check_closed()?;
         let file = self.file.file();
-        // The types that the database recorded are unknown to older releases of redb.
+        // Older redb releases do not know the type classes that the database has just recorded.
         type_classes::use_older_types(file).map_err(io_error("write", self.partial.path()))?;
         file.sync().map_err(io_error("sync", self.partial.path()))?;
         file.size().map_err(io_error("access", self.partial.path()))
     }
 
-    /// A redb database closes when it is dropped and reports no errors then, so the file is
-    /// checked.
+    /// Checks that the file was closed cleanly. redb closes a database on drop, where it cannot
+    /// report errors.
     fn check_closed(&self) -> Result<(), StoreError> {
         let mut bytes = [0; HEADER_BYTES];
         read_exact_at(self.file.file(), 0, &mut bytes)

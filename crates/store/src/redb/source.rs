@@ -33,26 +33,26 @@ pub struct RedbStore {
     commit: Slot,
     assigned: AssignedTables,
     roles: TableRoles,
-    /// Layout, file format and file names, as far as they do not follow from the schema.
+    /// Details that the schema does not determine: layout, file format and file names.
     note: RedbNote,
     faults: Vec<Fault>,
     evidence: Vec<String>,
     files: [StoreFile; 1],
-    /// Tables of other files in the same directory, with their numbers of rows.
-    beside: Vec<(String, u64)>,
+    /// Names and row counts of the tables in neighbouring files that belong to no group.
+    neighbour_tables: Vec<(String, u64)>,
     /// Heads of entries (all fields except the payload) that a full check has already read.
     heads: OnceLock<KnownHeads>,
     _lock: Option<Box<dyn Held>>,
 }
 
 impl RedbStore {
-    /// Opens the file at `path`, which the caller has locked where that is possible. The log is in
-    /// the tables that `given` names, or else in those whose contents prove it.
+    /// Opens the file at `path`, which the caller has locked if possible. Reads the log from the
+    /// tables named in `given`, or else identifies the tables by their contents.
     ///
     /// # Errors
     /// `NotFound` for an empty file or a file without a Raft log, `Ambiguous` for a file with two
-    /// logs, `Unsupported` for another file format, `Fault` (R119) for damage that leaves nothing
-    /// to read.
+    /// logs, `Unsupported` for an unsupported file format version, `Fault` (R119) for damage that
+    /// leaves nothing to read.
     pub fn open(
         fs: &dyn Fs,
         path: &Path,
@@ -87,8 +87,8 @@ impl RedbStore {
         })
     }
 
-    /// Opens a file. `find` finds the log among its tables. It also returns the name pattern of the
-    /// files, if this is one of several files.
+    /// Opens a file. `find` locates the log among its tables, and also returns the file name
+    /// pattern if the store has one file per group.
     fn of_file(
         fs: &dyn Fs,
         path: &Path,
@@ -120,7 +120,7 @@ impl RedbStore {
         let (assigned, names) = match find(&pages, &tables) {
             Ok(found) => found,
             Err(StoreError::NotFound { path, reason, seen }) => {
-                // The rows that prove the log may be in a damaged page.
+                // The rows that would identify the log may be in a damaged page.
                 return Err(match table_faults.into_iter().next() {
                     Some(fault) => fault.into(),
                     None => match first_damage(&pages, &commit)? {
@@ -150,7 +150,7 @@ impl RedbStore {
             faults,
             evidence: evidence(&commit, closing, &assigned),
             files: [StoreFile { path: path.to_owned(), size_bytes }],
-            beside: Vec::new(),
+            neighbour_tables: Vec::new(),
             heads: OnceLock::new(),
             _lock: lock,
             pages,
@@ -158,15 +158,15 @@ impl RedbStore {
         })
     }
 
-    /// The reasons why the file was recognised as a Raft log, and how it was closed; one per line.
+    /// Why the file was recognised as a Raft log, and how it was closed, one fact per line.
     pub fn evidence(&self) -> &[String] {
         &self.evidence
     }
 
-    /// Adds the files in the directory that belong to no group.
+    /// Records the faults and tables of neighbouring files that belong to no group.
     pub fn set_beside(&mut self, beside: Beside) {
         self.faults.extend(beside.faults);
-        self.beside = beside.tables;
+        self.neighbour_tables = beside.tables;
     }
 
     /// Whether the log has an entry, a vote or another record.
@@ -174,7 +174,8 @@ impl RedbStore {
         self.assigned.tables().any(|table| table.definition.rows > 0)
     }
 
-    /// Whether other tables have rows. A file without a log is then a database of another program.
+    /// Whether any table outside the log has rows. If so, and the file has no log, it is some other
+    /// program's database.
     pub fn holds_others(&self) -> bool {
         self.other_contents().iter().any(|(_, rows)| *rows > 0)
     }
@@ -206,8 +207,8 @@ pub fn holds_log(fs: &dyn Fs, path: &Path, given: &RedbSchema) -> Result<bool, S
     }
 }
 
-/// Whether the program that wrote the redb file at `path` keeps one file for each group; `None` if
-/// the file does not show it.
+/// Whether the program that wrote the redb file at `path` keeps one file per group. `None` if the
+/// file's contents do not reveal this.
 pub fn is_file_a_group(
     fs: &dyn Fs,
     path: &Path,
@@ -220,8 +221,8 @@ pub fn is_file_a_group(
     }
 }
 
-/// The tables of a redb file without a Raft log, with their numbers of rows. Empty if the file has
-/// a log, is damaged, or is not a redb file.
+/// The tables of a redb file without a Raft log, with their row counts. Empty if the file has a
+/// log, is damaged, or is not a redb file.
 pub fn tables_without_log(
     fs: &dyn Fs,
     path: &Path,
@@ -248,7 +249,7 @@ pub struct FileLayout {
 }
 
 impl FileLayout {
-    /// The state of a group whose file is still empty. `names` is the name pattern of the files.
+    /// The state of a group whose file is still empty. `names` is the file name pattern.
     pub fn empty_state(&self, names: &Names) -> LogState {
         let note = RedbNote::new(self.schema, &self.layout, self.format);
         LogState {
@@ -303,8 +304,8 @@ fn evidence(commit: &Slot, closing: String, assigned: &AssignedTables) -> Vec<St
     lines
 }
 
-/// The finding (R123) that the newest commit, `newer`, is damaged and the previous one is `used`.
-/// redb does the same without a message.
+/// The finding (R123) for falling back from the damaged commit `newer` to the previous commit,
+/// `used`. redb makes the same fallback silently.
 fn fallback_fault(
     pages: &Pages,
     used: &Slot,
@@ -333,7 +334,7 @@ fn fallback_fault(
     Ok(Fault { place: damage.place.clone(), ..Fault::new(Code::R123, kind) })
 }
 
-/// The number of entries that can be read, and group and index of the last one.
+/// Counts the readable entries. Also returns the group and index of the last one.
 fn count_readable(
     pages: &Pages,
     assigned: &AssignedTables,
@@ -431,8 +432,8 @@ impl Store for RedbStore {
             progress(page.checked_bytes)
         })?;
         let Some(found) = found else { return Ok(checked) };
-        // Cache the heads of sound logs. If some damaged pages have no finding of their own, it is
-        // not known which logs are sound.
+        // Cache the heads of sound logs. Skip this if some damage went unreported, because we then
+        // cannot tell which logs are sound.
         if let Some(heads) = heads.filter(|_| found.unreported_damage == 0) {
             self.heads.get_or_init(|| heads.into_known(&found.faults));
         }
@@ -457,8 +458,8 @@ impl Store for RedbStore {
     }
 
     fn space(&self) -> Result<Space, StoreError> {
-        let go_on = &mut |_: ReadPage<'_>| ControlFlow::Continue(());
-        let found = survey(&self.pages, &self.commit, &self.roles, Level::Quick, go_on)?;
+        let keep_going = &mut |_: ReadPage<'_>| ControlFlow::Continue(());
+        let found = survey(&self.pages, &self.commit, &self.roles, Level::Quick, keep_going)?;
         let used = found.map_or(0, |found| found.allocated_bytes) + PAGE_BYTES;
         let file_bytes = self.pages.size_bytes();
         let free_bytes = Some(file_bytes.saturating_sub(used));
@@ -470,6 +471,6 @@ impl Store for RedbStore {
     }
 
     fn other_contents(&self) -> Vec<(String, u64)> {
-        self.assigned.other_contents().into_iter().chain(self.beside.iter().cloned()).collect()
+        self.assigned.other_contents().into_iter().chain(self.neighbour_tables.clone()).collect()
     }
 }

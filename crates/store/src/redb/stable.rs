@@ -1,5 +1,5 @@
-//! Reads the stable keys of a group and interprets them. Stable keys hold the state besides the
-//! entries: term, vote and other records. A redb file keeps them in separate record tables.
+//! Reads the stable keys of a group and interprets them. Stable keys hold everything other than
+//! entries: the term, the vote and other records. A redb file keeps them in separate record tables.
 
 use crate::StoreError;
 use crate::btree::PageBuffer;
@@ -16,24 +16,24 @@ use raftlog_model::{
 pub enum StateRecord {
     /// Term and vote, and perhaps the commit index.
     HardState,
-    /// The last entry that is committed.
+    /// The last committed entry.
     Committed,
-    /// The last entry that was purged.
+    /// The last purged entry.
     Purged,
     /// The last index of the newest snapshot.
     SnapshotIndex,
     /// The term of the newest snapshot.
     SnapshotTerm,
-    /// The newest snapshot, or metadata of it.
+    /// The newest snapshot, or its metadata.
     Snapshot,
 }
 
 impl StateRecord {
     /// The record that a stable key names, in any of the usual spellings.
     ///
-    /// The key may begin with the label of its table and a slash, which are ignored. No other part
-    /// before a slash is ignored, because applications have keys with a slash too. If a log has
-    /// only one row in the table, the key is the label alone, and the label names the record.
+    /// A leading table label and slash are ignored. Other prefixes that end in a slash are not,
+    /// because application keys contain slashes too. In a table with only one row per group, the
+    /// key is just the label, so the label names the record.
     pub fn of(key: &[u8], record_tables: &[RecordTables]) -> Option<StateRecord> {
         let record_key = record_tables.iter().find_map(|records| match records.key {
             KeyForm::Unit | KeyForm::Group => {
@@ -56,8 +56,8 @@ impl StateRecord {
         }
     }
 
-    /// Whether `value` is such a record in the encoding of the entries. A value that says "none
-    /// yet" is valid too.
+    /// Whether `value` decodes as this kind of record in `codec`. A value that means "none yet" is
+    /// valid too.
     pub fn is_valid(self, codec: ValueCodec, value: &[u8]) -> bool {
         match self {
             StateRecord::HardState => codec.hard_state(value).is_some(),
@@ -82,8 +82,8 @@ impl StateRecord {
     }
 }
 
-/// Reads the stable keys of `group` from its record tables. Also returns their faults. Tables that
-/// are read with clones of the same `buffer` share its limit.
+/// Reads the stable keys of `group` from its record tables. Also returns any faults found. Clones
+/// of `buffer` share one limit on how much is read.
 pub fn read(
     pages: &Pages,
     record_tables: &[(RecordTables, Table)],
@@ -93,11 +93,11 @@ pub fn read(
     let (mut stable, mut faults) = (StableMap::new(), Vec::new());
     for (records, table) in record_tables {
         let mut walk = table.walk(pages, CONF_PAGE_NAME).with_buffer(buffer.clone());
-        // Many groups can share a table. Then only the pages of this group are read.
+        // If several groups share the table, read only this group's pages.
         let name = group.name().filter(|_| records.key.contains_group());
         let group_number: Option<u64> = name.and_then(|name| name.parse().ok());
         if let Some(number) = group_number {
-            // If the number does not fit into a key, the table has no row of this group.
+            // If the number does not fit into a key, the table has no rows for this group.
             let first_key = records.key.record_key(number, b"", table.is_of_redb_2());
             let Ok(first_key) = first_key else { continue };
             walk = walk.starting_at(&first_key);
@@ -159,7 +159,7 @@ pub fn read_table(
 }
 
 /// The part of a row's key that names the record, or `None` if the row belongs to another group.
-/// While the groups are not known yet, all rows belong to the unnamed group.
+/// Until the groups have been discovered, all rows belong to the unnamed group.
 fn key_in_group<'k>(
     records: &RecordTables,
     table: &Table,
@@ -174,15 +174,14 @@ fn key_in_group<'k>(
     is_in_group.then_some(rest)
 }
 
-/// The fault, if any, in the value of a stable key, in a store that has no separate tables for
-/// records, such as RocksDB.
+/// Checks the value of a stable key. For stores without separate record tables, such as RocksDB.
 pub fn record_fault(key: &[u8], value: &[u8], codec: ValueCodec) -> Option<Fault> {
     fault_of(StateRecord::of(key, &[]), value, codec)
 }
 
 /// The fault (R125) for a record that does not decode, if the codec defines a format for records.
 fn fault_of(record: Option<StateRecord>, value: &[u8], codec: ValueCodec) -> Option<Fault> {
-    // Applications write snapshots in their own forms, so these are not checked.
+    // Applications write snapshots in their own formats, so these are not checked.
     let record = record.filter(|record| *record != StateRecord::Snapshot)?;
     if !codec.has_records() || record.is_valid(codec, value) {
         return None;
@@ -195,8 +194,8 @@ fn fault_of(record: Option<StateRecord>, value: &[u8], codec: ValueCodec) -> Opt
     Some(Fault::new(Code::R125, kind))
 }
 
-/// Reads term and vote that are stored as JSON under the keys of hashicorp/raft. Terms are numbers.
-/// A candidate is a number or an address.
+/// Reads a term and vote stored as JSON under hashicorp/raft's key names. Terms are numbers. A
+/// candidate is a number or an address.
 fn hard_state_in_json(stable: &StableMap) -> HardState {
     let value = |key: &[u8]| -> Option<serde_json::Value> {
         serde_json::from_slice(&stable.get(key)?.bytes).ok()

@@ -1,5 +1,5 @@
-//! Walks all trees of a commit (a finished transaction) in a redb file, checks each page once, and
-//! counts pages, tables and rows.
+//! Surveys a commit (a finished transaction) in a redb file: walks all its trees, checks each page
+//! once, and counts pages, tables and rows.
 
 use std::ops::ControlFlow;
 
@@ -14,8 +14,8 @@ use crate::redb::tables::{
 use crate::{Level, StoreError, note};
 use raftlog_model::{Code, Fault, FaultKind, Severity};
 
-/// Maximum number of damaged pages that are reported one by one. In tests the limit is low, so that
-/// they can exceed it.
+/// Maximum number of damaged pages that are reported individually. The limit is low in tests so
+/// that they can exceed it.
 const FAULTS_MAX: usize = if cfg!(test) { 1 } else { 1 << 16 };
 
 /// Result of checking a commit.
@@ -25,18 +25,18 @@ pub struct Survey {
     pub faults: Vec<Fault>,
     /// Whether a page is damaged. This is the only kind of fault for which redb rejects a commit.
     pub damaged: bool,
-    /// Number of further damaged pages, for which there are no findings.
+    /// Number of damaged pages that were not reported because the fault limit was reached.
     pub unreported_damage: u64,
     /// Number of sound pages.
     pub pages: u64,
-    /// Bytes in use in these pages.
+    /// Bytes in use in the sound pages.
     pub used_bytes: u64,
     pub allocated_bytes: u64,
     pub tables: u64,
-    /// Multimap tables among them. Their contents are not checked.
+    /// How many of `tables` are multimap tables. Their contents are not checked.
     pub multimaps: u64,
     pub system_tables: u64,
-    /// Rows in the user's tables, without multimap tables and leaves that were not read.
+    /// Rows in user tables, excluding multimap tables and unread leaves.
     pub rows: u64,
     /// Number of leaves that were not read.
     unread: u64,
@@ -44,15 +44,15 @@ pub struct Survey {
 
 /// The tree to which a page belongs.
 pub struct Owner<'t> {
-    /// Its name in the output of `inspect --records`.
+    /// The tree's name in the output of `inspect --records`.
     pub name: String,
-    /// The table, if it is one of the user's.
+    /// The table, if the tree is a user table.
     pub table: Option<&'t Table>,
     pub role: Option<TableRole>,
 }
 
 impl Owner<'_> {
-    fn of_redb(name: &str) -> Owner<'static> {
+    fn internal(name: &str) -> Owner<'static> {
         Owner { name: name.to_owned(), table: None, role: None }
     }
 }
@@ -61,7 +61,7 @@ impl Owner<'_> {
 pub struct ReadPage<'v> {
     pub owner: &'v Owner<'v>,
     pub visit: &'v Visit,
-    /// Whether no part of the page was read before. In a sound file, each page is read once.
+    /// `false` if any part of the page was read before. In a sound file, each page is read once.
     pub is_new: bool,
     /// Number of bytes checked so far.
     pub checked_bytes: u64,
@@ -91,8 +91,8 @@ struct Surveyor<'a> {
     pages: &'a Pages,
     roles: &'a TableRoles,
     level: Level,
-    /// All trees share this buffer, because it limits how much is read if many of them refer to the
-    /// same long page.
+    /// One buffer for all trees, which bounds the bytes read when many trees refer to the same long
+    /// page.
     buffer: PageBuffer,
     seen: PageSet,
     found: Survey,
@@ -107,7 +107,7 @@ impl Surveyor<'_> {
             }
         }
         let freed = commit.freed.map(|root| root.child);
-        self.check_tree(freed, FREED_TREE, self.level, &Owner::of_redb("freed pages"), |_, _| ())
+        self.check_tree(freed, FREED_TREE, self.level, &Owner::internal("freed pages"), |_, _| ())
     }
 
     /// Checks the tree that lists the tables, and returns the tables.
@@ -119,7 +119,7 @@ impl Surveyor<'_> {
         let faults_before = self.found.faults.len();
         let mut tables = Vec::new();
         let child = root.map(|root| root.child);
-        let owner = Owner::of_redb(if is_system { "system table tree" } else { "table tree" });
+        let owner = Owner::internal(if is_system { "system table tree" } else { "table tree" });
         self.check_tree(child, TABLE_TREE, Level::Full, &owner, |surveyor, leaf| {
             let (in_leaf, faults) = tables_in(leaf, surveyor.pages);
             tables.extend(in_leaf);
@@ -150,7 +150,7 @@ impl Surveyor<'_> {
             None => ("a page of another table", format!("table {name}")),
         };
         let owner = match is_system {
-            true => Owner::of_redb(&name),
+            true => Owner::internal(&name),
             false => Owner { name, table: Some(table), role },
         };
         let faults_before = self.found.faults.len();
@@ -227,7 +227,7 @@ impl Surveyor<'_> {
         Ok(())
     }
 
-    /// Counts a page; `false` if a part of it was already counted.
+    /// Counts a page. Returns `false` if any part of it was already counted.
     fn count_page(&mut self, page: PageNumber, offset: u64, used: u64) -> bool {
         let units = page.size_bytes() / PAGE_BYTES;
         if self.seen.add_run(offset / PAGE_BYTES, units).is_some() {
@@ -262,9 +262,9 @@ mod tests {
     use crate::redb::tables::read_tables;
 
     #[test]
-    fn a_long_page_that_is_the_root_of_many_tables_is_not_read_for_each() {
+    fn a_long_root_page_shared_by_many_tables_is_not_reread_for_each_table() {
         const TABLES: u16 = 500;
-        // The orders of two pages: a page has 4096 << order bytes.
+        // A page of order n is 4096 << n bytes long.
         const LONG_ORDER: u8 = 8;
         const LIST_ORDER: u8 = 4;
         const LONG_BYTES: u32 = 4096 << LONG_ORDER;
@@ -275,7 +275,7 @@ mod tests {
         long.resize(LONG_BYTES as usize, 0);
         let long_at = PAGE_BYTES + u64::from(LONG_BYTES);
         let root = Child { page: page(long_at, LONG_ORDER), checksum: checksum(&long) };
-        // A table with one row, keys of 8 bytes, and these types.
+        // A table definition with one row, 8-byte keys and these types.
         let types = b"\x01u64\x01&[u8]";
         let mut table = vec![3, 1, 0, 0, 0, 0, 0, 0, 0, 1];
         table.extend(root.page.0.to_le_bytes());
@@ -284,8 +284,8 @@ mod tests {
         table.extend([1, 8, 0, 0, 0, 0, 0, 0, 0, 0]);
         table.extend([1u32, 1, 4].into_iter().flat_map(u32::to_le_bytes));
         table.extend(types);
-        // The list of tables: the ends of all names and of all definitions, then the names, then
-        // the definitions.
+        // The table list: the end offsets of all names and definitions, then the names, then the
+        // definitions.
         let (count, name_bytes) = (u32::from(TABLES), 4);
         let (names_at, table_bytes) = (4 + 8 * count, table.len() as u32);
         let tables_at = names_at + name_bytes * count;
@@ -317,8 +317,8 @@ mod tests {
         // If the long page were read for each table, the file would be read 250 times.
         let times = read.load(Ordering::Relaxed) / size_bytes;
         assert!(times <= 12, "the file was read {times} times");
-        // All tables have the same long root page. After the first table, others are only returned
-        // as long as their root pages together are not longer than the file.
+        // All tables have the same long root page. `read_tables` stops returning them once the
+        // repeated root pages add up to more than the file size.
         let (tables, faults) = read_tables(&pages, commit.user).unwrap();
         assert_eq!(tables.len() + faults.len(), usize::from(TABLES));
         assert!(tables.len() <= 3, "{} tables would be read", tables.len());

@@ -1,4 +1,4 @@
-//! Reads the list of tables of a commit. redb keeps the list in a tree of pages, the table tree.
+//! Reads a commit's table list. redb keeps the list in a tree of pages, the table tree.
 
 use std::collections::BTreeSet;
 
@@ -14,12 +14,12 @@ pub const TABLE_TREE: Shape = Shape {
     what: "a page of the table tree",
     key_width: None,
     value_width: None,
-    // All releases of redb sort text in the same way, so `false` (not redb 2) fits all of them.
+    // All releases of redb sort text in the same way, so the redb 2 flag (`false`) is irrelevant.
     order: Some((KeyForm::Text, false)),
 };
 
-/// Shape of the list of pages to be freed, in file format 2. A key is two numbers, a value is a
-/// list.
+/// Shape of the tree that lists the pages to be freed, in file format 2. Keys are pairs of numbers,
+/// and values are lists.
 pub const FREED_TREE: Shape = Shape {
     what: "a page of the freed-pages tree",
     key_width: Some(16),
@@ -27,7 +27,7 @@ pub const FREED_TREE: Shape = Shape {
     order: None,
 };
 
-// What findings call these pages. A record table is called a conf table there, as in
+// Page descriptions used in findings. A "conf table" holds the term, vote and other records, as in
 // `--redb-conf-table`.
 pub const LOG_PAGE_NAME: &str = "a page of a log table";
 pub const CONF_PAGE_NAME: &str = "a page of a conf table";
@@ -42,12 +42,12 @@ pub struct Table {
 }
 
 impl Table {
-    /// Its root page, unless it is empty.
+    /// The root page, or `None` if the table is empty.
     pub fn root(&self) -> Option<Child> {
         self.definition.root.map(|root| root.child)
     }
 
-    /// The shape of its pages; `what` names them in findings.
+    /// The shape of the table's pages. `what` describes them in findings.
     pub fn shape(&self, what: &'static str) -> Shape {
         let TableDefinition { key_width, value_width, .. } = self.definition;
         let order = KeyForm::of(self).map(|form| (form, self.is_of_redb_2()));
@@ -58,8 +58,8 @@ impl Table {
         walk(pages, self.shape(what), self.root())
     }
 
-    /// Whether redb 2 or an older release wrote a table whose keys are tuples with text. These
-    /// releases store such tuples in another way. For other keys, the answer means nothing.
+    /// Whether the table was written by redb 2 or older, which encodes tuples that contain text
+    /// differently. Only meaningful if the table's keys are such tuples.
     pub fn is_of_redb_2(&self) -> bool {
         self.definition.key_type.class == TypeName::INTERNAL
     }
@@ -106,8 +106,9 @@ pub fn tables_in(leaf: &Leaf, pages: &Pages) -> (Vec<Table>, Vec<Fault>) {
 }
 
 /// Every table below `root` that can be read, sorted by name, and the faults for the rest. In a
-/// sound file, no two tables have the same root page. If many tables do, only the first ones are
-/// returned, so that the root pages of all tables together are at most twice as long as the file.
+/// sound file, no two tables have the same root page. Tables that repeat a root page are dropped
+/// once the repeated pages add up to more than the file size, so the returned root pages total at
+/// most twice the file size.
 pub fn read_tables(
     pages: &Pages,
     root: Option<Root>,

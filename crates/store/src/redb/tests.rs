@@ -1,5 +1,5 @@
 //! Writes redb files on a simulated disk, with failing calls, power cuts and locks, and reads them
-//! again.
+//! back.
 
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -57,9 +57,9 @@ fn state_with_vote() -> LogState {
 /// Size of the last entry of each group.
 #[derive(Clone, Copy)]
 enum Last {
-    /// Like the others.
+    /// The same size as the other entries.
     Small,
-    /// Larger than a transaction may be, so it is written before the group ends.
+    /// Larger than the transaction size limit, so it is written before the group ends.
     Large,
 }
 
@@ -90,7 +90,7 @@ fn opened(fs: &Arc<dyn Fs>, clock: &dyn Clock, path: &Path) -> Result<Opened, St
 }
 
 /// Asserts that `store` has everything that `write` wrote.
-fn assert_whole(store: &dyn Store, last: Last) {
+fn assert_complete(store: &dyn Store, last: Last) {
     let groups = store.groups().expect("groups");
     assert_eq!(groups, [GroupId::Unnamed, GroupId::named("b/c")]);
     for group in groups {
@@ -104,7 +104,7 @@ fn assert_whole(store: &dyn Store, last: Last) {
 }
 
 #[test]
-fn no_failing_call_leaves_a_broken_target_or_causes_a_panic() {
+fn a_failing_call_never_leaves_a_broken_target_or_panics() {
     for format in [RedbFormat::V3, RedbFormat::V2] {
         // The number of the call that fails.
         let mut failing = 0;
@@ -125,7 +125,7 @@ fn no_failing_call_leaves_a_broken_target_or_causes_a_panic() {
             match written {
                 Ok(()) => {
                     let opened = opened(&fs, &SimClock::new(), Path::new(TARGET)).expect("opens");
-                    assert_whole(opened.store.as_ref(), Last::Small);
+                    assert_complete(opened.store.as_ref(), Last::Small);
                 }
                 Err(StoreError::Io(_)) => {}
                 Err(other) => panic!("call {failing}: {other}"),
@@ -139,7 +139,7 @@ fn no_failing_call_leaves_a_broken_target_or_causes_a_panic() {
 #[test]
 fn a_failed_run_leaves_nothing_behind() {
     let sim = SimFs::new(Profile::StrictPosix);
-    // Writing takes more than 20 calls, so the disk is full in the middle.
+    // Writing takes more than 20 calls, so the disk fills up partway through.
     sim.set_faults(FaultPlan::new().at(CallNo(15), Failure::Fails(Refusal::Enospc)));
     let fs: Arc<dyn Fs> = Arc::new(sim.clone());
     let Err(StoreError::Io(error)) = write(&fs, RedbFormat::V3, Last::Small) else {
@@ -161,7 +161,7 @@ fn a_published_target_survives_every_crash() {
         let after: Arc<dyn Fs> = Arc::new(SimFs::on(image.disk));
         let opened = opened(&after, &SimClock::new(), Path::new(TARGET)).expect("opens");
         assert!(opened.store.opening_faults().is_empty());
-        assert_whole(opened.store.as_ref(), Last::Large);
+        assert_complete(opened.store.as_ref(), Last::Large);
         crashes += 1;
     }
     assert!(crashes > 0);
@@ -241,9 +241,9 @@ fn a_file_that_redb_itself_has_open_is_locked() {
     drop(live);
 }
 
-/// Index and term of every entry, with `None` for an entry that cannot be read; the bytes of all
-/// payloads; and the number of pieces in which the store returned the heads. A head is an entry
-/// without its payload.
+/// Summarises a group's heads (entries without their payloads). Returns the index and term of each
+/// entry (`None` if unreadable), the total payload size, and the number of `HeadPiece`s that the
+/// store returned.
 fn outline(store: &dyn Store, group: &GroupId) -> (Vec<Option<(u64, u64)>>, u64, usize) {
     let (mut entries, mut bytes, mut pieces) = (Vec::new(), 0, 0);
     for piece in store.head_runs(group, IndexRange::ALL).expect("runs") {
@@ -265,7 +265,7 @@ fn outline(store: &dyn Store, group: &GroupId) -> (Vec<Option<(u64, u64)>>, u64,
 }
 
 #[test]
-fn a_full_check_keeps_the_heads_of_entries_unless_the_log_is_damaged() {
+fn a_full_check_caches_entry_heads_unless_the_log_is_damaged() {
     let fs: Arc<dyn Fs> = Arc::new(SimFs::new(Profile::StrictPosix));
     write(&fs, RedbFormat::V3, Last::Large).expect("written");
     let groups = [GroupId::Unnamed, GroupId::named("b/c")];
@@ -273,19 +273,19 @@ fn a_full_check_keeps_the_heads_of_entries_unless_the_log_is_damaged() {
         let opened = opened(fs, &SimClock::default(), Path::new(TARGET)).expect("opened");
         let before = groups.each_ref().map(|group| outline(opened.store.as_ref(), group));
         let checked = opened.store.check(Level::Full, &mut |_| ControlFlow::Continue(()));
-        let is_whole = checked.expect("checked").faults.is_empty();
+        let is_sound = checked.expect("checked").faults.is_empty();
         let after = groups.each_ref().map(|group| outline(opened.store.as_ref(), group));
-        (before, after, is_whole)
+        (before, after, is_sound)
     };
-    let (before, after, is_whole) = check(&fs);
-    assert!(is_whole);
+    let (before, after, is_sound) = check(&fs);
+    assert!(is_sound);
     for (before, after) in before.iter().zip(&after) {
         assert_eq!((&before.0, before.1), (&after.0, after.1));
-        assert_eq!((before.2, after.2), (61, 2), "a run of each term");
+        assert_eq!((before.2, after.2), (61, 2), "one run per term");
     }
     // Damage entry 25 in both groups. In tests, only the first damaged page gets a finding of its
-    // own, but the heads of both groups must show the damage. The payload of entry 25 consists of
-    // bytes 25 (0x19).
+    // own, but the heads of both groups must show the damage. The payload of entry 25 is the byte
+    // 25 (0x19), repeated.
     let fs: Arc<dyn Fs> = Arc::new(SimFs::new(Profile::StrictPosix));
     write(&fs, RedbFormat::V3, Last::Small).expect("written");
     let file = fs.open(Path::new(TARGET), OpenMode::ReadWrite).expect("opened");
@@ -295,8 +295,8 @@ fn a_full_check_keeps_the_heads_of_entries_unless_the_log_is_damaged() {
     {
         file.write_at(at as u64, b"damaged").expect("entry 25 overwritten");
     }
-    let (before, after, is_whole) = check(&fs);
-    assert!(!is_whole);
+    let (before, after, is_sound) = check(&fs);
+    assert!(!is_sound);
     for (before, after) in before.iter().zip(&after) {
         assert_eq!((&before.0, before.1), (&after.0, after.1));
         assert!(after.0.contains(&None));

@@ -1,15 +1,15 @@
-//! The first release of each server that supports each request type. A command in a Raft log is a
-//! request, tagged with the number of its type. A server cannot apply a type that it does not know,
-//! which matters to operators who downgrade.
+//! Records which server release introduced each request type. A command in a Raft log is a request,
+//! tagged with its type number. A server cannot apply a type that it does not know, which matters
+//! to operators who downgrade.
 
 use super::Release;
 use crate::Product;
 
-/// The first and the last number of a range of types, and the first release that knows them.
-type Types = (u64, u64, Release);
+/// An inclusive range of type numbers, and the release that introduced them.
+type TypeRange = (u64, u64, Release);
 
 /// From the constants in `nomad/structs/structs.go`, in the first release of each series since 1.0.
-const NOMAD: &[Types] = &[
+const NOMAD: &[TypeRange] = &[
     (41, 43, Release(1, 0, 0)),
     (64, 65, Release(1, 0, 0)),
     (44, 46, Release(1, 1, 0)),
@@ -23,7 +23,7 @@ const NOMAD: &[Types] = &[
 
 /// From the constants in `agent/structs/structs.go`, in the first release of each series since
 /// 1.10.
-const CONSUL: &[Types] = &[
+const CONSUL: &[TypeRange] = &[
     (32, 34, Release(1, 11, 0)),
     (35, 40, Release(1, 13, 0)),
     (41, 41, Release(1, 15, 0)),
@@ -31,20 +31,20 @@ const CONSUL: &[Types] = &[
     (44, 44, Release(1, 22, 0)),
 ];
 
-/// From the fields of `InternalRaftRequest` in `api/etcdserverpb/raft_internal.proto`, which names
-/// the release of each.
-const ETCD: &[Types] = &[
+/// From the fields of `InternalRaftRequest` in `api/etcdserverpb/raft_internal.proto`, where each
+/// field is annotated with its release.
+const ETCD: &[TypeRange] = &[
     (11, 11, Release(3, 4, 0)),
     (1013, 1013, Release(3, 5, 0)),
     (1300, 1302, Release(3, 5, 0)),
     (9900, 9900, Release(3, 6, 0)),
 ];
 
-/// The operations in transactions, according to the release notes of 2.1.0.
-const OPENBAO: &[Types] = &[(16, 128, Release(2, 1, 0))];
+/// Transaction operations, according to the 2.1.0 release notes.
+const OPENBAO: &[TypeRange] = &[(16, 128, Release(2, 1, 0))];
 
 impl Product {
-    /// The first release that knows requests of this number; `None` if every known release does.
+    /// The release that introduced this request type, or `None` if every known release has it.
     pub fn first_release_knowing(self, number: u64) -> Option<Release> {
         let types = match self {
             Product::Nomad => NOMAD,
@@ -63,9 +63,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_request_type_is_known_from_one_release_on() {
+    fn a_request_type_maps_to_the_release_that_introduced_it() {
         let nomad =
-            |number| Product::Nomad.first_release_knowing(number).map(|one| one.to_string());
+            |number| Product::Nomad.first_release_knowing(number).map(|first| first.to_string());
         assert_eq!(nomad(4), None, "type 4 registers a job, which every release knows");
         assert_eq!(nomad(50).as_deref(), Some("1.4"));
         assert_eq!(nomad(62).as_deref(), Some("1.9"));

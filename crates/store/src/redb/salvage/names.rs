@@ -1,10 +1,9 @@
-//! Finds names for logs whose row in the list of tables is damaged.
+//! Finds names for logs whose row in the table list is damaged.
 //!
-//! redb copies a page to change it, so older versions of the list may still be in the file. A log
-//! without a name matches a table of an older list if both have the same command at the same index.
-//! The log takes the name of that table if it matches no other table, and no other log matches that
-//! table. Otherwise the name of the group is lost. The log then gets a new name, which the report
-//! mentions.
+//! redb is copy-on-write, so older versions of the list may still be in the file. A nameless log
+//! matches a table from an older list if both have the same command at the same index. If the match
+//! is unique in both directions, the log takes that table's name. Otherwise the group name is lost,
+//! and the log gets a new name, which is reported.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,26 +19,26 @@ use crate::redb::tables::Table;
 use crate::{RedbSchema, StoreError};
 use raftlog_model::{Entry, EntryKind, GroupId, IndexRange, LogIndex, SharedBytes, Term};
 
-/// Maximum number of comparisons of two logs to find names. The remaining logs get new names.
-const COMPARED_MAX: usize = 1_000_000;
+/// Limit on pairwise log comparisons. Logs that are still unmatched at the limit get new names.
+const COMPARISONS_MAX: usize = 1_000_000;
 
-/// The tables of a file, and the logs that are missing in its damaged list of tables.
+/// A file's tables, including the logs that are missing from its damaged table list.
 pub struct CompletedTables {
-    /// The layout, which may have new names.
+    /// The layout, extended to cover any new table names.
     pub layout: Layout,
     /// Tables of the newest commit.
     pub newest: Vec<Table>,
     /// Tables that may belong to an older commit.
     pub older: Vec<Table>,
-    /// Groups whose names are lost and that got new names.
+    /// Groups that were given a new name because the original was lost.
     pub renamed_groups: BTreeSet<GroupId>,
     /// Subtrees of the only log, if its root page is lost too.
     pub parts: Vec<Table>,
 }
 
-/// Finds the logs that are in no list of tables, and adds them to the tables of the `newest`
-/// commit, which had `table_count` tables. If the file does not record which pages this commit
-/// uses, the logs are added to the `older` tables instead. `like` provides the schema and layout.
+/// Finds the logs that appear in no table list, and adds them to the tables of the `newest` commit,
+/// which had `table_count` tables. If the file does not record which pages this commit uses, the
+/// logs are added to the `older` tables instead. `like` provides the schema and layout.
 pub fn complete_tables(
     unlisted: &UnlistedTables<'_>,
     (newest, older): (Vec<Table>, Vec<Table>),
@@ -47,14 +46,14 @@ pub fn complete_tables(
     table_count: u64,
 ) -> Result<CompletedTables, StoreError> {
     let (mut layout, form) = (like.layout.clone(), LogForm::of(like));
-    // If the table with votes and terms is lost, it gets its name from the only known project with
-    // this encoding.
+    // If the record table (term and vote) is lost, take its name from the only known project that
+    // uses this encoding.
     if let (true, Some(project)) = (layout.confs.is_empty(), schemas::told_by(form.codec)) {
         layout.confs = project.layout.confs.clone();
     }
     let (renamed_groups, parts) = Default::default();
     let mut completed = CompletedTables { layout, newest, older, renamed_groups, parts };
-    // If keys contain the numbers of groups, all groups share one table. No other log can be lost.
+    // If keys contain group numbers, all groups share one table, so no other log can be missing.
     if form.key == KeyForm::Pair && completed.has_log() {
         return Ok(completed);
     }
@@ -72,11 +71,12 @@ pub fn complete_tables(
     if found.len() > 1 && is_unnamed {
         let has_one_log = like.schema.known && completed.layout.logs.names.around.is_none();
         let lost_tables = table_count.saturating_sub(completed.newest.len() as u64);
-        // The found logs may be parts of one log that lost its root page. Assume so if the file has
-        // only one log, or if they fit together and outnumber the missing tables.
+        // The found logs may be parts of one log that lost its root page. Assume so if the schema
+        // allows only one log, or if the parts fit together and outnumber the missing tables.
         if has_one_log || found.len() as u64 > lost_tables && named_logs.are_parts(&found)? {
             completed.add_parts(found);
-            // If the pages in use are not known, records may be old and lack the newest vote.
+            // Without knowing which pages are in use, we might pick a stale record table that lacks
+            // the latest vote.
             if knows_used_pages {
                 completed.add_records(unlisted, form.codec)?;
             }
@@ -99,8 +99,8 @@ pub fn complete_tables(
     Ok(completed)
 }
 
-/// Finds the layout of the logs in a file without any list of tables: the layout that the operator
-/// named, or the one that the contents show.
+/// Determines the log layout of a file that has no table list left. Uses what the operator
+/// specified, and infers the rest from the contents.
 pub fn layout_by_contents(
     unlisted: &UnlistedTables<'_>,
     given: &RedbSchema,
@@ -128,17 +128,17 @@ impl CompletedTables {
         named_logs: &mut NamedLogs<'_, '_>,
         is_only_log: bool,
     ) -> Result<(), StoreError> {
-        // How many of the logs fit each name.
-        let mut fitting: BTreeMap<String, usize> = BTreeMap::new();
+        // How many of the logs match each name.
+        let mut match_counts: BTreeMap<String, usize> = BTreeMap::new();
         let mut with_names = Vec::new();
         for log in logs {
             let names = named_logs.names_of(&log.table)?;
-            names.iter().for_each(|name| *fitting.entry(name.clone()).or_default() += 1);
+            names.iter().for_each(|name| *match_counts.entry(name.clone()).or_default() += 1);
             with_names.push((log, names));
         }
         for (UnlistedLog { mut table, is_whole }, names) in with_names {
             let name = match names.as_slice() {
-                [name] if fitting.get(name) == Some(&1) => Some(name.clone()),
+                [name] if match_counts.get(name) == Some(&1) => Some(name.clone()),
                 _ => None,
             };
             table.name = name.unwrap_or_else(|| self.new_name(is_only_log));
@@ -157,8 +157,8 @@ impl CompletedTables {
         }
     }
 
-    /// Adds the table with votes, terms and other records if there is only one log to which it can
-    /// belong.
+    /// Adds the record table (term, vote and other state), provided there is only one log it can
+    /// belong to.
     fn add_records(
         &mut self,
         unlisted: &UnlistedTables<'_>,
@@ -183,8 +183,8 @@ impl CompletedTables {
         Ok(())
     }
 
-    /// Adds logs that may belong to an older commit. Leaves out older states of known logs, and
-    /// logs that exceed the recorded number of tables.
+    /// Adds logs that may belong to an older commit. Skips older versions of known logs, and stops
+    /// adding once the recorded table count is reached.
     fn add_uncertain(
         &mut self,
         logs: Vec<UnlistedLog>,
@@ -218,8 +218,8 @@ impl CompletedTables {
         !has_newest && (names.around.is_none() || !self.has_log())
     }
 
-    /// A name for a log whose name is lost: the usual name if it is the only log, or else a new
-    /// name.
+    /// Picks a table name for a nameless log: the usual name if it is the only log, otherwise the
+    /// table name of a new group `lost-N`.
     fn new_name(&mut self, is_only_log: bool) -> String {
         let is_taken = |name: &str| self.names().contains(name);
         let is_bare_taken = self.layout.logs.names.bare.as_deref().is_some_and(is_taken);
@@ -232,8 +232,8 @@ impl CompletedTables {
             return bare;
         }
         if names.around.is_none() {
-            // The new names follow a pattern, so that a later search finds these tables again, and
-            // an operator can name them.
+            // The new names follow a pattern, so that a later search finds these tables again and
+            // an operator can refer to them.
             let before = format!("{}-", names.bare.as_deref().unwrap_or("log"));
             names.around = Some((before.into(), "".into()));
             // Keep the table name of the unnamed group only if a table with this name exists.
@@ -249,7 +249,7 @@ impl CompletedTables {
     }
 }
 
-/// The logs whose names are known. Logs without a name are compared with them.
+/// The logs whose names are known. Nameless logs are compared against these.
 struct NamedLogs<'u, 'p> {
     unlisted: &'u UnlistedTables<'p>,
     form: LogForm,
@@ -274,8 +274,8 @@ impl NamedLogs<'_, '_> {
         Ok(range.map(|range| (log, range)))
     }
 
-    /// Whether these logs can be parts of one log: two that share an index have the same entry
-    /// there, and terms do not fall from one part to the next.
+    /// Whether these logs can be parts of one log: overlapping parts have the same entry at a
+    /// shared index, and terms never decrease from one part to the next.
     fn are_parts(&self, logs: &[UnlistedLog]) -> Result<bool, StoreError> {
         let mut parts = Vec::new();
         for log in logs {
@@ -298,7 +298,7 @@ impl NamedLogs<'_, '_> {
         Ok(true)
     }
 
-    /// Names of the logs that have the same command as `table` at the last index that both have.
+    /// Names of the known logs that have the same command as `table` at their last common index.
     fn names_of(&mut self, table: &Table) -> Result<Vec<String>, StoreError> {
         let mut names = Vec::new();
         let Some((log, range)) = self.log_and_range(table)? else { return Ok(names) };
@@ -306,7 +306,7 @@ impl NamedLogs<'_, '_> {
         let last_command = self.command(&log, last)?;
         for (name, other, other_last) in &self.logs {
             self.compared += 1;
-            if self.compared > COMPARED_MAX {
+            if self.compared > COMPARISONS_MAX {
                 return Ok(Vec::new());
             }
             let shared = last.min(*other_last);

@@ -1,5 +1,5 @@
-//! Searches all pages of a file, whether they are in use or not. redb copies a page to change it
-//! and leaves the old copy, so unused pages may still have entries that the newest commit lost.
+//! Searches all pages of a file, whether they are in use or not. redb is copy-on-write, so unused
+//! pages may still hold entries that the newest commit lost.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,11 +20,11 @@ use crate::redb::tables::{CONF_PAGE_NAME, LOG_PAGE_NAME, TABLE_TREE, Table};
 use raftlog_model::bytes::{u16_at, u64_at, u128_at};
 use raftlog_model::{LogIndex, StableMap, StableValue};
 
-/// Shape of a table with text as keys and values of any length.
+/// Shape of a record table (term, vote and other state): text keys and variable-length values.
 const RECORDS: Shape = Shape { what: CONF_PAGE_NAME, ..TABLE_TREE };
 
-/// Number of recently read children that are remembered. Many old branches refer to the same child,
-/// which is then read only once.
+/// How many recently read children to remember. Many old branches refer to the same child, and this
+/// avoids rereading it.
 const RECENT_MAX: usize = 1 << 16;
 
 /// Children that were read recently. The same page number with a different checksum is a different
@@ -38,28 +38,28 @@ impl Default for RecentChildren {
 }
 
 impl RecentChildren {
-    /// Remembers a child; `false` if it was remembered already.
+    /// Remembers a child. Returns `false` if it was already present.
     pub fn add(&mut self, child: Child) -> bool {
         let at = usize::try_from(child.page.0 % RECENT_MAX as u64).unwrap_or_default();
         self.0.get_mut(at).is_some_and(|remembered| remembered.replace(child) != Some(child))
     }
 }
 
-/// Pages of this size or more are read only once to compare their checksums.
+/// Pages of at least this size count as long: their checksum is computed once and cached.
 const LONG_BYTES: u64 = 64 << 10;
 
 /// The checksums of long pages. Old branches may refer to the same page with many different
 /// checksums, and reading a long page for each of them would take too long.
 #[derive(Default)]
 pub struct LongPages {
-    /// The computed checksum of each page, by offset and order. `None` if the page need not be read
-    /// again.
+    /// The computed checksum of each page, by offset and order (size class). `None` if the page
+    /// need not be read again.
     checksums: BTreeMap<(u64, u8), Option<u128>>,
 }
 
 impl LongPages {
-    /// Whether `child` is worth reading: it is short, or it is the first child whose checksum
-    /// matches its page. All pages must have the same `shape`.
+    /// Whether `child` is worth reading: either its page is short, or this is the first reference
+    /// to the page with the correct checksum. All pages must have the same `shape`.
     pub fn is_worth_reading(
         &mut self,
         pages: &Pages,
@@ -105,8 +105,8 @@ pub fn children_of(page: &[u8]) -> impl Iterator<Item = Child> + '_ {
 }
 
 /// For each index that is missing from `recovered`, finds the newest entry in a leaf whose checksum
-/// is stored in some branch or list of tables. Memory use grows with the missing entries, not with
-/// the file.
+/// is stored in some branch or table list. Memory use grows with the missing entries, not with the
+/// file.
 pub fn newest_entries(
     pages: &Pages,
     log: &GroupLog,
@@ -138,7 +138,8 @@ pub fn newest_entries(
     Ok(found)
 }
 
-/// The `wanted` checksums that some branch or list of tables contains, whether it is in use or not.
+/// Returns those of the `wanted` checksums that occur in any branch or table list, even an unused
+/// one.
 pub fn find_checksums(
     pages: &Pages,
     wanted: &BTreeSet<u128>,
@@ -201,7 +202,7 @@ mod tests {
     use crate::redb::format::{Geometry, LEAF, PAGE_BYTES, checksum};
 
     #[test]
-    fn a_long_page_is_not_read_for_each_checksum_that_branches_have_for_it() {
+    fn a_long_page_is_not_reread_for_each_wrong_checksum() {
         const LONG_PAGE_BYTES: u32 = 1 << 20;
         // A leaf with one row, whose value fills the page.
         let mut long = vec![LEAF, 0, 1, 0];
@@ -215,7 +216,7 @@ mod tests {
         let path = Arc::from(Path::new("raft.redb"));
         let pages = Pages::of_file(file, path, size_bytes, Geometry::OF_REDB_3);
 
-        // A page of order 8 has 256 times 4 KiB, which is 1 MiB.
+        // A page of order 8 is 256 * 4 KiB = 1 MiB.
         let page = Geometry::OF_REDB_3.page_at(PAGE_BYTES, 8).unwrap();
         let shape = Shape { key_width: Some(8), ..RECORDS };
         let mut long = LongPages::default();

@@ -1,5 +1,5 @@
-//! Reads the entries that a commit of a damaged file still reaches, including those below a damaged
-//! branch.
+//! Reads the entries of a damaged file that are still reachable from a commit, including those
+//! below a damaged branch.
 
 use std::collections::BTreeSet;
 
@@ -25,8 +25,8 @@ fn index_of(leaf: &Leaf, row: usize, log: &GroupLog) -> Option<LogIndex> {
     log.key.index(key).filter(|_| log.key.group(key) == log.group_number)
 }
 
-/// The entries of a log in a leaf. A row is an entry if the index in its value is the key of the
-/// row.
+/// The entries of a log in a leaf. A row counts as an entry if the index in its value matches its
+/// key.
 pub fn runs_in(leaf: &Leaf, log: &GroupLog) -> Vec<LeafRun> {
     let entries = (0..leaf.row_count()).filter_map(|row| {
         let index = index_of(leaf, row, log)?;
@@ -36,7 +36,7 @@ pub fn runs_in(leaf: &Leaf, log: &GroupLog) -> Vec<LeafRun> {
 }
 
 /// Reads the entries of a run, in ascending order. Entries that have disappeared since the search
-/// are left out, which only happens if another program writes the file in spite of the lock.
+/// are skipped. That only happens if another program writes to the file despite the lock.
 pub fn read_run(pages: &Pages, log: &GroupLog, run: &LeafRun) -> Vec<Result<Located, StoreError>> {
     let leaf = match pages.node(run.leaf, &log.table.shape(LOG_PAGE_NAME)) {
         Ok(Node::Leaf(leaf)) => leaf,
@@ -54,8 +54,8 @@ pub fn read_run(pages: &Pages, log: &GroupLog, run: &LeafRun) -> Vec<Result<Loca
     (0..leaf.row_count()).filter_map(row).collect()
 }
 
-/// All entries of a log in a commit, in ascending order, and the first index of the log: 0 if its
-/// first page is damaged.
+/// All entries of a log in a commit, in ascending order, and the log's first index (0 if its first
+/// page is damaged).
 pub fn runs_of_log(
     pages: &Pages,
     log: &GroupLog,
@@ -74,7 +74,7 @@ pub fn runs_of_log(
     Ok((runs, begin))
 }
 
-/// The bytes of a page, which may be damaged, or an empty buffer if it lies outside the file.
+/// Reads a page without verifying it. Returns an empty buffer if the page is outside the file.
 fn read_unchecked(pages: &Pages, page: PageNumber) -> Result<Vec<u8>, StoreError> {
     match pages.locate(page) {
         Ok(offset) => pages.read(offset, page.size_bytes()),
@@ -88,16 +88,16 @@ fn is_first_visit(pages: &Pages, page: PageNumber, seen: &mut PageSet) -> bool {
     pages.locate(page).is_ok_and(|offset| seen.add(offset / PAGE_BYTES))
 }
 
-/// Computes the checksum of a page. If the page is damaged, this differs from the one in its
-/// parent.
+/// Computes the checksum of a page. For a damaged page, the result differs from the checksum stored
+/// in its parent.
 pub fn checksum_of(bytes: &[u8], shape: &Shape) -> Option<u128> {
     let end = used_bytes(bytes, shape)?;
     Some(checksum(bytes.get(..end)?))
 }
 
-/// Finds sound pages of other trees that were written over pages of these logs, and returns their
-/// checksums. The children of such a page do not belong to the logs. The page is sound if another
-/// page of the file contains its checksum.
+/// Returns the checksums of foreign pages: sound pages from other trees that overwrote pages of
+/// these logs. The children of a foreign page do not belong to the logs. A page counts as sound if
+/// its checksum is stored in another page of the file.
 pub fn foreign_checksums(
     pages: &Pages,
     assigned: &AssignedTables,
@@ -171,9 +171,9 @@ impl Search<'_> {
     }
 
     /// Adds the entries below the damaged branch `page` to `recovered` and `unreached`. The branch
-    /// held the indexes from `from` to before `end`. A child is only used if its checksum in the
-    /// branch is correct and all pages below it are sound. All children in a log are read with the
-    /// same `buffer`, which limits how often a long page is read.
+    /// covered the indexes `from..end`. A child is only used if its checksum in the branch is
+    /// correct and all pages below it are sound. All children in a log are read with the same
+    /// `buffer`, which limits how often a long page is read.
     fn add_children(
         &self,
         log: &GroupLog,
@@ -196,8 +196,8 @@ impl Search<'_> {
             };
             let ends = runs.first().zip(runs.last());
             let ends = ends.map(|(first, last)| (first.range.first(), last.range.last()));
-            // If a part of another page was written over the branch, its children may have other
-            // indexes.
+            // If the branch was partly overwritten by another page, some children may be outside
+            // its index range.
             let is_inside = |(first, last): &(LogIndex, LogIndex)| {
                 *first >= reached && end.is_none_or(|end| *last < end)
             };
@@ -263,7 +263,7 @@ mod tests {
     use crate::redb::tables::Table;
 
     #[test]
-    fn a_long_damaged_page_that_a_branch_names_many_times_is_read_only_a_few_times() {
+    fn a_long_damaged_page_with_many_references_is_read_only_a_few_times() {
         const CHILDREN: u64 = 128;
         const LONG_ORDER: u8 = 8;
         let (root_at, long_at) = (PAGE_BYTES, PAGE_BYTES + (PAGE_BYTES << LONG_ORDER));
@@ -286,15 +286,16 @@ mod tests {
         let path = Arc::from(Path::new("raft.redb"));
         let pages = Pages::of_file(file, path, size_bytes, Geometry::OF_REDB_3);
         let child = Child { page: page(root_at, 0), checksum: checksum(&root) };
-        let of_redb = |name: &str| TypeName { class: TypeName::INTERNAL, name: name.to_owned() };
+        let builtin_type =
+            |name: &str| TypeName { class: TypeName::INTERNAL, name: name.to_owned() };
         let definition = TableDefinition {
             is_multimap: false,
             rows: CHILDREN,
             root: Some(Root { child, length: CHILDREN }),
             key_width: Some(8),
             value_width: None,
-            key_type: of_redb("u64"),
-            value_type: of_redb("&[u8]"),
+            key_type: builtin_type("u64"),
+            value_type: builtin_type("&[u8]"),
         };
         let table = Table { name: "logs".to_owned(), definition, is_proven: true };
         let schema = schemas::default();

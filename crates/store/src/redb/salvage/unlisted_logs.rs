@@ -1,7 +1,7 @@
-//! Finds logs that are missing in the damaged list of tables.
+//! Finds logs that are missing from a damaged table list.
 //!
-//! redb stores each table as a tree of pages. A tree is a log if its rows are entries whose index
-//! is the key of the row, so a log can be recognised without its name.
+//! redb stores each table as a tree of pages. A tree is a log if its rows are entries keyed by
+//! their index, so a log can be recognised without its name.
 
 use std::collections::BTreeSet;
 
@@ -17,9 +17,9 @@ use crate::redb::schemas;
 use crate::redb::tables::{LOG_PAGE_NAME, Table};
 use crate::{RedbSchema, StoreError};
 
-/// The search ends after this number of logs.
+/// The search stops after finding this many logs.
 const LOGS_MAX: usize = 10_000;
-/// Larger pages are not read to see whether they are the root of a log.
+/// Pages larger than this are not considered as log roots.
 const READ_BYTES_MAX: u64 = 64 << 20;
 
 /// Types and encoding of the logs in a file.
@@ -36,8 +36,8 @@ impl LogForm {
         LogForm { key: logs.key, value: logs.value, codec: tables.schema.codec }
     }
 
-    /// The forms to try: those with the encoding that the operator named, or else with every
-    /// encoding that cannot be confused with the values of other programs.
+    /// The forms to try. Uses the encoding that the operator specified, or else every encoding that
+    /// is distinctive enough not to match unrelated data.
     pub fn all(given: &RedbSchema) -> Vec<LogForm> {
         let schema = given.schema.as_deref().and_then(schemas::named);
         let given = given.codec.or(schema.map(|schema| schema.codec));
@@ -54,7 +54,7 @@ impl LogForm {
         forms
     }
 
-    /// A table of this form with the root page `child`. Its name and number of rows are not known.
+    /// A table of this form with the root page `child`. Its name and row count are unknown.
     fn table(self, child: Child, is_proven: bool) -> Table {
         let (key_type, key_width) = self.key.redb_type();
         let internal = |name: &str| TypeName { class: TypeName::INTERNAL, name: name.to_owned() };
@@ -71,16 +71,16 @@ impl LogForm {
     }
 }
 
-/// A log that no list of tables names.
+/// A log that appears in no table list.
 pub struct UnlistedLog {
-    /// Its table, without a name.
+    /// The log's table. The name is empty.
     pub table: Table,
-    /// Whether all of its pages are sound.
+    /// Whether all of the table's pages are sound.
     pub is_whole: bool,
 }
 
-/// Calls `visit` with every page that may be the root of a tree of the newest commit, except the
-/// roots of `listed` tables.
+/// Calls `visit` with every page that may be a tree root in the newest commit, except the roots of
+/// `listed` tables.
 fn for_each_possible_root(
     unlisted: &UnlistedTables<'_>,
     listed: &[Table],
@@ -110,7 +110,7 @@ pub fn find_logs(
         for form in forms.clone().into_iter().filter(|_| found.len() < LOGS_MAX) {
             let Some(table) = table_at(unlisted, offset, page, form)? else { continue };
             if is_log(unlisted.pages, &table, form.codec)? {
-                found.push(read_through(unlisted, table)?);
+                found.push(count_and_check(unlisted, table)?);
                 (forms, found_form) = (vec![form], Some(form));
                 break;
             }
@@ -138,7 +138,7 @@ pub fn find_records(
         {
             let record_table = (records.clone(), table);
             if has_vote(unlisted.pages, &record_table, codec)? {
-                found.push(read_through(unlisted, record_table.1)?.table);
+                found.push(count_and_check(unlisted, record_table.1)?.table);
             }
         }
         Ok(())
@@ -146,9 +146,9 @@ pub fn find_records(
     Ok(if found.len() == 1 { found.pop() } else { None })
 }
 
-/// Describes a page as the root of a table in this form. No parent confirms the checksum of this
-/// page, so the rows of a leaf are not proven. A branch contains the checksums of the pages below
-/// it, so their rows are proven.
+/// Treats a page as the root of a table in the given form. No parent confirms the page's checksum,
+/// so if it is a leaf, its rows are unproven. If it is a branch, it stores the checksums of the
+/// pages below it, which proves their rows.
 fn table_at(
     unlisted: &UnlistedTables<'_>,
     offset: u64,
@@ -168,8 +168,8 @@ fn table_at(
     Ok(Some(form.table(Child { page: number, checksum: sum }, is_proven)))
 }
 
-/// Reads all pages of a table, to count its rows and to see whether the pages are sound.
-fn read_through(
+/// Reads all pages of a table to count its rows and check that the pages are sound.
+fn count_and_check(
     unlisted: &UnlistedTables<'_>,
     mut table: Table,
 ) -> Result<UnlistedLog, StoreError> {

@@ -1,9 +1,8 @@
-//! Finds tables that are missing in the newest list of tables because a page of the list is
-//! damaged.
+//! Finds tables that are missing from the newest table list because one of its pages is damaged.
 //!
-//! redb copies a page to change it, so older lists may still be in unused pages. An older list
-//! names the root page of each table. If the newest commit still uses this page as the root of a
-//! tree, the older list is right about the table. A closed file records which pages are in use.
+//! redb is copy-on-write, so older lists may survive in unused pages. A list records the root page
+//! of each table. If the newest commit still uses that page as a tree root, the older list is still
+//! correct for that table. A cleanly closed file records which pages are in use.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,8 +19,7 @@ use raftlog_model::Fault;
 
 /// Maximum number of old tables that are compared.
 const OLD_TABLES_MAX: usize = 1 << 16;
-/// Widths of keys that are tried when a page of an unknown table is read. `None` stands for keys of
-/// different lengths.
+/// Key widths to try when reading a page of an unknown table. `None` means variable-length keys.
 const WIDTHS: [Option<usize>; 3] = [Some(8), Some(16), None];
 
 /// The state of the search for missing tables.
@@ -35,22 +33,22 @@ pub struct UnlistedTables<'p> {
     long: [LongPages; WIDTHS.len()],
     /// Children that need not be read again.
     recent: RecentChildren,
-    /// The tables in all lists of the file, in use or not.
+    /// The tables from every table list in the file, current or old.
     pub listed_tables: Vec<Table>,
 }
 
-/// The tables in all lists of the file, in use or not, each with every root page that it had. Lists
-/// in damaged pages, which `faults` name, are left out.
+/// Collects the tables from every table list in the file, current or old. A table appears once for
+/// each root page it has had. Lists in the damaged pages reported in `faults` are skipped.
 pub fn listed_tables(pages: &Pages, faults: &[Fault]) -> Result<Vec<Table>, StoreError> {
     let damaged = faults.iter().filter_map(|fault| fault.place.as_ref());
     let damaged: BTreeSet<u64> = damaged.map(|place| place.offset_bytes).collect();
     let (mut listed, mut known) = (Vec::new(), BTreeSet::new());
     pages.for_each_page(|offset, page| {
         let tables = tables_in_page(pages, page, offset);
-        let is_of_redb = |table: &Table| table.definition.key_type.name.starts_with("redb:");
+        let is_internal = |table: &Table| table.definition.key_type.name.starts_with("redb:");
         if listed.len() < OLD_TABLES_MAX
             && !damaged.contains(&offset)
-            && !tables.iter().any(is_of_redb)
+            && !tables.iter().any(is_internal)
         {
             listed.extend(tables.into_iter().filter(|table| {
                 let root = table.root().map(|root| (root.page.0, root.checksum));
@@ -80,13 +78,14 @@ pub fn best_versions<R: Ord>(
     Ok(best.into_values().map(|(_, table)| table.clone()).collect())
 }
 
-/// The shape of pages of a table whose keys have this width.
+/// The page shape for a table with this key width.
 pub fn shape(key_width: Option<usize>) -> Shape {
     Shape { what: "a page of a table", key_width, value_width: None, order: None }
 }
 
 impl<'p> UnlistedTables<'p> {
-    /// Reads every page of the file. Lists in damaged pages, which `faults` name, are not used.
+    /// Reads every page of the file. Table lists in the damaged pages reported in `faults` are
+    /// skipped.
     pub fn read(
         pages: &'p Pages,
         newest: &Slot,
@@ -138,12 +137,12 @@ impl<'p> UnlistedTables<'p> {
         self.pages.geometry.page_at(offset, 0).is_some_and(|page| in_use.contains(page))
     }
 
-    /// Whether this page may be the root of a tree of the newest commit.
+    /// Whether this page may be a tree root in the newest commit.
     pub fn may_be_root(&self, offset: u64) -> bool {
         self.may_use(offset) && !self.with_parent.contains(offset / PAGE_BYTES)
     }
 
-    /// Whether this page is certainly the root of a tree of the newest commit.
+    /// Whether this page is definitely a tree root in the newest commit.
     fn is_root(&self, page: PageNumber) -> bool {
         let offset = self.pages.locate(page);
         self.in_use.is_some() && offset.is_ok_and(|offset| self.may_be_root(offset))
@@ -183,7 +182,7 @@ mod tests {
     use crate::redb::format::Geometry;
 
     #[test]
-    fn a_page_that_was_overwritten_is_not_read_for_each_old_branch_that_names_it() {
+    fn an_overwritten_page_is_not_reread_for_each_old_branch_that_refers_to_it() {
         let bytes = vec![0; 2 * PAGE_BYTES as usize];
         let (size_bytes, read) = (bytes.len() as u64, Arc::new(AtomicU64::new(0)));
         let file = Box::new(CountingFile { bytes, read_bytes: Arc::clone(&read) });

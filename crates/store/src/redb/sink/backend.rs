@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use raftlog_vfs::{VfsFile, read_exact_at};
 use redb::BackendError;
 
-/// The file into which a database is written. The database shares it with the sink, which syncs it.
+/// The database file, shared between redb, which writes it, and the sink, which syncs it.
 pub struct SharedFile {
     file: Box<dyn VfsFile>,
     failure: Mutex<Option<io::Error>>,
@@ -23,7 +23,8 @@ impl SharedFile {
         self.file.as_ref()
     }
 
-    /// The first error of the file. redb does not report errors while it drops a database.
+    /// Takes the first I/O error on the file. redb does not report errors when a database is
+    /// dropped.
     pub fn take_error(&self) -> Option<io::Error> {
         self.failure.lock().unwrap_or_else(PoisonError::into_inner).take()
     }

@@ -1,4 +1,4 @@
-//! Writes a directory with one redb file for each group, one after the other.
+//! Writes a directory with one redb file per group, one file at a time.
 
 use std::path::{Component, Path, PathBuf};
 
@@ -51,7 +51,7 @@ impl RedbDirectorySink {
     }
 }
 
-/// The name of a group's file. A name that leads out of the directory is refused.
+/// The name of a group's file. Refuses a name that would escape the directory.
 pub fn file_name(
     names: &Names,
     target: &TargetSchema<'_>,
@@ -68,8 +68,8 @@ pub fn file_name(
     }
 }
 
-/// The name that the group has inside its own file: none, unless all tables of the schema contain
-/// the name of a group.
+/// The id that a group has inside its own file. It is unnamed there, unless the schema requires a
+/// group name in its table names.
 pub fn group_in_file<'g>(schema: &Schema, note: &RedbNote, group: &'g GroupId) -> &'g GroupId {
     let table_names = &note.layout.as_ref().unwrap_or(&schema.layout).logs.names;
     match table_names.table(&GroupId::Unnamed) {

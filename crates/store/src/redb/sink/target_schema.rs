@@ -1,4 +1,4 @@
-//! Decides in which tables a group is written, and refuses groups that a schema cannot hold.
+//! Decides which tables a group is written to, and refuses groups that a schema cannot hold.
 //! [`refuse_group`] runs the same checks before anything is written.
 
 use std::path::Path;
@@ -18,12 +18,12 @@ const USE_DEFAULT_SCHEMA: &str = "write it in the default schema: --to-redb-sche
 #[derive(Clone, Copy)]
 pub struct TargetSchema<'p> {
     pub schema: &'static Schema,
-    /// The path that messages name.
+    /// The path shown in messages.
     pub path: &'p Path,
 }
 
-/// Refuses a group that the target cannot hold. If the target has one file for each group, `files`
-/// gives their names.
+/// Refuses a group that the target cannot hold. If the target has one file per group, `files` is
+/// the pattern for the file names.
 pub fn refuse_group(
     (schema, files): (&'static Schema, Option<&Names>),
     target: &Path,
@@ -38,7 +38,7 @@ pub fn refuse_group(
         }
     };
     let layout = target.layout(group, state)?;
-    // If the schema does not fix the names of its tables, only the entries show that it is a log.
+    // A generic schema has no fixed table names, so only its entries identify a table as a log.
     let is_new = RedbNote::read(&state.note).layout.is_none();
     if is_new && !schema.known && state.bounds.is_none() {
         let schema = schema.name();
@@ -62,8 +62,7 @@ impl TargetSchema<'_> {
         Ok(layout.unwrap_or_else(|| self.schema.layout_of_new()))
     }
 
-    /// The table for a group's entries, and the number of the group. The number is 0 unless the
-    /// keys contain it.
+    /// The table for a group's entries, and the group number (0 unless the keys contain one).
     pub fn log_table(self, group: &GroupId, layout: &Layout) -> Result<(String, u64), StoreError> {
         let names = &layout.logs.names;
         let (name, group_number) = match layout.logs.key {
@@ -111,8 +110,8 @@ impl TargetSchema<'_> {
             let creates_table =
                 records.key != KeyForm::Unit && !self.had_no_table(&records.names, state);
             if creates_table || !rows.is_empty() {
-                // Another program may have written keys that are not text. Then the keys of the
-                // table are bytes.
+                // Another program may have written keys that are not text. In that case the table
+                // gets byte keys.
                 let is_text = rows.iter().all(|(key, _)| std::str::from_utf8(key).is_ok());
                 let fits_type = is_text || !records.key.is_text();
                 let key = if fits_type { records.key } else { KeyForm::Bytes };

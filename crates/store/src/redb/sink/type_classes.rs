@@ -1,10 +1,10 @@
 //! Changes the recorded types in a finished file so that older redb releases can open it.
 //!
 //! redb records a class before the name of each key and value type. Since 4.2 it uses new classes
-//! for `Vec<u8>`, arrays and tuples, and older releases refuse these; newer ones still open tables
-//! with the old classes. The program that will use the file may be built on any release, so the
-//! closed file gets the old classes. This changes leaves of the table tree (the list of tables).
-//! The checksums of these leaves, of the pages above them and of the commit slots change with them.
+//! for `Vec<u8>`, arrays and tuples, which older releases reject. Newer releases still accept the
+//! old classes. The program that opens the file may use any release, so this module writes the old
+//! classes into the closed file. That modifies leaves of the table tree (the table list), so the
+//! checksums of those leaves, their ancestors and the commit slots are updated too.
 
 use std::io;
 
@@ -21,7 +21,7 @@ use raftlog_vfs::{VfsFile, read_exact_at};
 /// Changes the types of all tables in a closed file to the classes that redb 3 knows.
 ///
 /// # Errors
-/// Errors of the file, and `InvalidData` if a page differs from what was written.
+/// Fails on an I/O error, or if a page differs from what was written.
 pub fn use_older_types(file: &dyn VfsFile) -> io::Result<()> {
     let mut bytes = [0; HEADER_BYTES];
     read_exact_at(file, 0, &mut bytes)?;
@@ -140,9 +140,9 @@ mod tests {
         let pages = Pages::of_file(file, Arc::from(Path::new(PATH)), size, header.geometry);
         let chosen = choose_commit(&header, &pages).unwrap();
         assert_eq!(chosen.faults, []);
-        let go_on = &mut |_: ReadPage<'_>| ControlFlow::Continue(());
+        let keep_going = &mut |_: ReadPage<'_>| ControlFlow::Continue(());
         let roles = TableRoles::default();
-        let found = survey(&pages, &chosen.commit, &roles, Level::Full, go_on);
+        let found = survey(&pages, &chosen.commit, &roles, Level::Full, keep_going);
         let found = found.unwrap().unwrap();
         assert_eq!((found.faults, found.damaged), (Vec::new(), false));
         (header, read_tables(&pages, chosen.commit.user).unwrap().0)
@@ -168,7 +168,7 @@ mod tests {
                 let definition = &table.definition;
                 (definition.key_type.class, definition.value_type.class)
             };
-            // Class 3 is a tuple without a fixed width, and class 1 any other type of redb.
+            // Class 3 is a tuple without a fixed width, and class 1 is any other built-in type.
             let key = if after.name.starts_with("text") { 3 } else { 1 };
             assert_eq!(classes(after), (key, 1), "{}", after.describe());
             assert_eq!((&after.name, after.describe()), (&before.name, before.describe()));

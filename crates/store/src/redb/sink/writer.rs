@@ -11,7 +11,7 @@ use crate::redb::layout::KeyForm;
 use crate::redb::sink::backend::{Backend, SharedFile};
 use crate::redb::sink::{TableRows, Transaction};
 
-/// Memory for cached pages. The default of redb is 1 GiB.
+/// Memory for cached pages. redb's default is 1 GiB.
 const CACHE_BYTES: usize = 16 << 20;
 
 /// A database that is open for writing. Dropping it closes it.
@@ -47,7 +47,7 @@ struct Types {
 
 thread_local! {
     /// The types of the table that is being written. redb asks for types through functions without
-    /// arguments, so they cannot be passed.
+    /// arguments, so the types cannot be passed in.
     static OPEN_TABLE: Cell<Types> =
         const { Cell::new(Types { key: KeyForm::Bytes, key_width: None, names: [""; 2] }) };
 }
@@ -58,15 +58,15 @@ const VALUE: usize = 1;
 
 /// A key (`PART` is `KEY`) or a value (`VALUE`) as the bytes that redb stores for it.
 ///
-/// redb compiles its tree code once for each pair of key and value types. With a pair for each kind
-/// of table, this would be a third of the code of this crate. Therefore all rows are written as
-/// bytes, and the open table determines the order of its keys and the names of its types.
+/// redb compiles its tree code once for each pair of key and value types. One pair per kind of
+/// table would make up a third of this crate's code. All rows are therefore written as bytes, and
+/// `OPEN_TABLE` supplies the key order and the type names.
 #[derive(Debug)]
 struct Stored<const PART: usize>;
 
-/// The code that both versions share. The last argument is code that appends `rows` to `table`. It
-/// runs only if all keys in the table are lower than those of `rows`. Rows that this code does not
-/// consume are inserted by key.
+/// Implements [`Writer`] for one version of the redb crate. The last argument is code that appends
+/// `rows` to `table`. It runs only if all keys in the table are lower than those of `rows`. Rows
+/// that this code does not consume are inserted by key.
 macro_rules! version {
     ($module:ident, $redb:ident, $is_redb_2:literal, |$table:ident, $rows:ident| $append:expr) => {
         mod $module {

@@ -5,8 +5,8 @@ use crate::rocksdb::database::manifest::string;
 use raftlog_model::FaultKind;
 use raftlog_model::bytes::{Cursor, Overlong};
 
-/// The effect of an operation on its key. Write batches and tables use the same codes for it, which
-/// are listed as `ValueType` in `db/dbformat.h` of RocksDB.
+/// The effect of an operation on its key. Write batches and tables share these codes, which RocksDB
+/// lists as `ValueType` in `db/dbformat.h`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     Delete,
@@ -44,7 +44,7 @@ pub struct Operation<'b> {
 #[derive(Debug)]
 pub enum Unreadable {
     Damage(FaultKind),
-    /// An operation of this type, such as a wide column or a mark of a two-phase commit.
+    /// An unsupported operation code, such as a wide column or a two-phase commit marker.
     UnknownOperation(u8),
 }
 
@@ -76,7 +76,7 @@ pub fn operations(record: &[u8]) -> Result<Vec<Operation<'_>>, Unreadable> {
             other => (other, false),
         };
         match code {
-            // Deletions and puts, the merge operation 2, and 17, a reference to a blob file.
+            // Deletions (0, 7, 15), puts (1), merges (2) and blob file references (17).
             0..=2 | 7 | 15 | 17 => {}
             // Data that a program attached to the batch. It has no key.
             3 => {

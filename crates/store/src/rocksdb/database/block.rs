@@ -44,8 +44,7 @@ impl Handle {
 #[derive(Clone, Copy, Debug)]
 pub struct BlockChecksums {
     pub checksum: Checksum,
-    /// If this number is not 0, it is combined with the offset of a block and added to the
-    /// checksum.
+    /// If nonzero, this value is mixed with the block's offset and added to the checksum.
     pub context: u32,
 }
 
@@ -60,8 +59,8 @@ impl BlockChecksums {
         }
     }
 
-    /// The error for a feature that raftlog cannot read, in bytes whose checksum was verified. In a
-    /// table without checksums, these bytes may just as well be damage.
+    /// The error for an unsupported feature. If the table has no checksums, the bytes could just as
+    /// well be corrupt, so they are reported as damage.
     pub fn unknown_feature(
         self,
         place: Place,
@@ -88,8 +87,8 @@ impl Block {
     /// Reads the block at `handle`.
     ///
     /// # Errors
-    /// `Fault` (R119) for a damaged block, `Unsupported` for another compression method, `Io` when
-    /// the file cannot be read.
+    /// `Fault` (R119) for a damaged block, `Unsupported` for an unsupported compression method,
+    /// `Io` when the file cannot be read.
     pub fn read(
         source: &Source,
         checksums: BlockChecksums,
@@ -152,7 +151,7 @@ fn unsupported_method(compression: u8) -> Option<&'static str> {
     }
 }
 
-/// Decompresses a block. `compression` is RocksDB's number of the method: 1 is Snappy, 4 and 5 are
+/// Decompresses a block. `compression` is RocksDB's code for the method: 1 is Snappy, 4 and 5 are
 /// LZ4, and 7 is Zstandard.
 fn decompress(compression: u8, packed: &[u8]) -> Result<Vec<u8>, FaultKind> {
     let invalid = |found: String| FaultKind::Field {
@@ -176,7 +175,7 @@ fn decompress(compression: u8, packed: &[u8]) -> Result<Vec<u8>, FaultKind> {
     let len = cursor.varint("length of an unpacked block", Overlong::Accept)?;
     let mut bytes = Vec::new();
     if compression == 7 {
-        // Zstandard has no highest compression ratio, so memory is only allocated for bytes that
+        // Zstandard has no maximum compression ratio, so memory is only allocated for bytes that
         // are actually decompressed.
         let len = check_len(len, u64::MAX)?;
         let decoder = ruzstd::decoding::StreamingDecoder::new(cursor.rest());
@@ -209,7 +208,7 @@ impl Rows {
     /// Starts before the first row.
     ///
     /// # Errors
-    /// When the end of the block is damaged, so that the end of its rows is unknown.
+    /// `Fault` if the restart point list is damaged, so that the end of the rows is unknown.
     pub fn new(block: Block) -> Result<Rows, StoreError> {
         match rows_end(&block.bytes) {
             Some(end) => Ok(Rows { block, key: Vec::new(), next: 0, end }),
@@ -224,8 +223,8 @@ impl Rows {
     }
 
     /// Moves to the next row. [`Rows::key`] becomes its key, and `read_value` reads its value.
-    /// `read_value` gets the length of the value (0 if `has_value_len` is `false`), and whether the
-    /// row has its whole key.
+    /// `read_value` receives the value length (0 if `has_value_len` is `false`) and whether the row
+    /// stores its full key.
     ///
     /// # Errors
     /// `Fault` when the row extends past the end of its block.
@@ -269,49 +268,49 @@ impl Rows {
         })
     }
 
-    /// Moves to the next row of an index, and returns the block to which the row refers. `before`
-    /// is the block of the previous row. If `is_delta`, a row without its whole key only contains
-    /// the difference between the lengths of the two blocks.
+    /// Moves to the next row of an index block, and returns the handle that it stores. `previous`
+    /// is the previous row's handle. If `is_delta`, a row with a prefix-compressed key stores only
+    /// the difference from the previous block's length.
     pub fn next_handle(
         &mut self,
         is_delta: bool,
-        before: Handle,
+        previous: Handle,
     ) -> Option<Result<Handle, StoreError>> {
-        self.step(!is_delta, |cursor, _, is_whole| {
-            if !is_delta || is_whole {
+        self.step(!is_delta, |cursor, _, has_full_key| {
+            if !is_delta || has_full_key {
                 return Handle::read(cursor);
             }
             let change = cursor.varint("length of a block", Overlong::Accept)?;
             // Zigzag encoding: the lowest bit is the sign.
             let half = change >> 1;
             let len = match change & 1 {
-                0 => before.len_bytes.checked_add(half),
-                _ => before.len_bytes.checked_sub(half.saturating_add(1)),
+                0 => previous.len_bytes.checked_add(half),
+                _ => previous.len_bytes.checked_sub(half.saturating_add(1)),
             };
-            let len_with_trailer = before.len_bytes.saturating_add(TRAILER_BYTES);
+            let len_with_trailer = previous.len_bytes.saturating_add(TRAILER_BYTES);
             let wrong = FaultKind::Bounds {
                 what: "length of a block",
                 value: half,
                 limit: len_with_trailer,
             };
             Ok(Handle {
-                offset_bytes: before.offset_bytes.saturating_add(len_with_trailer),
+                offset_bytes: previous.offset_bytes.saturating_add(len_with_trailer),
                 len_bytes: len.ok_or(wrong)?,
             })
         })
     }
 }
 
-/// The end of a block's rows. After them come the offsets of rows that have their whole key (the
-/// restart points), an optional hash table, and the number of restarts.
+/// The end of a block's rows. The rows are followed by the restart points (offsets of rows that
+/// store their full key), an optional hash table, and the number of restarts.
 fn rows_end(bytes: &[u8]) -> Option<usize> {
-    const HASHES: u32 = 1 << 31;
+    const HAS_HASH_TABLE: u32 = 1 << 31;
     let mut end = bytes.len().checked_sub(4)?;
     let restarts = u32_at(bytes, end)?;
-    if restarts & HASHES != 0 {
+    if restarts & HAS_HASH_TABLE != 0 {
         let buckets = bytes.get(end.checked_sub(2)?..end)?.first_chunk::<2>()?;
         end = end.checked_sub(2)?.checked_sub(u16::from_le_bytes(*buckets).into())?;
     }
-    let restarts = usize::try_from(restarts & !HASHES).ok()?;
+    let restarts = usize::try_from(restarts & !HAS_HASH_TABLE).ok()?;
     end.checked_sub(restarts.checked_mul(4)?)
 }

@@ -3,7 +3,7 @@
 use raftlog_model::bytes::crc32c_resumed;
 use xxhash_rust::{xxh3::xxh3_64, xxh32::xxh32, xxh64::xxh64};
 
-/// The kind of checksum of a table's blocks, by its number in the footer.
+/// The checksum algorithm for a table's blocks. The table footer identifies it by number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Checksum {
     None,
@@ -34,7 +34,7 @@ impl Checksum {
             Checksum::XxHash64 => low(xxh64(covered, 0)),
             Checksum::Xxh3 => match covered.split_last() {
                 Some((last, block)) => {
-                    // `kRandomPrime` in `table/format.cc` of RocksDB.
+                    // `kRandomPrime` in RocksDB's `table/format.cc`.
                     low(xxh3_64(block)) ^ u32::from(*last).wrapping_mul(0x6b90_83d9)
                 }
                 None => 0,

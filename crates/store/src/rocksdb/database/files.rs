@@ -1,6 +1,6 @@
 //! Lists the files of a RocksDB database: tables, write-ahead logs, and the MANIFEST and OPTIONS
-//! files. An OPTIONS file has the settings of the database. `LOG` is RocksDB's info log, a text
-//! file with diagnostic messages.
+//! files. An OPTIONS file holds the database settings. `LOG` is RocksDB's info log, a text file
+//! with diagnostic messages.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -11,12 +11,12 @@ use crate::rocksdb::database::manifest::{CURRENT, MANIFEST, Manifest};
 use crate::{StoreError, StoreFile, io_error};
 use raftlog_vfs::{FileKind, Fs};
 
-/// Prefix of the names of OPTIONS files.
+/// File name prefix of OPTIONS files.
 const OPTIONS: &str = "OPTIONS-";
 /// Maximum number of bytes that are read from an OPTIONS file. Each column family takes a few KiB
 /// of the file.
 const OPTIONS_BYTES_MAX: usize = 4 << 20;
-/// Prefix of the names of the current and older info logs.
+/// File name prefix of the current and older info logs.
 const INFO_LOG: &str = "LOG";
 /// Maximum number of bytes that are read from an info log. The messages about column families are
 /// near its beginning.
@@ -30,25 +30,26 @@ pub struct Files {
     pub manifests: BTreeMap<u64, PathBuf>,
     /// The newest OPTIONS file.
     options: Option<PathBuf>,
-    /// The directory of the logs according to the OPTIONS file, if `dir` has no log.
+    /// The log directory named in the OPTIONS file. Only set if `dir` has no logs.
     pub log_dir: Option<LogDir>,
     /// Files that belong to the database.
     pub live: Vec<StoreFile>,
-    /// Files that the next start of the server removes.
+    /// Files that the server will delete when it next starts.
     pub leftovers: Vec<StoreFile>,
 }
 
-/// A directory for logs outside the database.
+/// A log directory outside the database directory (RocksDB's `wal_dir` option).
 pub enum LogDir {
-    /// Its logs were listed.
+    /// The directory has logs, and they are used.
     Used(PathBuf),
-    /// It is missing, or has no log.
+    /// The directory is missing or has no logs.
     Empty(PathBuf),
-    /// It holds another database. The OPTIONS file of a copy still names the original.
+    /// The directory holds another database. This happens with a copied database, whose OPTIONS
+    /// file still names the original.
     OtherDatabase(PathBuf),
 }
 
-/// The number in the name of a table or log.
+/// Parses the number in a table or log file name.
 fn number_in_name(path: &Path, suffixes: &[&str]) -> Option<u64> {
     let suffix = path.extension()?.to_str()?;
     let name = path.file_stem()?.to_str()?;
@@ -57,7 +58,7 @@ fn number_in_name(path: &Path, suffixes: &[&str]) -> Option<u64> {
 }
 
 impl Files {
-    /// Lists `dir`, and the directory of the logs if that is a different one.
+    /// Lists `dir`, and also the log directory if it is separate.
     pub fn list(fs: &dyn Fs, dir: &Path) -> Result<Files, StoreError> {
         let (mut live, mut options) = (Vec::new(), None);
         let (mut logs, mut tables, mut manifests) =
@@ -95,14 +96,14 @@ impl Files {
         Ok(files)
     }
 
-    /// Whether the directory has no file of a database. RocksDB then creates a new database.
+    /// Whether the directory has no database files at all. RocksDB then creates a new database.
     pub fn are_missing(&self) -> bool {
         let is_current = |file: &StoreFile| file.path.ends_with(CURRENT);
         let has_data = !self.logs.is_empty() || !self.tables.is_empty();
         !has_data && self.manifests.is_empty() && !self.live.iter().any(is_current)
     }
 
-    /// Lists the logs in the directory that the OPTIONS file names for them.
+    /// Lists the logs in the `wal_dir` given by the OPTIONS file.
     fn read_log_dir(&mut self, fs: &dyn Fs) -> Result<(), StoreError> {
         let options = self.options_text(fs)?;
         let dir = options.lines().find_map(|line| line.trim().strip_prefix("wal_dir="));
@@ -133,7 +134,7 @@ impl Files {
     }
 
     /// The numbers and names of the column families in RocksDB's info logs, including dropped ones.
-    /// Such a message contains `Column family [logs] (ID 1)`. A file that cannot be read is
+    /// The relevant lines look like `Column family [logs] (ID 1)`. A file that cannot be read is
     /// skipped, because the database does not need it.
     pub fn families_in_info_logs(&self, fs: &dyn Fs) -> BTreeMap<u32, String> {
         let family = |line: &str| {
@@ -168,9 +169,9 @@ impl Files {
         self.tables.get(&number).cloned().unwrap_or_else(usual)
     }
 
-    /// Moves files from `live` to `leftovers` if the next start of the server deletes them. It
-    /// deletes tables that the MANIFEST does not list, logs with a number below `log_number`, and
-    /// other MANIFEST files.
+    /// Moves files from `live` to `leftovers` if the server would delete them at startup: tables
+    /// that the MANIFEST does not list, logs with a number below `log_number`, and other MANIFEST
+    /// files.
     pub fn retain_live(&mut self, manifest: &Manifest, log_number: u64) {
         let is_listed =
             |number| manifest.families.values().any(|family| family.tables.contains_key(&number));

@@ -1,5 +1,5 @@
 //! Reads the write-ahead logs of RocksDB, which hold the rows that have not been flushed to a table
-//! yet. Memory holds the key of each row and the position of its value; values stay in the files.
+//! yet. Only keys and value positions are kept in memory; the values stay on disk.
 
 use std::collections::btree_map::Range;
 use std::collections::{BTreeMap, BTreeSet};
@@ -53,7 +53,7 @@ pub struct LoggedRows {
 pub type LoggedRange<'r> = Range<'r, Box<[u8]>, LoggedRow>;
 
 impl LoggedRows {
-    /// Starts without rows, for a family whose first log has the number `first_log`.
+    /// Creates an empty set for a family whose unflushed rows start in log `first_log`.
     pub fn new(first_log: u64, prefix: &'static [u8]) -> LoggedRows {
         LoggedRows { first_log, prefix, ..LoggedRows::default() }
     }
@@ -77,12 +77,12 @@ impl LoggedRows {
         self.rows.range::<[u8], _>((Bound::Included(key), Bound::Unbounded))
     }
 
-    /// Whether the write with this `sequence` is the newest one of `key` in the logs.
+    /// Whether the write with this `sequence` is the newest write to `key` in the logs.
     pub fn is_newest(&self, key: &[u8], sequence: u64) -> bool {
         self.rows.get(key).is_some_and(|row| row.sequence == sequence)
     }
 
-    /// Number of rows that have a value. The others are deletions.
+    /// Number of rows that are puts.
     pub fn value_count(&self) -> u64 {
         self.rows.values().filter(|row| row.kind == Kind::Put).count() as u64
     }
@@ -97,9 +97,10 @@ impl LoggedRow {
 }
 
 impl Log {
-    /// Reads the log at `path` and adds its rows to their families in `rows`. `number` is in the
-    /// name of the log, and `position` is its position in the list of logs. If the previous log was
-    /// damaged, RocksDB only reads this log if its first sequence number is `expected_first`.
+    /// Reads the log at `path` and adds its rows to their families in `rows`. `number` comes from
+    /// the file name, and `position` is the log's index in the database's log list. If the previous
+    /// log was damaged, RocksDB only reads this log if its first sequence number is
+    /// `expected_first`.
     ///
     /// # Errors
     /// When the file cannot be read, or has an unsupported format. Damage is not an error but
@@ -160,7 +161,7 @@ impl Log {
         Ok(Log { number, source, header_bytes, ending, used_bytes, sequences, families })
     }
 
-    /// Where and why reading this log stopped before its end; `None` if the log is whole.
+    /// Where and why reading this log stopped before its end; `None` if the log is intact.
     pub fn stop(&self) -> Option<&Stop> {
         match &self.ending {
             Ending::Whole => None,

@@ -16,7 +16,7 @@ use raftlog_vfs::Fs;
 
 /// The file that names the MANIFEST.
 pub const CURRENT: &str = "CURRENT";
-/// Prefix of the name of a MANIFEST.
+/// File name prefix of a MANIFEST.
 pub const MANIFEST: &str = "MANIFEST-";
 /// The name of the default key order, which compares bytes.
 const BYTEWISE: &str = "leveldb.BytewiseComparator";
@@ -27,18 +27,18 @@ const CURRENT_BYTES_MAX: usize = 4096;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Family {
     pub name: String,
-    /// Rows in logs with lower numbers are also in tables.
+    /// The family's rows in logs below this number have been flushed to tables.
     pub log_number: u64,
-    /// The name of the comparator that orders its keys.
+    /// The name of the key comparator.
     pub comparator: Option<String>,
-    /// Its live tables by number.
+    /// The live tables, by file number.
     pub tables: BTreeMap<u64, TableFile>,
-    /// Whether it keeps values in blob files, and not in its tables.
+    /// Whether values are stored in blob files instead of tables.
     pub has_blob_files: bool,
 }
 
 impl Family {
-    /// Whether its keys are ordered by their bytes.
+    /// Whether the family's keys are sorted bytewise.
     pub fn is_bytewise(&self) -> bool {
         self.comparator.as_deref().is_none_or(|name| name == BYTEWISE)
     }
@@ -54,9 +54,9 @@ pub struct TableFile {
     /// The first key, without its sequence number.
     pub smallest: Vec<u8>,
     pub largest: Vec<u8>,
-    /// The highest sequence number in it.
+    /// The highest sequence number in the table.
     pub sequence: u64,
-    /// Whether it lies in another directory (option `db_paths`).
+    /// Whether the file is in another directory (option `db_paths`).
     pub is_elsewhere: bool,
 }
 
@@ -92,7 +92,7 @@ struct Edit {
     remaining_in_group: Option<u64>,
 }
 
-/// Tags of the fields of an edit, from `db/version_edit.h` of RocksDB.
+/// Tags of the fields of an edit, from RocksDB's `db/version_edit.h`.
 mod tag {
     pub const COMPARATOR: u64 = 1;
     pub const LOG_NUMBER: u64 = 2;
@@ -100,7 +100,7 @@ mod tag {
     pub const LAST_SEQUENCE: u64 = 4;
     pub const COMPACT_CURSOR: u64 = 5;
     pub const REMOVED: u64 = 6;
-    /// An added table. RocksDB has recorded tables in four forms.
+    /// An added table. RocksDB has used four encodings for this, `ADDED_1` to `ADDED_4`.
     pub const ADDED_1: u64 = 7;
     pub const PREVIOUS_LOG: u64 = 9;
     pub const LOG_NUMBER_MIN: u64 = 10;
@@ -121,14 +121,14 @@ mod tag {
     pub const END: u64 = 1;
     /// The end of a blob file's properties.
     pub const BLOB_END: u64 = 0;
-    /// The property with the directory of a table.
+    /// The property that identifies a table's directory.
     pub const PATH: u64 = 65;
 }
 
 /// The path of the MANIFEST that `CURRENT` names.
 ///
 /// # Errors
-/// `Fault` when `CURRENT` is missing or does not contain such a name.
+/// `Fault` when `CURRENT` is missing or does not contain a MANIFEST name.
 pub fn current(fs: &dyn Fs, dir: &Path) -> Result<PathBuf, StoreError> {
     let path = dir.join(CURRENT);
     let place =

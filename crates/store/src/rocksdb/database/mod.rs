@@ -3,12 +3,12 @@
 //! A database consists of column families: named sets of rows, each a key with a value. RocksDB
 //! writes new rows to write-ahead logs and later flushes them to tables (sorted SST files). In this
 //! module, a log is always a write-ahead log. The MANIFEST lists column families and tables, and
-//! `CURRENT` names the MANIFEST. Each write has a sequence number. Of the versions of a row, the
-//! one with the highest number is live; the others remain in the files until RocksDB removes them.
+//! `CURRENT` names the MANIFEST. Each write has a sequence number. The version of a row with the
+//! highest sequence number is live. Older versions remain in the files until RocksDB removes them.
 //!
 //! [`Database::open`] reads `CURRENT`, the MANIFEST, the end of each table, and the logs.
-//! [`Database::rows`] returns the live rows of a column family in key order. Memory holds one block
-//! of each level of tables, and the key of each row in the logs.
+//! [`Database::rows`] returns the live rows of a column family in key order. It keeps one block per
+//! table level in memory, plus the key of every row in the logs.
 
 mod batch;
 mod block;
@@ -81,8 +81,8 @@ fn read_manifest(fs: &dyn Fs, files: &Files) -> Result<(Manifest, Vec<Fault>), S
     }
 }
 
-/// Returns the MANIFEST if it is complete. If it was truncated, the OPTIONS file may list column
-/// families that the MANIFEST does not contain.
+/// Detects a truncated MANIFEST: fails if the OPTIONS file lists a column family that the MANIFEST
+/// lacks.
 fn check_families(fs: &dyn Fs, files: &Files, manifest: Manifest) -> Result<Manifest, StoreError> {
     let named = files.family_names(fs)?;
     let Some(name) = named.into_iter().find(|name| !manifest.names.contains(name)) else {
@@ -95,9 +95,8 @@ fn check_families(fs: &dyn Fs, files: &Files, manifest: Manifest) -> Result<Mani
 }
 
 impl Database {
-    /// Opens the database in `dir` to read some of its column families. `requested` maps the name
-    /// of a column family to the prefix of the needed keys, or `None` if the column family is not
-    /// needed.
+    /// Opens the database in `dir` to read some of its column families. `requested` maps a column
+    /// family name to the key prefix to read, or to `None` to skip the family.
     ///
     /// # Errors
     /// `Unsupported` for a feature that raftlog cannot read, `Io` if a file cannot be read. Damage
@@ -111,8 +110,8 @@ impl Database {
         unsupported.map_or(Ok(database), Err)
     }
 
-    /// As [`Database::open`], but a column family that needs an unsupported feature only has no
-    /// rows. Also returns the error for the first such feature.
+    /// Like [`Database::open`], but a column family that needs an unsupported feature is treated as
+    /// empty. Also returns the error for the first such feature.
     ///
     /// # Errors
     /// `Unsupported` if no column family can be listed, `Io` if a file cannot be read.
@@ -142,10 +141,10 @@ impl Database {
         let first_log =
             requested.iter().map(|(_, family, _)| family.log_number).min().unwrap_or(u64::MAX);
         let first_log = first_log.max(manifest.log_number_min);
-        let no_rows = |(id, family, prefix): &(u32, &Family, &'static [u8])| {
+        let empty_rows = |(id, family, prefix): &(u32, &Family, &'static [u8])| {
             (*id, LoggedRows::new(family.log_number, prefix))
         };
-        let mut logged: BTreeMap<u32, LoggedRows> = requested.iter().map(no_rows).collect();
+        let mut logged: BTreeMap<u32, LoggedRows> = requested.iter().map(empty_rows).collect();
         let (logs, are_logs_read) = match read_logs(fs.as_ref(), &files, first_log, &mut logged) {
             Err(error @ StoreError::Unsupported { .. }) => {
                 unsupported.get_or_insert(error);
@@ -198,7 +197,8 @@ impl Database {
                     Err(error) => return Err(error),
                 }
             }
-            // The files that were not read may replace any row of the others.
+            // An unreadable file could override any row in the readable ones, so skip the whole
+            // family.
             if !is_supported {
                 continue;
             }
@@ -220,7 +220,7 @@ impl Database {
         self.manifest.families.values().map(|family| family.name.as_str())
     }
 
-    /// Faults of the files. Blocks of tables are only read by [`Database::check`].
+    /// The faults found while opening. Table blocks are only checked by [`Database::check`].
     pub fn faults(&self) -> &[Fault] {
         &self.faults
     }
@@ -235,7 +235,7 @@ impl Database {
         self.files.are_missing()
     }
 
-    /// Number of bytes at the ends of logs that belong to interrupted writes.
+    /// Total size of the torn writes at the ends of the logs.
     pub fn torn_bytes(&self) -> u64 {
         let torn = self.logs.iter().filter(|log| matches!(log.ending, Ending::Torn(_)));
         torn.filter_map(Log::stop).map(|stop| stop.place.len_bytes).sum()
@@ -247,7 +247,7 @@ impl Database {
         (tables, self.logs.len())
     }
 
-    /// Number of values in a column family. It may include replaced values.
+    /// Number of values in a column family. The count may include overwritten values.
     pub fn recorded_rows(&self, family: &str) -> u64 {
         let Some(family) = self.families.get(family) else { return 0 };
         let tables = family.tables.iter().map(Table::value_count);
@@ -259,12 +259,12 @@ impl Database {
         &self.files.live
     }
 
-    /// Files that remained after a crash. RocksDB removes them when it starts.
+    /// Files left behind by a crash. RocksDB removes them when it starts.
     pub fn leftovers(&self) -> &[StoreFile] {
         &self.files.leftovers
     }
 
-    /// The live rows of a column family from the key `from` up to `end`, which is excluded.
+    /// The live rows of a column family with keys in `from..end`.
     pub fn rows(&self, family: &str, from: &[u8], end: Option<&[u8]>) -> Rows<'_> {
         static NONE: std::sync::LazyLock<OpenFamily> =
             std::sync::LazyLock::new(OpenFamily::default);
@@ -274,7 +274,7 @@ impl Database {
     /// The live row of a key.
     ///
     /// # Errors
-    /// `Fault` when the row may lie in an unreadable block, `Io` if a file cannot be read.
+    /// `Fault` when the row may be in an unreadable block, `Io` if a file cannot be read.
     pub fn row(&self, family: &str, key: &[u8]) -> Result<Option<Row>, StoreError> {
         let next_key = [key, &[0]].concat();
         self.rows(family, key, Some(&next_key)).next().transpose()
@@ -303,8 +303,8 @@ impl Database {
     }
 }
 
-/// Reads the logs from the one with the number `first_log` on, as RocksDB does when it starts.
-/// After a damaged log, RocksDB only reads logs that continue with the next sequence number.
+/// Reads the logs numbered `first_log` and higher, as RocksDB does at startup. After a damaged log,
+/// RocksDB only reads logs that continue with the next sequence number.
 fn read_logs(
     fs: &dyn Fs,
     files: &Files,
@@ -335,7 +335,7 @@ fn log_faults(logs: &[Log], manifest: &Manifest) -> (Vec<Fault>, bool) {
         let mut later = logs.get(at + 1..).unwrap_or_default().iter();
         let is_resumed = later.clone().any(|log| log.sequences.is_some());
         let loses_later_log = later.any(|log| log.sequences.is_none() && log.source.size_bytes > 0);
-        // R114 is an incomplete write, as after every crash. R115 is damage.
+        // R114 is a torn write, which is normal after a crash. R115 is damage.
         let code = match &log.ending {
             Ending::Torn(_) if !loses_later_log => Code::R114,
             _ => Code::R115,
@@ -363,7 +363,7 @@ fn log_faults(logs: &[Log], manifest: &Manifest) -> (Vec<Fault>, bool) {
     (faults, ahead.is_some())
 }
 
-/// Describes damage to a log and its consequence in RocksDB.
+/// Describes damage to a log and how RocksDB reacts to it.
 fn describe_damage(stop: &Stop) -> FaultKind {
     FaultKind::Broken {
         message: format!(
@@ -446,7 +446,7 @@ fn logs_elsewhere_fault(dir: &Path, log_dir: &Path) -> Fault {
     note(Code::R128, found).at(place).as_severity(Severity::Warning)
 }
 
-/// Opens a table and returns the ranges of keys that it deletes.
+/// Opens a table and returns its range deletions.
 fn open_table(
     fs: &dyn Fs,
     files: &Files,
@@ -477,7 +477,7 @@ fn size_fault(table: &Table) -> Option<Fault> {
     (expected != found).then(|| Fault::new(Code::R119, kind).at(place))
 }
 
-/// The error for a feature that raftlog cannot read, in bytes with a valid checksum.
+/// The error for an unsupported feature, found in data whose checksum is valid.
 fn unsupported(place: &Place, what: &str, expected: &str, found: &str) -> StoreError {
     StoreError::Unsupported {
         path: place.file.to_path_buf(),

@@ -6,12 +6,13 @@ use std::collections::BTreeMap;
 /// All range deletions in a column family.
 #[derive(Clone, Debug, Default)]
 pub struct DeletedRanges {
-    /// Keys in ascending order. The number beside a key applies to all keys from this one up to the
-    /// next. It is the sequence number of their newest deletion, or 0 if they were not deleted.
+    /// `(key, sequence)` pairs in ascending key order. Each pair covers the range from its key up
+    /// to the next pair's key. `sequence` identifies the newest deletion of that range, or is 0 if
+    /// there is none.
     changes: Vec<(Vec<u8>, u64)>,
 }
 
-/// A deletion of all keys from `begin` up to `end`, which is excluded.
+/// A deletion of all keys in `begin..end`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Deletion {
     pub begin: Vec<u8>,
@@ -23,17 +24,17 @@ impl DeletedRanges {
     /// Merges the possibly overlapping deletions of a column family.
     pub fn new(mut deletions: Vec<Deletion>) -> DeletedRanges {
         deletions.retain(|deletion| deletion.begin < deletion.end);
-        let mut borders: Vec<(&[u8], bool, u64)> = Vec::with_capacity(deletions.len() * 2);
+        let mut boundaries: Vec<(&[u8], bool, u64)> = Vec::with_capacity(deletions.len() * 2);
         for Deletion { begin, end, sequence } in &deletions {
             let begins = true;
-            borders.push((begin, begins, *sequence));
-            borders.push((end, !begins, *sequence));
+            boundaries.push((begin, begins, *sequence));
+            boundaries.push((end, !begins, *sequence));
         }
-        borders.sort_unstable();
-        // For each sequence number, how many deletions apply at the current border.
+        boundaries.sort_unstable();
+        // For each sequence number, how many deletions apply at the current boundary.
         let mut active = BTreeMap::<u64, usize>::new();
         let mut changes = Vec::<(Vec<u8>, u64)>::new();
-        for (at, begins, sequence) in borders {
+        for (at, begins, sequence) in boundaries {
             let count = active.entry(sequence).or_default();
             match begins {
                 true => *count += 1,
@@ -72,12 +73,12 @@ mod tests {
             end: vec![end],
             sequence,
         };
-        // Begin, end and sequence number. The ranges with the number 99 are empty.
+        // Begin, end and sequence number. The ranges with sequence number 99 are empty.
         let all = [(10, 20, 5), (15, 30, 9), (12, 18, 5), (40, 40, 99), (50, 45, 99), (30, 35, 2)];
         let deleted = DeletedRanges::new(all.map(|(b, e, s)| deletion(b, e, s)).to_vec());
         for key in 0..60u8 {
-            let over_key = all.iter().filter(|(begin, end, _)| (*begin..*end).contains(&key));
-            let highest = over_key.map(|(_, _, sequence)| *sequence);
+            let covering = all.iter().filter(|(begin, end, _)| (*begin..*end).contains(&key));
+            let highest = covering.map(|(_, _, sequence)| *sequence);
             let highest = highest.max().unwrap_or(0);
             for sequence in 0..12 {
                 let covers = deleted.covers(&[key], sequence);

@@ -12,12 +12,12 @@ use crate::rocksdb::database::table::Table;
 use raftlog_model::{Code, Fault};
 use raftlog_vfs::Fs;
 
-/// A key greater than those of any Raft log.
+/// A key greater than any key in a Raft log.
 const KEY_MAX: [u8; 64] = [0xff; 64];
 
 /// Uses the newest MANIFEST if the damage is in another file, such as `CURRENT`. Otherwise builds
-/// one from tables, logs and options. `fault` is the damage; it is returned together with a note
-/// about the replacement.
+/// one from tables, logs and options. `fault` describes the damage, and is returned along with a
+/// note on what was used instead.
 ///
 /// # Errors
 /// When a file cannot be read.
@@ -91,7 +91,8 @@ pub fn rebuild(
         path: Arc::from(path),
         families,
         log_number_min: 0,
-        // The real number is unknown. The highest one prevents reports of missing writes.
+        // The real sequence number is unknown. Using the maximum suppresses reports of missing
+        // writes.
         sequence: u64::MAX,
         names: BTreeSet::new(),
         faults: Vec::new(),
@@ -100,8 +101,9 @@ pub fn rebuild(
     Ok((manifest, faults))
 }
 
-/// The column families in the OPTIONS file by number, and the names of those whose number is a
-/// guess. `known` has the names of some numbers, including those of dropped families.
+/// Assigns a number to each column family in the OPTIONS file. Also returns the names of the
+/// families whose number had to be guessed. `known` maps some numbers to names, including dropped
+/// families.
 fn number_families(
     fs: &dyn Fs,
     files: &Files,
@@ -125,7 +127,7 @@ fn number_families(
     if unknown.is_empty() {
         return Ok((found, guessed));
     }
-    // The logs have the numbers of all families with rows there, but not their names.
+    // The logs record each row's family number, but not the family name.
     let logs = read_logs(fs, files, 0, &mut BTreeMap::new())?;
     let mut logged: BTreeSet<u32> = logs.into_iter().flat_map(|log| log.families).collect();
     logged.retain(|number| !known.contains_key(number));

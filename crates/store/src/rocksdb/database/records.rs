@@ -1,7 +1,7 @@
-//! Reads the records of a RocksDB MANIFEST or write-ahead log. The file consists of blocks of 32
-//! KiB. A record that does not fit into the rest of a block is split into pieces, each with its own
-//! checksum. RocksDB may write a new log into the file of an old one (a recycled log). Records of
-//! the old log then follow those of the new one.
+//! Reads the records of a RocksDB MANIFEST or write-ahead log. The file consists of 32 KiB blocks.
+//! A record that does not fit into the rest of a block is split into pieces, each with its own
+//! checksum. RocksDB may reuse an old log file for a new log (a recycled log). Records of the old
+//! log then follow those of the new one.
 
 use std::path::Path;
 
@@ -11,34 +11,34 @@ use raftlog_model::bytes::{u16_at, u32_at};
 use raftlog_model::{FaultKind, Place};
 
 pub const BLOCK_BYTES: u64 = 32 << 10;
-/// Length of the header of a piece: checksum, length and type.
+/// Length of a piece header: checksum, length and type.
 const HEADER_BYTES: u64 = 7;
-/// Length of the header in a recycled log. It also contains the number of the log.
+/// Length of the header in a recycled log. It also contains the log number.
 const RECYCLED_HEADER_BYTES: u64 = 11;
 
-/// Types of pieces.
+/// Piece types.
 const WHOLE: u8 = 1;
 const FIRST: u8 = 2;
 const MIDDLE: u8 = 3;
 const LAST: u8 = 4;
-/// In a recycled log, the types of pieces are higher by this number.
+/// Added to each piece type in a recycled log.
 const RECYCLED: u8 = 4;
 /// After a record of this type, all records are compressed.
 const COMPRESSION: u8 = 9;
-/// Types of records about the log itself: 10 and 11 say how long user-defined timestamps are, 130
-/// and 131 describe the previous log (`db/log_format.h` of RocksDB).
-const ABOUT_THE_LOG: [u8; 4] = [10, 11, 130, 131];
-/// The types in [`ABOUT_THE_LOG`] that have the longer header of a recycled log.
-const ABOUT_A_RECYCLED_LOG: [u8; 2] = [11, 131];
+/// Metadata record types: 10 and 11 give the size of user-defined timestamps, and 130 and 131
+/// describe the previous log (see RocksDB's `db/log_format.h`).
+const METADATA_TYPES: [u8; 4] = [10, 11, 130, 131];
+/// The types in [`METADATA_TYPES`] that have the longer header of a recycled log.
+const RECYCLED_METADATA_TYPES: [u8; 2] = [11, 131];
 
-/// Argument of `Records::stop`: bytes are missing, or they are wrong.
+/// Values for the `is_short` argument of `Records::stop`: bytes are either missing or wrong.
 const MISSING: bool = true;
 const WRONG: bool = false;
 
 /// A complete record.
 pub struct Record {
     pub bytes: Vec<u8>,
-    /// Offset of its first header.
+    /// File offset of the first piece's header.
     pub offset_bytes: u64,
     pub end_bytes: u64,
     /// Start of each piece, in the record and in the file.
@@ -59,7 +59,7 @@ impl Record {
 pub enum Ending {
     /// The file ends after a complete record.
     Whole,
-    /// The file ends with an interrupted write.
+    /// The file ends with a torn write.
     Torn(Stop),
     /// Reading stopped at a damaged record.
     Damaged(Stop),
@@ -83,13 +83,13 @@ pub struct Records<'s> {
     ending: Option<Ending>,
 }
 
-/// The data at an offset.
+/// The result of trying to read a piece.
 enum Piece {
     /// A piece of a record.
     Part { code: u8, bytes: Vec<u8>, start: u64 },
     /// The end of the file.
     End,
-    /// A record of an older log that used the same file.
+    /// A stale record from an older log that used the same file.
     Older,
     /// Bytes that are not a piece.
     Broken(FaultKind),
@@ -187,7 +187,7 @@ impl<'s> Records<'s> {
         if self.is_recycled { RECYCLED_HEADER_BYTES } else { HEADER_BYTES }
     }
 
-    /// Reads the next piece of a record. Skips records about the log itself.
+    /// Reads the next piece of a record. Skips metadata records.
     fn next_piece(&mut self) -> Result<Piece, StoreError> {
         loop {
             let in_block = BLOCK_BYTES - self.offset % BLOCK_BYTES;
@@ -196,10 +196,10 @@ impl<'s> Records<'s> {
                 return Ok(Piece::End);
             }
             // If a header does not fit into the rest of a block, the rest is filled with zeros.
-            let is_filler = in_block < HEADER_BYTES
+            let is_padding = in_block < HEADER_BYTES
                 || in_block < RECYCLED_HEADER_BYTES
                     && self.bytes_at(self.offset, in_block)?.iter().all(|byte| *byte == 0);
-            if is_filler {
+            if is_padding {
                 self.offset = self.offset.saturating_add(in_block.min(remaining));
                 continue;
             }
@@ -209,7 +209,7 @@ impl<'s> Records<'s> {
                 COMPRESSION if bytes.iter().any(|byte| *byte != 0) => {
                     return Err(compressed(&self.window.source().path));
                 }
-                code if code == COMPRESSION || ABOUT_THE_LOG.contains(&code) => {
+                code if code == COMPRESSION || METADATA_TYPES.contains(&code) => {
                     self.offset = start.saturating_add(bytes.len() as u64);
                 }
                 _ => return Ok(piece),
@@ -239,7 +239,8 @@ impl<'s> Records<'s> {
             return short("header of a record", HEADER_BYTES);
         };
         let has_number = number.is_some()
-            && (code > RECYCLED && code <= RECYCLED + LAST || ABOUT_A_RECYCLED_LOG.contains(&code));
+            && (code > RECYCLED && code <= RECYCLED + LAST
+                || RECYCLED_METADATA_TYPES.contains(&code));
         let header = if has_number { RECYCLED_HEADER_BYTES } else { HEADER_BYTES };
         if was_recycled && !has_number && !is_first {
             return Ok(Piece::Older);
@@ -276,7 +277,7 @@ impl<'s> Records<'s> {
             return Ok(Piece::Older);
         }
         let code = if has_number && code <= RECYCLED + LAST { code - RECYCLED } else { code };
-        if !(WHOLE..=LAST).contains(&code) && code != COMPRESSION && !ABOUT_THE_LOG.contains(&code)
+        if !(WHOLE..=LAST).contains(&code) && code != COMPRESSION && !METADATA_TYPES.contains(&code)
         {
             let what = "type of a record";
             let expected = "1 to 11, 130 or 131 (5 to 8 only in a recycled log)".to_owned();
@@ -302,7 +303,7 @@ impl<'s> Records<'s> {
         let stop = Stop { place, kind };
         let block_end = at.saturating_add(BLOCK_BYTES);
         self.ending = Some(match has_later_piece {
-            // Nothing follows an interrupted write, so this is damage.
+            // A torn write would be the last thing in the log, so this is damage.
             true => Ending::Damaged(stop),
             // A recycled file still contains older data after its last record.
             false if self.is_recycled && record_start.is_none() && !is_short => Ending::Whole,
@@ -314,12 +315,12 @@ impl<'s> Records<'s> {
         Ok(None)
     }
 
-    /// Whether an undamaged piece of this log follows after `offset`: anywhere in the same block,
-    /// or at the start of a later one.
+    /// Whether an undamaged piece of this log follows `offset`: anywhere in the same block, or at
+    /// the start of a later one.
     fn has_sound_piece_after(&mut self, offset: u64) -> Result<bool, StoreError> {
         let block_end = (offset / BLOCK_BYTES + 1).saturating_mul(BLOCK_BYTES);
         let within = offset.saturating_add(1)..block_end.min(self.size());
-        // Each block has 32 KiB.
+        // The step is `BLOCK_BYTES`.
         let later = (block_end..self.size()).step_by(32 << 10);
         for at in within.chain(later) {
             let in_block = BLOCK_BYTES - at % BLOCK_BYTES;
