@@ -21,6 +21,7 @@ pub struct Schema {
     profile_of_files: Profile,
     /// Name, version and encoding of the project, in one line.
     pub project: &'static str,
+    /// The names and types of the tables.
     pub layout: Layout,
     /// How entries are encoded.
     pub codec: ValueCodec,
