@@ -1,15 +1,15 @@
-//! The input of the fuzzer: a few files, encoded as one sequence of bytes. Long runs of zeros are
-//! left out, so that the fuzzer changes data and not empty space.
+//! The fuzzer's input: a few files, encoded as one byte string. Long runs of zeros are left out, so
+//! that the fuzzer mutates data rather than empty space.
 
-/// Maximum size of all files of an input together.
+/// Maximum total size of an input's files.
 pub const FILES_BYTES_MAX: usize = 4 << 20;
 
 #[derive(Clone, Debug, Default)]
 pub struct Input {
     /// Whether checksums are corrected before the files are read.
     pub fix_checksums: bool,
-    /// Path of the store to open, relative to the directory with the files. Empty for the directory
-    /// itself.
+    /// Path of the store to open, relative to the directory that holds the files. Empty for the
+    /// directory itself.
     pub store_path: String,
     /// The path and content of each file.
     pub files: Vec<(String, Vec<u8>)>,
@@ -37,7 +37,6 @@ impl<'b> Reader<'b> {
 }
 
 impl Input {
-    /// The content of a file.
     pub fn file(&self, path: &str) -> Option<&[u8]> {
         let (_, bytes) = self.files.iter().find(|(name, _)| name == path)?;
         Some(bytes)

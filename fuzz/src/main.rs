@@ -1,5 +1,5 @@
-//! A fuzzer for every parser. The environment variable `FUZZ` names the target: the parser that is
-//! fuzzed. `README.md` lists the targets.
+//! A fuzzer for every parser. The environment variable `FUZZ` selects the target parser.
+//! `README.md` lists the targets.
 #![no_main]
 
 mod archive;
@@ -13,15 +13,14 @@ use std::sync::OnceLock;
 
 use input::Input;
 
-/// The parser that is fuzzed.
+/// The name of the parser to fuzz.
 pub fn target() -> &'static str {
     static TARGET: OnceLock<String> = OnceLock::new();
     TARGET.get_or_init(|| std::env::var("FUZZ").unwrap_or_else(|_| "boltdb".to_owned()))
 }
 
-/// Whether the fuzzed parser takes the bytes of the fuzzer as they are, and not as an [`Input`]
-/// with files.
-fn takes_plain_bytes() -> bool {
+/// Whether the target parses the fuzzer's raw bytes rather than the files of an [`Input`].
+fn takes_raw_bytes() -> bool {
     matches!(target(), "payload" | "values")
 }
 
@@ -49,7 +48,7 @@ fn run(data: &[u8]) {
 libfuzzer_sys::fuzz_target!(init: tool::run_if_asked(), |data: &[u8]| run(data));
 
 libfuzzer_sys::fuzz_mutator!(|data: &mut [u8], size: usize, max_size: usize, seed: u32| {
-    match takes_plain_bytes() {
+    match takes_raw_bytes() {
         true => libfuzzer_sys::fuzzer_mutate(data, size, max_size),
         false => mutate::mutate(data, size, max_size, seed),
     }

@@ -3,10 +3,10 @@
 
 use crate::input::{Input, parts_with_data};
 
-/// Random numbers from a seed (splitmix64).
-struct Dice(u64);
+/// A seeded random number generator (splitmix64).
+struct Rng(u64);
 
-impl Dice {
+impl Rng {
     fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut z = self.0;
@@ -23,65 +23,65 @@ impl Dice {
 }
 
 /// Chooses an offset to change, usually one in nonzero data.
-fn choose_offset(dice: &mut Dice, bytes: &[u8]) -> usize {
-    if dice.below(8) == 0 {
-        return dice.below(bytes.len());
+fn choose_offset(rng: &mut Rng, bytes: &[u8]) -> usize {
+    if rng.below(8) == 0 {
+        return rng.below(bytes.len());
     }
-    if dice.below(5) == 0 && bytes.len() > 1024 {
+    if rng.below(5) == 0 && bytes.len() > 1024 {
         // Near the beginning of a page.
-        let page_bytes = dice.page_bytes();
-        let page_start = dice.below(bytes.len() / page_bytes + 1) * page_bytes;
-        return (page_start + dice.below(32)).min(bytes.len() - 1);
+        let page_bytes = rng.page_bytes();
+        let page_start = rng.below(bytes.len() / page_bytes + 1) * page_bytes;
+        return (page_start + rng.below(32)).min(bytes.len() - 1);
     }
     let parts = parts_with_data(bytes);
-    let Some((start, len)) = parts.get(dice.below(parts.len())) else {
-        return dice.below(bytes.len());
+    let Some((start, len)) = parts.get(rng.below(parts.len())) else {
+        return rng.below(bytes.len());
     };
-    let offset_in_part = match dice.below(3) {
-        0 => dice.below((*len).min(48)),
-        _ => dice.below(*len),
+    let offset_in_part = match rng.below(3) {
+        0 => rng.below((*len).min(48)),
+        _ => rng.below(*len),
     };
     start + offset_in_part
 }
 
-/// Chooses a number to replace `old`, which is stored at offset `at`. Parsers often go wrong with
-/// limits, lengths, and values near the old one.
-fn choose_number(dice: &mut Dice, bytes: &[u8], old: u64, at: usize) -> u64 {
-    match dice.below(14) {
+/// Chooses a number to replace `old`, which is stored at offset `at`. Favours the values that tend
+/// to break parsers: integer limits, lengths, and values near `old`.
+fn choose_number(rng: &mut Rng, bytes: &[u8], old: u64, at: usize) -> u64 {
+    match rng.below(14) {
         0 => 0,
         1 => 1,
         2 => u64::MAX,
-        3 => u64::MAX - dice.below(16) as u64,
-        4 => 1 << dice.below(64),
-        5 => (1u64 << dice.below(64)).wrapping_sub(1),
+        3 => u64::MAX - rng.below(16) as u64,
+        4 => 1 << rng.below(64),
+        5 => (1u64 << rng.below(64)).wrapping_sub(1),
         6 => bytes.len() as u64,
         7 => (bytes.len() - at) as u64,
         8 => old.wrapping_mul(2),
         9 => {
-            let from = choose_offset(dice, bytes);
+            let from = choose_offset(rng, bytes);
             let other = bytes.get(from..from + 8);
             other.map_or(7, |other| u64::from_le_bytes(other.try_into().unwrap()))
         }
-        10 => dice.below(64) as u64 * [1, 8, 512, 4096][dice.below(4)],
-        _ => old.wrapping_add(dice.below(17) as u64).wrapping_sub(8),
+        10 => rng.below(64) as u64 * [1, 8, 512, 4096][rng.below(4)],
+        _ => old.wrapping_add(rng.below(17) as u64).wrapping_sub(8),
     }
 }
 
 /// Makes one random change.
-fn change(dice: &mut Dice, bytes: &mut Vec<u8>) {
+fn change(rng: &mut Rng, bytes: &mut Vec<u8>) {
     if bytes.is_empty() {
-        bytes.extend_from_slice(&dice.next().to_le_bytes());
+        bytes.extend_from_slice(&rng.next().to_le_bytes());
         return;
     }
-    let at = choose_offset(dice, bytes);
-    match dice.below(20) {
+    let at = choose_offset(rng, bytes);
+    match rng.below(20) {
         0..6 => {
-            // Let libFuzzer change a piece: it knows which values the code compares with. Usually
-            // the piece keeps its length.
-            let len = (4 + dice.below(60)).min(bytes.len() - at);
+            // Let libFuzzer mutate a piece, because it traces the operands of comparisons. The
+            // piece usually keeps its length.
+            let len = (4 + rng.below(60)).min(bytes.len() - at);
             let mut piece = bytes[at..at + len].to_vec();
             piece.resize(len + 16, 0);
-            let can_grow = dice.below(4) == 0;
+            let can_grow = rng.below(4) == 0;
             let len_max = if can_grow { len + 16 } else { len };
             let new_len = libfuzzer_sys::fuzzer_mutate(&mut piece, len, len_max).min(len_max);
             if can_grow {
@@ -92,44 +92,44 @@ fn change(dice: &mut Dice, bytes: &mut Vec<u8>) {
         }
         6..12 => {
             // Replace a number.
-            let width = [1, 2, 4, 8][dice.below(4)].min(bytes.len() - at);
+            let width = [1, 2, 4, 8][rng.below(4)].min(bytes.len() - at);
             let mut old = [0; 8];
             old[..width].copy_from_slice(&bytes[at..at + width]);
-            let is_big_endian = dice.below(3) == 0;
+            let is_big_endian = rng.below(3) == 0;
             if is_big_endian {
                 old[..width].reverse();
             }
-            let mut new = choose_number(dice, bytes, u64::from_le_bytes(old), at).to_le_bytes();
+            let mut new = choose_number(rng, bytes, u64::from_le_bytes(old), at).to_le_bytes();
             if is_big_endian {
                 new[..width].reverse();
             }
             bytes[at..at + width].copy_from_slice(&new[..width]);
         }
-        12 => bytes[at] ^= 1 << dice.below(8),
+        12 => bytes[at] ^= 1 << rng.below(8),
         13 | 14 => {
             // Copy one piece over another.
-            let from = choose_offset(dice, bytes);
-            let len = (1 + dice.below(64)).min(bytes.len() - at).min(bytes.len() - from);
+            let from = choose_offset(rng, bytes);
+            let len = (1 + rng.below(64)).min(bytes.len() - at).min(bytes.len() - from);
             bytes.copy_within(from..from + len, at);
         }
         15 => {
             // Copy one page over another.
-            let page_bytes = dice.page_bytes();
+            let page_bytes = rng.page_bytes();
             let pages = bytes.len() / page_bytes;
-            let (from, to) = (dice.below(pages) * page_bytes, dice.below(pages) * page_bytes);
+            let (from, to) = (rng.below(pages) * page_bytes, rng.below(pages) * page_bytes);
             if pages > 1 {
                 bytes.copy_within(from..from + page_bytes, to);
             }
         }
         16 => {
-            let len = (1 + dice.below(128)).min(bytes.len() - at);
-            bytes[at..at + len].fill(if dice.below(4) == 0 { 0xff } else { 0 });
+            let len = (1 + rng.below(128)).min(bytes.len() - at);
+            bytes[at..at + len].fill(if rng.below(4) == 0 { 0xff } else { 0 });
         }
         17 => bytes.truncate(at.max(1)),
         18 => {
             // Repeat a piece, or remove it.
-            let len = (1 + dice.below(64)).min(bytes.len() - at);
-            if dice.below(2) == 0 {
+            let len = (1 + rng.below(64)).min(bytes.len() - at);
+            if rng.below(2) == 0 {
                 let piece = bytes[at..at + len].to_vec();
                 bytes.splice(at..at, piece);
             } else {
@@ -137,26 +137,26 @@ fn change(dice: &mut Dice, bytes: &mut Vec<u8>) {
             }
         }
         _ => {
-            let added = [1, 8, 512, 4096][dice.below(4)];
+            let added = [1, 8, 512, 4096][rng.below(4)];
             bytes.resize(bytes.len() + added, 0);
         }
     }
 }
 
-/// Changes the input in the first `size` bytes of `data`, and returns its new size, which is at
-/// most `size_max`. The same seed makes the same changes.
+/// Mutates the input in `data[..size]` and returns its new size, which is at most `size_max`. The
+/// same seed makes the same changes.
 pub fn mutate(data: &mut [u8], size: usize, size_max: usize, seed: u32) -> usize {
-    let mut dice = Dice(seed.into());
+    let mut rng = Rng(seed.into());
     let Some(mut input) = Input::decode(&data[..size]) else { return size };
     if input.files.is_empty() {
         return size;
     }
-    for _ in 0..1 + dice.below(4) {
-        let file = dice.below(input.files.len());
-        if dice.below(200) == 0 && input.files.len() > 1 {
-            // Remove the file, or replace its content by that of another file.
-            let other = dice.below(input.files.len());
-            if dice.below(3) == 0 {
+    for _ in 0..1 + rng.below(4) {
+        let file = rng.below(input.files.len());
+        if rng.below(200) == 0 && input.files.len() > 1 {
+            // Remove the file, or replace its content with another file's.
+            let other = rng.below(input.files.len());
+            if rng.below(3) == 0 {
                 input.files.remove(file);
             } else {
                 let content = input.files[other].1.clone();
@@ -164,9 +164,9 @@ pub fn mutate(data: &mut [u8], size: usize, size_max: usize, seed: u32) -> usize
             }
             continue;
         }
-        change(&mut dice, &mut input.files[file].1);
+        change(&mut rng, &mut input.files[file].1);
     }
-    if dice.below(50) == 0 {
+    if rng.below(50) == 0 {
         input.fix_checksums = !input.fix_checksums;
     }
     let new = input.encode();

@@ -1,7 +1,7 @@
-//! Helper commands of the fuzzer. The environment variable `FUZZ_TOOL` chooses one:
+//! The fuzzer's helper commands. The environment variable `FUZZ_TOOL` chooses one:
 //!
 //! - `seeds FIXTURES CORPUS` builds the seed corpus of each target from the stores in a directory.
-//! - `export INPUT DIR` writes the files of an input, to open them with raftlog.
+//! - `export INPUT DIR` writes out an input's files so that raftlog can open them.
 
 use std::collections::BTreeSet;
 use std::io::Read;
@@ -21,13 +21,13 @@ use raftlog::vfs::sim::SimClock;
 use crate::input::{FILES_BYTES_MAX, Input};
 use crate::{checksums, drive, target};
 
-/// Largest input in a corpus.
+/// Maximum size of a corpus input.
 const INPUT_BYTES_MAX: usize = 100_000;
 
-/// Name of a store that is a single file.
+/// The file name given to a single-file store.
 const STORE_NAME: &str = "store";
 
-/// If `FUZZ_TOOL` is set, runs that tool and ends the process.
+/// If `FUZZ_TOOL` is set, runs that tool and exits.
 pub fn run_if_asked() {
     let Ok(tool) = std::env::var("FUZZ_TOOL") else { return };
     let args: Vec<PathBuf> = std::env::args_os().skip(1).map(PathBuf::from).collect();
@@ -64,7 +64,7 @@ fn make_seeds(fixtures: &Path, corpus: &Path) {
     }
 }
 
-/// The files in a `.tar.gz`, or the file itself, decompressed.
+/// Returns the files in a `.tar.gz`. Any other file is returned as is, after gunzipping if needed.
 fn unpack(path: &Path) -> Vec<(String, Vec<u8>)> {
     const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
     let bytes = std::fs::read(path).expect("a fixture");
@@ -73,7 +73,7 @@ fn unpack(path: &Path) -> Vec<(String, Vec<u8>)> {
     }
     let mut inflated = Vec::new();
     let limit = 16 * FILES_BYTES_MAX as u64;
-    let _cut_at_the_limit =
+    let _may_be_truncated =
         flate2::read::MultiGzDecoder::new(&bytes[..]).take(limit).read_to_end(&mut inflated);
     if !path.to_string_lossy().ends_with(".tar.gz") {
         return vec![(STORE_NAME.to_owned(), inflated)];
@@ -89,8 +89,8 @@ fn unpack(path: &Path) -> Vec<(String, Vec<u8>)> {
     files.collect()
 }
 
-/// An input for each part of `files` that may be a store: every directory with all files below it,
-/// and every file alone.
+/// Returns an input for each candidate store in `files`: every directory tree, and every file on
+/// its own.
 fn possible_stores(files: Vec<(String, Vec<u8>)>) -> Vec<Input> {
     let dirs: BTreeSet<PathBuf> = files
         .iter()
@@ -117,9 +117,8 @@ fn possible_stores(files: Vec<(String, Vec<u8>)>) -> Vec<Input> {
     inputs
 }
 
-/// Adds a store to the corpus of its format, and the same log in other formats to their corpora.
-/// Its entries are added to the corpora of payloads and values. An input that is not a store is
-/// ignored.
+/// Adds a store to its format's corpus, and converted copies to the corpora of other formats. Its
+/// entries seed the `payload` and `values` corpora. Does nothing if `input` is not a store.
 fn add_store(corpus: &Path, name: &str, input: &Input) {
     let Some(fs) = drive::create_files(input) else { return };
     let path = Path::new(drive::ROOT).join(&input.store_path);
@@ -137,7 +136,7 @@ fn add_store(corpus: &Path, name: &str, input: &Input) {
             let name = format!("{name}-{}", entry.index);
             save_input(corpus, "payload", &name, entry.payload_bytes());
             for codec in ValueCodec::ALL {
-                // The target `values` takes the index from the first two bytes.
+                // The `values` target reads the entry index from the first two bytes.
                 let mut value = (entry.index.0 as u16).to_le_bytes().to_vec();
                 if codec.encode(&entry, &mut value).is_ok() {
                     save_input(corpus, "values", &format!("{name}-{}", codec.as_str()), &value);
@@ -164,7 +163,7 @@ fn add_store(corpus: &Path, name: &str, input: &Input) {
     }
 }
 
-/// Backs up a data directory, and adds the members of the backup to the corpus of archives.
+/// Backs up a data directory, and adds the backup's files to the `archive` corpus.
 fn add_backup(corpus: &Path, name: &str, fs: &Arc<dyn Fs>, path: &Path) {
     let out = Path::new("/backup.tar.gz");
     let judge = &mut |_: &_, _: &mut dyn raftlog::event::Observer| {
@@ -196,7 +195,7 @@ fn add_backup(corpus: &Path, name: &str, fs: &Arc<dyn Fs>, path: &Path) {
     save_input(corpus, "archive", name, &input.encode());
 }
 
-/// Writes the files of an input as raftlog reads them, with corrected checksums.
+/// Writes out an input's files as raftlog sees them during fuzzing, with checksums corrected.
 fn export(input: &Path, dir: &Path) {
     let mut input = Input::decode(&std::fs::read(input).expect("an input")).expect("files");
     if target() == "archive" {

@@ -70,29 +70,29 @@ impl Digester {
     }
 }
 
-/// Size of the blocks that the digest of a sparse file leaves out if they are all zeros.
+/// Block size for sparse digests, which skip every all-zero block.
 const SPARSE_BLOCK_BYTES: usize = 4096;
 
 /// A block of 4096 zeros.
 pub const BLOCK_OF_ZEROS: [u8; SPARSE_BLOCK_BYTES] = [0; SPARSE_BLOCK_BYTES];
 
-/// Computes the digest of a file's whole content, or of its stored blocks, or both at once.
+/// Computes the digest of a file's whole content, of its stored blocks, or both at once.
 ///
-/// A stored block is a block of 4096 bytes that is not all zeros. The digest of the stored blocks
-/// covers the offset of each, as 8 bytes in little-endian order, and then its bytes.
+/// A stored block is a 4096-byte block that is not all zeros. The stored-block digest hashes each
+/// such block's offset (8 bytes, little-endian), followed by its bytes.
 #[derive(Debug)]
 pub struct ContentDigester {
     whole: Option<Digester>,
     stored: Option<Digester>,
     /// The bytes of the current block so far. Only kept for `stored`.
     block: Vec<u8>,
-    /// How many bytes of the file were added. Only counted for `stored`.
+    /// Number of bytes added so far. Only counted for `stored`.
     size_bytes: u64,
 }
 
 impl ContentDigester {
-    /// Computes the digest of the whole content if `whole` is set, and that of the stored blocks if
-    /// `stored` is set. `digester` creates the digester for each of them.
+    /// `whole` enables the whole-content digest and `stored` enables the stored-block digest.
+    /// `digester` is called once for each enabled digest.
     pub fn new(digester: fn() -> Digester, whole: bool, stored: bool) -> ContentDigester {
         ContentDigester {
             whole: whole.then(digester),
@@ -120,10 +120,10 @@ impl ContentDigester {
         }
     }
 
-    /// Adds a hole. The digest of the whole content has to process all its zeros.
+    /// Adds a hole. The whole-content digest still has to hash every zero in the hole.
     pub fn add_hole(&mut self, len_bytes: u64) {
         let mut bytes_left = len_bytes;
-        // The digest of the stored blocks only needs the zeros that complete the current block.
+        // The stored-block digest only needs the zeros that complete the current block.
         while bytes_left > 0 && (self.whole.is_some() || !self.block.is_empty()) {
             let part = usize::try_from(bytes_left).unwrap_or(usize::MAX).min(SPARSE_BLOCK_BYTES);
             let part = match self.block.len() {
@@ -143,12 +143,12 @@ impl ContentDigester {
         }
     }
 
-    /// Stops computing the digest of the whole content.
+    /// Stops computing the whole-content digest.
     pub fn drop_whole(&mut self) {
         self.whole = None;
     }
 
-    /// The digest of the whole content, and that of the stored blocks.
+    /// Returns the whole-content digest and the stored-block digest.
     pub fn finish(mut self) -> (Option<Digest>, Option<Digest>) {
         self.end_block();
         (self.whole.map(Digester::finish), self.stored.map(Digester::finish))
@@ -166,7 +166,7 @@ impl ContentDigester {
 }
 
 impl Sha {
-    /// The SHA-256 of `parts`, one after the other.
+    /// The SHA-256 of the concatenation of `parts`.
     pub fn of(parts: &[&[u8]]) -> Sha {
         let mut sha256 = sha2::Sha256::new();
         for part in parts {
@@ -181,7 +181,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn digests_are_those_that_crc32_and_sha256sum_print() {
+    fn digests_match_crc32_and_sha256sum() {
         let mut full = Digester::full();
         full.update(b"1234");
         full.update(b"56789");
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hole_has_the_same_digest_as_zeros_in_pieces_of_any_size() {
+    fn a_hole_hashes_like_zeros_for_any_chunk_size() {
         let mut content = vec![0u8; 50_000];
         content[5] = 1;
         content[20_000..21_000].fill(2);

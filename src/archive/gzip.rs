@@ -1,7 +1,7 @@
 //! Gzip compression on all cores.
 //!
-//! A gzip file may consist of several members, one after the other. Each block of input becomes a
-//! member of its own, so several threads can compress blocks at the same time.
+//! A gzip file may consist of several concatenated members. Each block of input becomes a member of
+//! its own, so several threads can compress blocks at the same time.
 
 use std::collections::VecDeque;
 use std::io::{self, Write};
@@ -15,13 +15,13 @@ use flate2::{Compression, Crc};
 
 use crate::archive::BLOCK_BYTES;
 
-/// More threads would need memory and save no time.
+/// More threads would use more memory without saving time.
 const THREADS_MAX: usize = 16;
 
 /// The header of every gzip member: deflate, with no file name, timestamp, level or OS recorded.
 pub(super) const GZIP_HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 255];
 
-/// The memory for a block and for its compressed bytes.
+/// The input and output buffers for one block.
 #[derive(Default)]
 struct Buffers {
     input: Vec<u8>,
@@ -36,16 +36,16 @@ struct Job {
 }
 
 /// Compresses on all cores. Each MiB of input becomes a separate gzip member. The members are
-/// written in the order of the input, so the result does not depend on the number of cores. Needs
-/// about two MiB of memory for each core.
+/// written in input order, so the result does not depend on the number of cores. Needs about two
+/// MiB of memory for each core.
 pub(super) struct ParallelGzip<W: Write> {
     sink: W,
-    /// The input that was not given to a worker yet.
+    /// Input that has not been handed to a worker yet.
     block: Vec<u8>,
     /// Sends blocks to the workers, which exit when this sender is dropped.
     jobs: Option<SyncSender<Job>>,
     workers: Vec<JoinHandle<()>>,
-    /// Receives the compressed blocks, in the order of the input.
+    /// Receives the compressed blocks in input order.
     pending: VecDeque<Receiver<io::Result<Buffers>>>,
     pending_max: usize,
     /// Emptied buffers, kept for reuse.
@@ -104,7 +104,7 @@ impl<W: Write> ParallelGzip<W> {
         Ok(self.sink)
     }
 
-    /// Gives the current block to a worker.
+    /// Hands the current block to a worker.
     fn submit(&mut self) -> io::Result<()> {
         if self.pending.len() >= self.pending_max {
             self.write_oldest()?;
@@ -148,7 +148,7 @@ impl<W: Write> Write for ParallelGzip<W> {
     }
 }
 
-/// A worker thread: compresses blocks until no more come.
+/// A worker thread: compresses blocks until the queue is closed.
 fn work(queue: &Mutex<Receiver<Job>>, level: Compression) {
     loop {
         let job = match queue.lock() {
@@ -185,7 +185,7 @@ mod tests {
 
     use super::*;
 
-    /// Letters from a pseudo-random generator (xorshift), always the same.
+    /// Deterministic pseudo-random letters (xorshift).
     fn random_letters(bytes: usize) -> Vec<u8> {
         let mut state = 0x9e37_79b9_7f4a_7c15_u64;
         std::iter::repeat_with(|| {
@@ -198,7 +198,7 @@ mod tests {
         .collect()
     }
 
-    /// Compresses `input`, which is written in pieces of `piece_bytes`.
+    /// Compresses `input`, writing it in chunks of `piece_bytes`.
     fn compressed(input: &[u8], level: u8, threads: usize, piece_bytes: usize) -> Vec<u8> {
         let mut gzip = ParallelGzip::with_threads(Vec::new(), level, threads).unwrap();
         for part in input.chunks(piece_bytes) {
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn each_mib_of_input_is_a_gzip_member_without_a_time() {
+    fn each_mib_of_input_is_a_gzip_member_without_a_timestamp() {
         let input = random_letters(2 * BLOCK_BYTES + 1);
         let mut rest = compressed(&input, 6, 3, input.len()).as_slice().to_vec();
         let mut sizes = Vec::new();

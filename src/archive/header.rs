@@ -1,21 +1,21 @@
-//! Writes and reads the headers of tar members, and checks their names. A member is a file or
-//! directory in the archive.
+//! Writes and reads tar headers, and validates member names. A member is a file or directory in the
+//! archive.
 
 use tar::{EntryType, Header};
 
 use crate::archive::{Error, NameFault};
 
-/// The largest modification time that a ustar header can hold. Later times are written as this one.
+/// The largest modification time that a ustar header can hold. Later times are clamped to it.
 pub const MTIME_S_MAX: u64 = 0o77_777_777_777;
 
 /// Headers and contents of a tar stream are padded to blocks of this size.
 pub(super) const TAR_BLOCK_BYTES: usize = 512;
 
-/// Offsets of two fields in every header.
+/// Offsets of the size and checksum fields in a header.
 const STORED_SIZE_AT: usize = 124;
 const CHECKSUM_AT: usize = 148;
 
-/// Lengths of two fields in a ustar header. A long name is split between them at a slash.
+/// Lengths of ustar's `name` and `prefix` fields. A long name is split between them at a slash.
 const NAME_BYTES_MAX: usize = 100;
 const PREFIX_BYTES_MAX: usize = 155;
 
@@ -33,7 +33,7 @@ pub enum MemberKind {
 /// A member of an archive, as its header describes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
-    /// Relative path, without a slash at the end.
+    /// Relative path, without a trailing slash.
     pub name: String,
     /// Its type.
     pub kind: MemberKind,
@@ -45,8 +45,8 @@ pub struct Member {
     pub mtime_s: u64,
 }
 
-/// Checks that an archive may hold `name`: a relative path without parts that are empty, `.` or
-/// `..`, without backslashes and control characters, and not too long for a header.
+/// Checks that `name` is a valid member name: a relative path that fits in a header. It must have
+/// no empty, `.` or `..` components, no backslashes and no control characters.
 ///
 /// # Errors
 /// What is wrong with the name.
@@ -74,8 +74,8 @@ pub(super) fn padded(bytes: u64) -> u64 {
     bytes.checked_next_multiple_of(TAR_BLOCK_BYTES as u64).unwrap_or(bytes)
 }
 
-/// Splits `name` into the fields `prefix` and `name` of ustar. One byte is left for the slash at
-/// the end of the name of a directory.
+/// Splits `name` into ustar's `prefix` and `name` fields. One byte is reserved for a directory's
+/// trailing slash.
 fn split_name(name: &str) -> Option<(&str, &str)> {
     if name.len() < NAME_BYTES_MAX {
         return Some(("", name));
@@ -127,13 +127,13 @@ pub(super) struct HeaderFault {
     pub found: String,
 }
 
-/// The header in `block`, if its checksum is right. Any program may have written it.
+/// Parses the header in `block` and verifies its checksum. Accepts headers from any tar program.
 pub(super) fn verified_header(block: &[u8; TAR_BLOCK_BYTES]) -> Result<Header, HeaderFault> {
     let header = Header::from_byte_slice(block);
     let (before, rest) = block.split_at(CHECKSUM_AT);
     let after = rest.get(8..).unwrap_or_default();
     let sum: u32 = before.iter().chain(after).map(|byte| u32::from(*byte)).sum();
-    // The field of the checksum counts as eight spaces.
+    // The checksum field counts as eight spaces.
     if header.cksum().ok() == Some(sum + 8 * u32::from(b' ')) {
         return Ok(header.clone());
     }
@@ -144,7 +144,7 @@ pub(super) fn verified_header(block: &[u8; TAR_BLOCK_BYTES]) -> Result<Header, H
     })
 }
 
-/// The member that `header` describes. `long_name` comes from an extension header before it.
+/// The member that `header` describes. `long_name` comes from a preceding extension header.
 pub(super) fn member_of(
     header: &Header,
     long_name: Option<Vec<u8>>,
@@ -155,7 +155,7 @@ pub(super) fn member_of(
         b'5' => MemberKind::Directory,
         // Old tars have no type for directories.
         0 if name.ends_with('/') => MemberKind::Directory,
-        // `7` is a file in contiguous blocks, and `S` a sparse file of GNU tar.
+        // `7` is a contiguous file, and `S` is a GNU sparse file.
         0 | b'0' | b'7' | b'S' => MemberKind::File,
         other => MemberKind::Other(describe_type(other)),
     };
@@ -163,7 +163,7 @@ pub(super) fn member_of(
     // Links, devices, directories and pipes have no content, even if the header has a size.
     let has_no_content = matches!(header.entry_type().as_byte(), b'1'..=b'6');
     Ok(Member {
-        name: plain_name(&name).to_owned(),
+        name: normalised_name(&name).to_owned(),
         kind,
         size_bytes: if has_no_content { 0 } else { size_bytes },
         // Some tar programs leave the mode field empty.
@@ -173,7 +173,7 @@ pub(super) fn member_of(
 }
 
 /// Strips the leading `./` and the trailing `/` that some tar programs write.
-fn plain_name(name: &str) -> &str {
+fn normalised_name(name: &str) -> &str {
     let mut name = name.trim_end_matches('/');
     while let Some(rest) = name.strip_prefix("./") {
         name = rest.trim_start_matches('/');
@@ -190,14 +190,14 @@ pub struct Extent {
     pub len_bytes: u64,
 }
 
-/// Number of extents in the header of a sparse file.
+/// Number of extent slots in a sparse file's header.
 const EXTENTS_IN_HEADER: usize = 4;
-/// Number of extents in each following block.
+/// Number of extent slots in each continuation block after the header.
 const EXTENTS_IN_BLOCK: usize = 21;
 /// Offsets of two fields in a sparse file's header: the extents, and the size including holes.
 const EXTENTS_AT: usize = 386;
 const WHOLE_SIZE_AT: usize = 483;
-/// Size of a number in a header.
+/// Size of a numeric header field.
 const NUMBER_BYTES: usize = 12;
 /// Size of an extent in a header: its offset and its length.
 const EXTENT_BYTES: usize = 2 * NUMBER_BYTES;
@@ -234,14 +234,14 @@ pub(super) fn sparse_headers(member: &Member, extents: &[Extent]) -> Result<Vec<
     Ok(blocks)
 }
 
-/// Whether a file with this name can be stored without its holes. The header of a sparse file has
-/// no second field for a long name.
+/// Whether a file with this name can be stored as a sparse file, without its holes. A sparse header
+/// has no `prefix` field, so it cannot hold a long name.
 pub fn takes_holes(name: &str) -> bool {
     name.len() < NAME_BYTES_MAX
 }
 
-/// Writes extents into the `slots` at `offset`, and after these a flag that says whether another
-/// block with extents follows.
+/// Writes `extents` into the array of `slots` entries at `offset`. The flag after the array is set
+/// if a continuation block follows.
 fn put_extents(
     block: &mut [u8],
     offset: usize,
@@ -268,7 +268,7 @@ fn put_number(block: &mut [u8], offset: usize, number: u64) {
     }
 }
 
-/// Number of bytes that follow `header`.
+/// Number of content bytes that follow `header`.
 pub(super) fn size_of(header: &Header) -> Result<u64, HeaderFault> {
     number_at(header.as_bytes(), STORED_SIZE_AT).ok_or_else(|| HeaderFault {
         what: "the size of a file in the archive",
@@ -277,7 +277,7 @@ pub(super) fn size_of(header: &Header) -> Result<u64, HeaderFault> {
     })
 }
 
-/// Reads a field of 12 bytes: octal digits, or a binary number if the highest bit is set. An empty
+/// Reads a 12-byte field: octal digits, or a binary number if the highest bit is set. An empty
 /// field is 0.
 fn number_at(block: &[u8], offset: usize) -> Option<u64> {
     let field = block.get(offset..offset + NUMBER_BYTES)?;
@@ -291,14 +291,14 @@ fn number_at(block: &[u8], offset: usize) -> Option<u64> {
     if digits.is_empty() { Some(0) } else { u64::from_str_radix(digits, 8).ok() }
 }
 
-/// The extents in the header of a sparse file, its size including holes, and whether blocks with
-/// more extents follow.
+/// Parses a sparse file's header. Returns its extents, the file size including holes, and whether a
+/// continuation block follows.
 pub(super) fn extents_of_header(block: &[u8; TAR_BLOCK_BYTES]) -> Option<(Vec<Extent>, u64, bool)> {
     let (extents, has_more) = extents_at(block, EXTENTS_AT, EXTENTS_IN_HEADER)?;
     Some((extents, number_at(block, WHOLE_SIZE_AT)?, has_more))
 }
 
-/// The extents in a following block, and whether another one follows.
+/// Returns the extents in a continuation block, and whether another block follows.
 pub(super) fn extents_of_block(block: &[u8; TAR_BLOCK_BYTES]) -> Option<(Vec<Extent>, bool)> {
     extents_at(block, 0, EXTENTS_IN_BLOCK)
 }
@@ -352,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn a_header_reads_back_as_the_member_it_was_made_of() {
+    fn a_member_round_trips_through_its_header() {
         let long = format!("{}/{}", "d".repeat(155), "f".repeat(99));
         let big = Member { size_bytes: 1 << 40, ..file("big") };
         let dir = Member { kind: MemberKind::Directory, size_bytes: 0, ..file("data/raft") };
@@ -362,7 +362,7 @@ mod tests {
     }
 
     #[test]
-    fn prefixes_and_slashes_of_other_programs_are_removed_from_names() {
+    fn names_from_other_tar_programs_are_normalised() {
         for (written, plain) in [
             ("./data/a", "data/a"),
             (".//./a/", "a"),
@@ -378,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn extents_read_back_however_many_there_are() {
+    fn any_number_of_extents_round_trips() {
         for count in [0, 1, 4, 5, 25, 26, 100] {
             let extent = |number: u64| Extent { offset_bytes: number << 40, len_bytes: number + 1 };
             let extents: Vec<Extent> = (0..count).map(extent).collect();
@@ -421,13 +421,13 @@ mod tests {
     }
 
     #[test]
-    fn every_flipped_bit_of_a_header_is_noticed() {
+    fn every_bit_flip_in_a_header_is_detected() {
         let header = header_of(&file("data/raft.db")).unwrap();
         for bit in 0..512 * 8 {
             let mut flipped = header.clone();
             flipped.as_mut_bytes()[bit / 8] ^= 1 << (bit % 8);
-            // In the checksum field itself, a changed bit can turn a leading zero into a space,
-            // which means the same.
+            // In the checksum field itself, a bit flip can turn a leading zero into a space, which
+            // leaves the value unchanged.
             let is_checksum = (148 * 8..156 * 8).contains(&bit);
             assert!(is_checksum || verified_header(flipped.as_bytes()).is_err(), "bit {bit}");
         }

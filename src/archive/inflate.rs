@@ -1,7 +1,7 @@
 //! Decompresses an archive on another thread.
 //!
-//! A gzip file is a sequence of gzip members, each with its own checksum. They are unrelated to the
-//! members of the tar archive, which are files and directories.
+//! A gzip file is a sequence of gzip members, each with its own checksum. Gzip members are
+//! unrelated to tar members, which are files and directories.
 
 use std::cell::Cell;
 use std::io::{self, BufRead, Read};
@@ -22,7 +22,7 @@ use crate::model::{Code, Fault, FaultKind, IoError, Place, Severity};
 
 const SOURCE_BUFFER_BYTES: usize = 256 << 10;
 
-/// Maximum number of decompressed blocks that wait to be read.
+/// Maximum number of decompressed blocks waiting to be read.
 const BLOCKS_WAITING: usize = 4;
 
 /// The first bytes of every gzip member.
@@ -52,29 +52,29 @@ enum Step {
 }
 
 /// Decompresses a chain of gzip members on another thread, or reads a file that is not compressed.
-/// The data of a member of up to one MiB (the size that `backup` writes) is returned only after its
-/// checksum has been verified.
+/// If a member holds at most 1 MiB (the size that `backup` writes), its checksum is verified before
+/// any of its data is returned.
 pub(super) struct Inflater {
     steps: Receiver<Step>,
     /// Returns consumed blocks to the thread for reuse.
     spare: SyncSender<Vec<u8>>,
     /// The block that is being read.
     block: Vec<u8>,
-    /// Bytes of `block` that were read.
+    /// Number of bytes already read from `block`.
     consumed: usize,
     state: Rc<Cell<ReaderState>>,
     /// Set if no more content is needed.
     skips_content: Arc<AtomicBool>,
 }
 
-/// How far an archive was read.
+/// The reader's position in the archive.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct ReaderState {
     /// Whether the archive is compressed.
     pub is_compressed: bool,
     /// The byte range of the current gzip member, or of the current block if uncompressed.
     pub span: Span,
-    /// Set when the whole archive was read.
+    /// Set once the whole archive has been read.
     pub end: Option<End>,
 }
 
@@ -92,13 +92,13 @@ impl Inflater {
             spare_blocks,
             skips_content: Arc::clone(&skips_content),
         };
-        // Not joined: the thread ends when `source` ends, or when its blocks are not read any more.
+        // Not joined: the thread exits at the end of `source`, or when the `Inflater` is dropped.
         thread::Builder::new().name("gunzip".to_owned()).spawn(move || worker.run())?;
         let (block, state) = (Vec::new(), Rc::default());
         Ok(Inflater { steps, spare, block, consumed: 0, state, skips_content })
     }
 
-    /// How far the archive was read. The shared cell is updated as reading continues.
+    /// The reader's position, in a shared cell that is updated as reading continues.
     pub fn state(&self) -> Rc<Cell<ReaderState>> {
         Rc::clone(&self.state)
     }
@@ -108,11 +108,11 @@ impl Inflater {
         self.skips_content.store(true, Ordering::Relaxed);
     }
 
-    /// Replaces `block`, which was read, with the next one.
+    /// Replaces the consumed `block` with the next one.
     fn refill(&mut self) -> io::Result<()> {
         let used = mem::take(&mut self.block);
         self.consumed = 0;
-        // If the thread has ended or has enough blocks, this one is dropped.
+        // The buffer is dropped if the thread has exited or already has enough spare buffers.
         let _not_needed = self.spare.try_send(used);
         let state = self.state.get();
         match self.steps.recv() {
@@ -152,7 +152,7 @@ struct Source {
     /// Number of bytes that `inner` has returned.
     read_bytes: u64,
     sha256: sha2::Sha256,
-    /// The error of `inner`, if reading failed.
+    /// The error from `inner`, if a read failed.
     read_error: Option<io::Error>,
 }
 
@@ -239,13 +239,13 @@ struct Worker {
     skips_content: Arc<AtomicBool>,
 }
 
-/// Why the thread ends: reading failed, or its blocks are not read any more.
+/// Why the thread exits early: reading failed, or the `Inflater` was dropped.
 enum Stop {
     Failed(Error),
     Unwanted,
 }
 
-/// What the rest of an archive may be.
+/// Which bytes are allowed in the rest of an archive.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Rest {
     Anything,
@@ -256,7 +256,7 @@ enum Rest {
 impl Worker {
     fn run(mut self) {
         let read = match self.source.fill_to(GZIP_MAGIC.len()) {
-            // A file of at most two bytes may be gzip that was cut off, but not a tar archive.
+            // A file of at most two bytes may be truncated gzip, but cannot be a tar archive.
             Ok(head) if head.starts_with(&GZIP_MAGIC) || GZIP_MAGIC.starts_with(head) => {
                 self.inflate_members()
             }
@@ -287,7 +287,7 @@ impl Worker {
                 Ok(head) if GZIP_MAGIC.starts_with(head) => {
                     let len_bytes = head.len() as u64;
                     let last = Span { offset_bytes: offset, len_bytes };
-                    return Err(Stop::Failed(cut_off_fault(&self.path, last).into()));
+                    return Err(Stop::Failed(truncation_fault(&self.path, last).into()));
                 }
                 Ok(_) => return self.read_rest(offset, Rest::Zeros),
                 Err(error) => return Err(Stop::Failed(self.error_from(error, offset))),
@@ -370,7 +370,7 @@ impl Worker {
         let at_end = matches!(self.source.fill_buf(), Ok([]));
         if at_end && error.kind() == io::ErrorKind::UnexpectedEof {
             let len_bytes = offset.saturating_sub(start);
-            return cut_off_fault(&self.path, Span { offset_bytes: start, len_bytes }).into();
+            return truncation_fault(&self.path, Span { offset_bytes: start, len_bytes }).into();
         }
         self.damage_error(start, format!("damaged: {error}"))
     }
@@ -406,9 +406,9 @@ pub(super) fn place(path: &Path, span: Span) -> Place {
     Place { file: Arc::from(path), offset_bytes: span.offset_bytes, len_bytes: span.len_bytes }
 }
 
-/// The fault for an archive that ends too early, inside or after the gzip member at `last`. All
-/// bytes before its end are undamaged. Usually a download was interrupted or a disk was full.
-pub(super) fn cut_off_fault(path: &Path, last: Span) -> Fault {
+/// The fault for an archive that is truncated inside or after the gzip member at `last`, but is
+/// otherwise intact. The usual cause is an interrupted download or a full disk.
+pub(super) fn truncation_fault(path: &Path, last: Span) -> Fault {
     let end = last.offset_bytes + last.len_bytes;
     let kind = FaultKind::Rule {
         expected: "a complete archive".to_owned(),

@@ -1,12 +1,12 @@
 //! Writes and reads `.tar.gz` archives.
 //!
-//! Written archives are as simple as possible. They record no owners. Each MiB of input is
-//! compressed separately and becomes a gzip member without a timestamp. Equal input gives equal
-//! bytes on any number of cores.
+//! The writer keeps archives as simple as possible and records no owners. Each MiB of input is
+//! compressed separately and becomes a gzip member without a timestamp. The same input produces the
+//! same bytes on any number of cores.
 //!
 //! The reader accepts archives from any tar program, compressed or not. The caller must validate
-//! member names, links and sizes. A length in a header is not trusted until that many bytes were
-//! read.
+//! the names, links and sizes of the members (the files and directories in the archive). A length
+//! in a header is not trusted until that many bytes have been read.
 
 #![deny(
     clippy::unwrap_used,
@@ -41,7 +41,7 @@ pub use pack::Packer;
 pub use stream::{FileReader, FileSink, HashingWriter};
 pub use unpack::{Content, End, Piece, Unpacker, member_place};
 
-/// Input bytes of one gzip member. Archives are read and written in blocks of this size.
+/// Uncompressed size of one gzip member. Archives are read and written in blocks of this size.
 pub const BLOCK_BYTES: usize = 1 << 20;
 
 /// Why an archive could not be written or read.
@@ -55,7 +55,7 @@ pub enum Error {
     NoArchive {
         /// The first bytes, decompressed.
         head: Vec<u8>,
-        /// Whether they were compressed.
+        /// Whether the file is compressed.
         is_compressed: bool,
     },
     /// The operating system reported an error.
@@ -72,11 +72,11 @@ pub enum Error {
     /// The content written for a member differs in length from the size in its header.
     #[error("{name:?} has {found_bytes} bytes instead of {promised_bytes}")]
     Length {
-        /// The member.
+        /// The member's name.
         name: String,
         /// The size in its header.
         promised_bytes: u64,
-        /// Bytes that were written.
+        /// The number of bytes written.
         found_bytes: u64,
     },
 }
@@ -93,19 +93,19 @@ pub enum NameFault {
     /// The name is empty.
     #[error("is empty")]
     Empty,
-    /// It begins with a slash.
+    /// The name begins with a slash.
     #[error("is an absolute path")]
     Absolute,
-    /// One of its parts is `.`, `..` or empty.
+    /// A path component is `.`, `..` or empty.
     #[error("has a part that is empty, '.' or '..'")]
     Climbs,
-    /// It has a backslash, which is a separator on some systems.
+    /// The name contains a backslash, which is a separator on some systems.
     #[error("holds a backslash")]
     Backslash,
-    /// It has a NUL or another control character.
+    /// The name contains a NUL or another control character.
     #[error("holds a control character")]
     Control,
-    /// It does not fit into a ustar header: the limit is 99 bytes, or 155 before a slash and 99
+    /// The name does not fit in a ustar header: the limit is 99 bytes, or 155 before a slash and 99
     /// after it.
     #[error("is longer than a ustar header holds")]
     TooLong,

@@ -16,7 +16,7 @@ struct OpenMember {
     name: String,
     /// The content size declared in the header.
     promised_bytes: u64,
-    /// The length of the content that was written so far.
+    /// Content bytes written so far.
     written_bytes: u64,
 }
 
@@ -56,7 +56,7 @@ impl<W: Write> Packer<W> {
     /// restores the ranges between them as holes.
     ///
     /// # Errors
-    /// As [`Packer::begin`]; a name must also be one that [`takes_holes`] accepts.
+    /// As [`Packer::begin`]; the name must also pass [`takes_holes`].
     ///
     /// [`takes_holes`]: crate::archive::takes_holes
     pub fn begin_sparse(&mut self, member: &Member, extents: &[Extent]) -> Result<(), Error> {

@@ -28,7 +28,7 @@ impl Read for FileReader {
     }
 }
 
-/// Passes bytes on to another stream, counts them and computes their SHA-256.
+/// A writer that counts and hashes (SHA-256) the bytes that pass through it.
 pub struct HashingWriter<W> {
     sink: W,
     bytes: u64,

@@ -11,7 +11,7 @@ use crate::archive::header::{
     Extent, HeaderFault, TAR_BLOCK_BYTES, extents_of_block, extents_of_header, member_of, padded,
     size_of, verified_header,
 };
-use crate::archive::inflate::{Inflater, ReaderState, cut_off_fault, place};
+use crate::archive::inflate::{Inflater, ReaderState, place, truncation_fault};
 use crate::archive::{Error, Member};
 use crate::model::bytes::first_nonzero;
 use crate::model::{Code, Fault, FaultKind, IoError, Place};
@@ -20,14 +20,14 @@ pub use crate::archive::inflate::End;
 
 const SMALL_BUFFER_BYTES: usize = 64 << 10;
 
-/// Maximum number of bytes of an extension header, which holds long names.
+/// Maximum size of an extension header, which holds long names.
 const EXTENSION_BYTES_MAX: u64 = 1 << 20;
 
 /// Maximum number of extents that a sparse file may have.
 const EXTENTS_MAX: usize = 1 << 20;
 
-/// At most this many zeros after the end of an archive are checked. Tapes and block devices add
-/// such padding.
+/// Maximum amount of trailing zero padding that is checked. Tapes and block devices add such
+/// padding.
 const PADDING_BYTES_MAX: u64 = 16 << 20;
 
 /// Reads a `.tar.gz` or `.tar` archive from any program, member by member and in constant memory.
@@ -36,38 +36,38 @@ pub struct Unpacker {
     position: Position,
 }
 
-/// Which archive is read, and how far.
+/// The archive's path and the current position in it.
 struct Position {
     path: PathBuf,
     state: Rc<Cell<ReaderState>>,
 }
 
-/// The content of one member. It is an error if the archive ends before the end of the content.
+/// The content of one member. Reading fails if the archive is truncated within the content.
 pub struct Content<'c> {
     inflater: &'c mut Inflater,
     position: &'c Position,
-    /// The stored parts that were not read yet.
+    /// The extents that have not been read yet.
     extents: VecDeque<Extent>,
-    /// How much was read, including holes.
+    /// Bytes read so far, including holes.
     offset: u64,
     /// The size of the member, including holes.
     size_bytes: u64,
-    /// Zeros of a hole that [`Content::read`] still has to return.
+    /// Zeros left in the current hole for [`Content::read`] to return.
     zeros: u64,
 }
 
 /// The next piece of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Piece {
-    /// This number of bytes was read.
+    /// This many bytes were read.
     Bytes(usize),
-    /// A hole: this number of zeros, which the archive does not store.
+    /// A hole of this many zeros, which the archive does not store.
     Hole(u64),
     /// The end of the member.
     End,
 }
 
-/// What extension headers say about the next member.
+/// Values from extension headers that apply to the next member.
 #[derive(Default)]
 struct Extensions {
     name: Option<Vec<u8>>,
@@ -92,8 +92,8 @@ impl Unpacker {
     /// that `visit` does not read is skipped.
     ///
     /// # Errors
-    /// The error of `visit`. [`Error::NoArchive`]. A fault if the archive is damaged, ends too
-    /// early (R114 with severity error) or has data after its end. [`Error::Io`].
+    /// Any error from `visit`, [`Error::NoArchive`] or [`Error::Io`]. [`Error::Fault`] if the
+    /// archive is damaged, is truncated (R114 with severity error) or has trailing data.
     pub fn read<E: From<Error>>(
         mut self,
         visit: &mut dyn FnMut(&Member, &mut Content<'_>) -> Result<(), E>,
@@ -117,7 +117,7 @@ impl Unpacker {
             if let b'L' | b'K' | b'x' | b'g' = kind {
                 let content = self.read_extension(size_of(&header).unwrap_or(u64::MAX))?;
                 match kind {
-                    // The long name of GNU tar.
+                    // A GNU long name.
                     b'L' => {
                         let name = content.split(|byte| *byte == 0).next();
                         extensions.name = name.map(<[u8]>::to_vec);
@@ -136,12 +136,12 @@ impl Unpacker {
             let whole = Extent { offset_bytes: 0, len_bytes: stored };
             let mut extents = vec![whole];
             if let Some(size_bytes) = extension.sparse_bytes {
-                let list_bytes;
-                (extents, list_bytes) = self.extents_before_content()?;
+                let map_bytes;
+                (extents, map_bytes) = self.read_pax_extents()?;
                 member.size_bytes = size_bytes;
-                stored = stored.saturating_sub(list_bytes);
+                stored = stored.saturating_sub(map_bytes);
             } else if kind == b'S' {
-                (extents, member.size_bytes) = self.extents_of_gnu(&block)?;
+                (extents, member.size_bytes) = self.read_gnu_extents(&block)?;
             }
             if !are_extents_valid(&extents, member.size_bytes, stored) {
                 return Err(self.position.extents_fault().into());
@@ -158,11 +158,11 @@ impl Unpacker {
             content.skip_rest()?;
             self.skip(padded(stored) - stored)?;
         }
-        Err(self.position.cut_off_fault().into())
+        Err(self.position.truncation_fault().into())
     }
 
-    /// Reads the next block; `None` at the end of the archive. If the file ends inside the first
-    /// block, it is no archive.
+    /// Reads the next block; `None` at the end of the archive. A file that ends inside the first
+    /// block is not an archive.
     fn next_block(&mut self, is_first: bool) -> Result<Option<[u8; TAR_BLOCK_BYTES]>, Error> {
         let mut block = [0; TAR_BLOCK_BYTES];
         let mut filled = 0;
@@ -173,7 +173,7 @@ impl Unpacker {
                     let head = block.get(..filled).unwrap_or_default();
                     return Err(self.position.no_archive(head));
                 }
-                0 => return Err(self.position.cut_off_fault()),
+                0 => return Err(self.position.truncation_fault()),
                 count => filled += count,
             }
         }
@@ -183,7 +183,7 @@ impl Unpacker {
     /// Reads the next block. It is an error if the archive ends here.
     fn required_block(&mut self) -> Result<[u8; TAR_BLOCK_BYTES], Error> {
         let is_first = false;
-        self.next_block(is_first)?.ok_or_else(|| self.position.cut_off_fault())
+        self.next_block(is_first)?.ok_or_else(|| self.position.truncation_fault())
     }
 
     /// Reads the content of an extension header.
@@ -212,15 +212,15 @@ impl Unpacker {
             let room = usize::try_from(bytes_left).unwrap_or(usize::MAX).min(buffer.len());
             let room = buffer.get_mut(..room).unwrap_or_default();
             match self.position.read(&mut self.inflater, room)? {
-                0 => return Err(self.position.cut_off_fault()),
+                0 => return Err(self.position.truncation_fault()),
                 count => bytes_left = bytes_left.saturating_sub(count as u64),
             }
         }
         Ok(())
     }
 
-    /// The extents of a sparse file of GNU tar, and its size.
-    fn extents_of_gnu(
+    /// Reads the extents and the size of a GNU sparse file.
+    fn read_gnu_extents(
         &mut self,
         header: &[u8; TAR_BLOCK_BYTES],
     ) -> Result<(Vec<Extent>, u64), Error> {
@@ -241,13 +241,13 @@ impl Unpacker {
 
     /// Reads the extent map that precedes the content of a pax sparse file. Returns the extents and
     /// the size of the map. Each line has one decimal number: first the number of extents, then
-    /// offset and length of each.
-    fn extents_before_content(&mut self) -> Result<(Vec<Extent>, u64), Error> {
-        /// Length of the largest `u64`.
+    /// each extent's offset and length.
+    fn read_pax_extents(&mut self) -> Result<(Vec<Extent>, u64), Error> {
+        /// Number of digits in `u64::MAX`.
         const DIGITS_MAX: usize = 20;
-        let (mut numbers, mut digits, mut list_bytes) = (Vec::new(), String::new(), 0);
+        let (mut numbers, mut digits, mut map_bytes) = (Vec::new(), String::new(), 0);
         while numbers.first().is_none_or(|count| (numbers.len() as u64 - 1) / 2 < *count) {
-            list_bytes += TAR_BLOCK_BYTES as u64;
+            map_bytes += TAR_BLOCK_BYTES as u64;
             for byte in self.required_block()? {
                 match byte {
                     b'0'..=b'9' if digits.len() < DIGITS_MAX => digits.push(char::from(byte)),
@@ -272,7 +272,7 @@ impl Unpacker {
             }
             _ => None,
         };
-        Ok((pairs.filter_map(extent).collect(), list_bytes))
+        Ok((pairs.filter_map(extent).collect(), map_bytes))
     }
 
     /// Checks that only zeros follow the last member.
@@ -302,21 +302,21 @@ impl Unpacker {
 
 /// Whether the extents are sorted, lie within `size_bytes`, and add up to `stored` bytes.
 fn are_extents_valid(extents: &[Extent], size_bytes: u64, stored: u64) -> bool {
-    let mut reached = 0;
+    let mut previous_end = 0;
     let mut sum = 0u64;
     for extent in extents {
         let end = extent.offset_bytes.checked_add(extent.len_bytes);
-        let Some(end) = end.filter(|end| extent.offset_bytes >= reached && *end <= size_bytes)
+        let Some(end) = end.filter(|end| extent.offset_bytes >= previous_end && *end <= size_bytes)
         else {
             return false;
         };
-        (reached, sum) = (end, sum.saturating_add(extent.len_bytes));
+        (previous_end, sum) = (end, sum.saturating_add(extent.len_bytes));
     }
     sum == stored
 }
 
 impl Extensions {
-    /// Reads a pax header: records of the form `LENGTH KEY=VALUE`, each with a newline at its end.
+    /// Reads a pax header: records of the form `LENGTH KEY=VALUE`, each ending in a newline.
     fn read(&mut self, mut records: &[u8]) {
         while let Some(space) = records.iter().position(|byte| *byte == b' ') {
             let number = |digits: &[u8]| std::str::from_utf8(digits).ok()?.parse::<u64>().ok();
@@ -341,10 +341,10 @@ impl Extensions {
 }
 
 impl Content<'_> {
-    /// The next piece. Bytes are read into `buf`.
+    /// Returns the next piece, reading any bytes into `buf`.
     ///
     /// # Errors
-    /// A fault if the archive is damaged or cut off, [`Error::Io`].
+    /// A fault if the archive is damaged or truncated, [`Error::Io`].
     pub fn next(&mut self, buf: &mut [u8]) -> Result<Piece, Error> {
         let Some(extent) = self.extents.front_mut().filter(|extent| extent.len_bytes > 0) else {
             self.extents.clear();
@@ -361,7 +361,7 @@ impl Content<'_> {
         let room = buf.get_mut(..room).unwrap_or_default();
         let count = self.position.read(self.inflater, room)?;
         if count == 0 && !room.is_empty() {
-            return Err(self.position.cut_off_fault());
+            return Err(self.position.truncation_fault());
         }
         extent.offset_bytes += count as u64;
         extent.len_bytes -= count as u64;
@@ -372,7 +372,7 @@ impl Content<'_> {
         Ok(Piece::Bytes(count))
     }
 
-    /// Reads the next bytes, including those of holes. Returns 0 at the end.
+    /// Reads the next bytes, filling holes with zeros. Returns 0 at the end.
     ///
     /// # Errors
     /// As [`Content::next`].
@@ -438,8 +438,8 @@ impl Position {
         Error::NoArchive { head: head.to_vec(), is_compressed }
     }
 
-    fn cut_off_fault(&self) -> Error {
-        cut_off_fault(&self.path, self.state.get().span).into()
+    fn truncation_fault(&self) -> Error {
+        truncation_fault(&self.path, self.state.get().span).into()
     }
 
     fn header_fault(&self, fault: HeaderFault) -> Error {

@@ -18,30 +18,30 @@ use crate::store::StoreError;
 use crate::vfs::overlay::Overlay;
 use crate::vfs::{Fs, OpenMode, Vfs};
 
-/// Maximum size of all files that [`unpacked`] keeps in memory.
+/// Maximum total size of the files that [`unpacked`] keeps in memory.
 pub const UNPACKED_BYTES_MAX: u64 = 512 << 20;
-/// Maximum number of files and directories. The search for a log checks no more names either.
+/// Maximum number of files and directories. Log detection stops at the same number.
 const NAMES_MAX: usize = 20_000;
-/// Maximum number of parts of a name. The time to look up a name grows with their number.
+/// Maximum number of components in a path. Lookup time grows with the depth.
 const DEPTH_MAX: usize = 32;
-/// Maximum length of a part of a name in the file systems of Linux.
-const PART_BYTES_MAX: usize = 255;
-/// Maximum length of a name, with its directories. A longer one has more than eight parts, and the
-/// search for a log goes only five directories deep.
-const NAME_BYTES_MAX: usize = 8 * (PART_BYTES_MAX + 1);
+/// Maximum length of a path component on Linux file systems.
+const COMPONENT_BYTES_MAX: usize = 255;
+/// Maximum length of a whole path. A longer path has more than eight components, and log detection
+/// searches only five directories deep.
+const NAME_BYTES_MAX: usize = 8 * (COMPONENT_BYTES_MAX + 1);
 
-/// Returns a file system that shows the tar archive at `path` as a directory with the packed files.
-/// These files are kept in memory. Links in the archive are left out, and so are names that are too
-/// deep or too long for the search for a log. All other paths are passed through to `fs`.
+/// Returns a file system that presents the tar archive at `path` as a directory, with its files
+/// held in memory. Links are left out, as are paths too deep or too long for log detection to
+/// reach. Paths outside `path` are passed through to `fs`.
 ///
 /// # Errors
-/// [`Error::Foreign`] if the files exceed [`UNPACKED_BYTES_MAX`], [`Error::Store`] if they are too
-/// many, [`Error::Io`], [`Error::Damaged`].
+/// [`Error::Foreign`] if the files exceed [`UNPACKED_BYTES_MAX`], [`Error::Store`] if there are too
+/// many files, [`Error::Io`], [`Error::Damaged`].
 pub fn unpacked(fs: &Arc<dyn Fs>, path: &Path) -> Result<Arc<dyn Fs>, Error> {
     unpacked_observed(fs, path, &mut Unobserved)
 }
 
-/// As [`unpacked`], with progress.
+/// Like [`unpacked`], but reports progress to `observer`.
 ///
 /// # Errors
 /// As [`unpacked`], and [`Error::Cancelled`].
@@ -76,7 +76,7 @@ pub fn unpacked_observed(
 struct Tree<'t, 'o> {
     overlay: &'t Overlay,
     root: &'t Path,
-    /// How many more bytes may be kept.
+    /// The remaining memory budget.
     bytes_left: u64,
     /// Number of files so far. A name that occurs twice counts twice.
     files: usize,
@@ -97,7 +97,7 @@ impl Tree<'_, '_> {
             MemberKind::Directory => false,
             MemberKind::Other(_) => return Ok(()),
         };
-        if is_beyond_search(&member.name) {
+        if is_too_deep_or_long(&member.name) {
             return Ok(());
         }
         let path = self.root.join(&member.name);
@@ -107,7 +107,7 @@ impl Tree<'_, '_> {
         // The remaining members cannot be skipped: any of them may belong to the log.
         if self.files + self.directories.len() > NAMES_MAX {
             let what = format!("it has more than {NAMES_MAX} files and directories");
-            return Err(self.refusal(what).into());
+            return Err(self.too_many_names(what).into());
         }
         if !is_file {
             return Ok(());
@@ -143,8 +143,7 @@ impl Tree<'_, '_> {
         Ok(file.set_size(offset).map_err(io_error("look into", self.root))?)
     }
 
-    /// The error for an archive that has too many names.
-    fn refusal(&self, what: String) -> Error {
+    fn too_many_names(&self, what: String) -> Error {
         let way_out = "unpack it before you verify it".to_owned();
         Error::Store(StoreError::Unsupported { path: self.root.to_owned(), what, way_out })
     }
@@ -164,9 +163,9 @@ impl Tree<'_, '_> {
     }
 }
 
-/// Whether the search for a log would not reach this member in the unpacked archive either.
-fn is_beyond_search(name: &str) -> bool {
+/// Whether this path is too deep or too long for log detection, even if unpacked on disk.
+fn is_too_deep_or_long(name: &str) -> bool {
     name.len() > NAME_BYTES_MAX
         || name.split('/').count() > DEPTH_MAX
-        || name.split('/').any(|part| part.len() > PART_BYTES_MAX)
+        || name.split('/').any(|part| part.len() > COMPONENT_BYTES_MAX)
 }

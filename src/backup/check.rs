@@ -62,8 +62,8 @@ fn verify_input(
     })
 }
 
-/// Whether the first member of the archive at `path` is a manifest of raftlog. If another program
-/// has packed the backup again, its manifest may come later.
+/// Whether the first member of the archive at `path` is a raftlog manifest. This can be false for a
+/// backup that another program has repacked, because the manifest may then come later.
 pub fn begins_as_backup(fs: &dyn Fs, path: &Path) -> bool {
     let Ok(input) = file_input(fs, path) else { return false };
     let Ok(unpacker) = Unpacker::new(input.source, path) else { return false };

@@ -26,7 +26,7 @@ const NS_PER_S: i128 = 1_000_000_000;
 pub(super) enum Refusal {
     /// The manifest is damaged, or was edited.
     Fault(FaultKind),
-    /// The manifest has this version, which raftlog does not know.
+    /// The manifest has an unsupported version.
     Version(u64),
 }
 
@@ -40,7 +40,7 @@ fn fault(what: &'static str, expected: &str, found: impl Into<String>) -> FaultK
     FaultKind::Field { what, expected: expected.to_owned(), found: found.into() }
 }
 
-/// Encodes `manifest`. Its checksum is set in the result and in `manifest`.
+/// Encodes `manifest`, and stores its checksum both in the returned bytes and in `manifest`.
 pub(super) fn encode(manifest: &mut Manifest) -> Result<Vec<u8>, FaultKind> {
     manifest.manifest_sha256 = "0".repeat(DIGITS);
     let mut bytes = serde_json::to_vec_pretty(manifest).map_err(|error| {
@@ -141,7 +141,7 @@ fn check_lines(manifest: &Manifest) -> Result<(), FaultKind> {
     Ok(())
 }
 
-/// A line of a manifest. The line of a file comes with its position in [`Manifest::files`].
+/// A line of a manifest. `File` also carries the line's index in [`Manifest::files`].
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Line<'m> {
     Directory(&'m DirectoryLine),
@@ -157,7 +157,7 @@ impl<'m> Line<'m> {
         }
     }
 
-    /// The archive member of this line.
+    /// The archive member that this line describes.
     pub fn member(self) -> Result<Member, FaultKind> {
         let (kind, size_bytes, mode, mtime_s) = match self {
             Line::Directory(line) => (MemberKind::Directory, 0, &line.mode, line.mtime_s),
@@ -169,9 +169,8 @@ impl<'m> Line<'m> {
     }
 }
 
-/// Merges the directories and files of a manifest in the order of the members, which is that of
-/// [`compare_names`]. So a directory comes right before its contents, and `tar` restores the time
-/// of the directory.
+/// Merges a manifest's directories and files into archive order, as defined by [`compare_names`].
+/// Each directory comes right before its contents, which lets `tar` restore its modification time.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct MemberOrder {
     directories: usize,
@@ -248,9 +247,9 @@ fn attributes(
     Ok(Attributes { owner, mode, modified_unix_ns })
 }
 
-/// Splits nanoseconds since 1970 into the seconds and nanoseconds of a line. A time whose seconds
-/// do not fit into an `i64` becomes the nearest one that fits.
-pub(super) fn split_moment(unix_ns: i128) -> (i64, u32) {
+/// Splits nanoseconds since 1970 into seconds and nanoseconds. The seconds saturate at the bounds
+/// of `i64`.
+pub(super) fn split_timestamp(unix_ns: i128) -> (i64, u32) {
     let seconds = unix_ns.div_euclid(NS_PER_S);
     let nanoseconds = u32::try_from(unix_ns.rem_euclid(NS_PER_S)).unwrap_or_default();
     let nearest = if seconds < 0 { i64::MIN } else { i64::MAX };
@@ -258,12 +257,12 @@ pub(super) fn split_moment(unix_ns: i128) -> (i64, u32) {
 }
 
 impl Manifest {
-    /// Size of all files together.
+    /// Total size of all files.
     pub fn total_bytes(&self) -> u64 {
         self.files.iter().fold(0, |sum, line| sum.saturating_add(line.size_bytes))
     }
 
-    /// Size of all files together, without the holes that are left out.
+    /// Total size of all files, excluding holes that the archive does not store.
     pub fn stored_bytes(&self) -> u64 {
         let stored = |line: &FileLine| line.stored_bytes.unwrap_or(line.size_bytes);
         self.files.iter().fold(0, |sum, line| sum.saturating_add(stored(line)))
@@ -298,8 +297,8 @@ impl FileLine {
     }
 }
 
-/// The content of `END.json`, the last member. Its digest covers the bytes of the manifest, then
-/// the SHA-256 of each file in order, 32 bytes each.
+/// The content of `END.json`, the last member. Its digest covers the manifest's bytes, followed by
+/// each file's SHA-256 (32 bytes) in order.
 pub(super) fn encode_end(manifest_bytes: &[u8], manifest: &Manifest) -> Result<Vec<u8>, FaultKind> {
     #[derive(Serialize)]
     struct End {

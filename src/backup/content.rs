@@ -10,9 +10,9 @@ use crate::vfs::VfsFile;
 
 /// The next part of a file.
 pub(super) enum Part<'b> {
-    /// Bytes that the disk stores.
+    /// Bytes that are stored on disk.
     Stored(&'b [u8]),
-    /// A hole with this number of zeros.
+    /// A hole of this many zeros.
     Hole(u64),
 }
 
@@ -39,7 +39,7 @@ const HOLE_BYTES_MIN: u64 = 1 << 20;
 /// versions of raftlog cannot restore such an archive, so smaller savings are not worth it.
 pub(super) const HOLES_SUM_MIN: u64 = 1 << 30;
 
-/// The stored parts of a file, if its holes are worth leaving out.
+/// Returns the file's extents (the ranges between its holes) if the holes are worth leaving out.
 pub(super) fn extents_without_holes(
     file: &dyn VfsFile,
     size_bytes: u64,
@@ -66,8 +66,8 @@ pub(super) fn extents_without_holes(
     Ok((size_bytes - stored >= HOLES_SUM_MIN).then_some(extents))
 }
 
-/// Reads `file` part by part, up to `size_bytes`, and returns how many bytes it had. `extents` are
-/// the stored parts. If they are `None`, the file system is asked for them.
+/// Reads `file` part by part, up to `size_bytes`, and returns the length read, including holes.
+/// `extents` lists the stored ranges; if it is `None`, they are queried from the file system.
 pub(super) fn read_parts(
     file: &dyn VfsFile,
     path: &Path,

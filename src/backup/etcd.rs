@@ -1,5 +1,5 @@
-//! Verifies files that `etcdctl snapshot save` wrote. Such a file is the key-value store of a
-//! member, a BoltDB file, followed by the SHA-256 of all its pages.
+//! Verifies files written by `etcdctl snapshot save`. Such a file is an etcd member's BoltDB
+//! key-value store, followed by the SHA-256 of all its pages.
 
 use std::io::{self, Read};
 
@@ -24,7 +24,8 @@ pub(super) fn read_through(
     let Input { mut source, path, archive_bytes, database } = input;
     progress.begin(archive_bytes)?;
     let mut buffer = vec![0; BLOCK_BYTES];
-    // The last 32 bytes so far may be the hash. They are kept at the beginning of the buffer.
+    // The last 32 bytes read may turn out to be the hash, so hold them back at the start of the
+    // buffer.
     let (mut sha256, mut size_bytes, mut kept) = (Sha256::new(), 0u64, 0);
     loop {
         let count = match source.read(buffer.get_mut(kept..).unwrap_or_default()) {
@@ -47,7 +48,7 @@ pub(super) fn read_through(
     sha256.update(stored_hash);
     let used_bytes = database.as_ref().map_or(0, |database| database.used_bytes);
     let fault = match size_bytes % SECTOR_BYTES {
-        _ if used_bytes > size_bytes => Some(cut_off_fault(size_bytes)),
+        _ if used_bytes > size_bytes => Some(truncation_fault(size_bytes)),
         0 if database.is_none() => {
             let what =
                 "a BoltDB file without the SHA-256 that `etcdctl snapshot save` puts at its end";
@@ -55,7 +56,7 @@ pub(super) fn read_through(
             return Err(Error::Foreign { path: path.to_owned(), foreign });
         }
         0 => Some(missing_hash_fault()),
-        rest if rest != SHA_BYTES as u64 => Some(cut_off_fault(size_bytes)),
+        rest if rest != SHA_BYTES as u64 => Some(truncation_fault(size_bytes)),
         _ if found.0 == stored_hash => None,
         _ => {
             let what = "a snapshot of etcd";
@@ -73,7 +74,7 @@ pub(super) fn read_through(
     Ok(read)
 }
 
-fn cut_off_fault(size_bytes: u64) -> Fault {
+fn truncation_fault(size_bytes: u64) -> Fault {
     let kind = FaultKind::Rule {
         expected: "all pages of the database, and its SHA-256 after them".to_owned(),
         found: format!("the snapshot is truncated at byte {size_bytes}"),

@@ -13,11 +13,9 @@ use crate::vfs::{FileKind, Fs, Metadata};
 /// A file or directory of the source.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ListedFile {
-    /// Its path.
     pub path: PathBuf,
-    /// Its name in the archive.
+    /// The member name in the archive.
     pub name: String,
-    /// Its size, times, owner and so on.
     pub metadata: Metadata,
 }
 
@@ -69,7 +67,7 @@ impl FileList {
         Ok(list)
     }
 
-    /// Bytes of all files.
+    /// Total size of all files.
     pub fn bytes(&self) -> u64 {
         self.files.iter().map(|file| file.metadata.size_bytes).sum()
     }
@@ -80,8 +78,8 @@ impl FileList {
         all.fold(0o666, |mode, found| mode & found.metadata.mode)
     }
 
-    /// Adds the files that a FastLog has moved from its directory `log` to its archive directory.
-    /// The backup stores them in a subdirectory `archive` of the log.
+    /// Adds the files that FastLog has moved out of the log directory `log` into its own archive
+    /// directory. The backup stores them under `archive/` in the log directory.
     pub fn add_fastlog_archive(
         &mut self,
         fs: &dyn Fs,
@@ -95,7 +93,7 @@ impl FileList {
             if packed.contains(&found.identity) {
                 continue;
             }
-            // The file, its directory in the archive, and the archive itself.
+            // The file, its parent directory, and FastLog's archive directory.
             let paths: Vec<&Path> = file.ancestors().take(3).collect();
             let archive = paths.last().copied().unwrap_or(file);
             for path in paths {
@@ -125,7 +123,7 @@ impl FileList {
         Ok(())
     }
 
-    /// Sorts directories and files by name, and refuses too many of them.
+    /// Sorts directories and files by name, and fails if there are too many.
     fn sort(&mut self, root: &Path) -> Result<(), Error> {
         for list in [&mut self.directories, &mut self.files] {
             list.sort_by(|a, b| compare_names(&a.name, &b.name));
@@ -142,7 +140,7 @@ impl FileList {
         })
     }
 
-    /// The first difference from `later`: its path, and what changed in one line.
+    /// The first difference from `later`: the path and a one-line description of the change.
     pub fn difference(&self, later: &FileList) -> Option<(PathBuf, String)> {
         difference(&self.directories, &later.directories)
             .or_else(|| difference(&self.files, &later.files))

@@ -1,6 +1,6 @@
-//! Recognises archives that are not backups of raftlog, and verifies them if they contain
-//! checksums. One kind is a snapshot archive, which `consul snapshot save` and similar commands
-//! write. The files in a tar archive are its members.
+//! Recognises archives that are not raftlog backups, and verifies them if they contain checksums.
+//! One kind is a snapshot archive, which `consul snapshot save` and similar commands write. The
+//! files in a tar archive are its members.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -16,7 +16,7 @@ use crate::store::snapshots::read_meta;
 const META_NAME: &str = "meta.json";
 const STATE_NAME: &str = "state.bin";
 const SUMS_NAME: &str = "SHA256SUMS";
-/// Vault and OpenBao add `SHA256SUMS` once more, encrypted with a key of the cluster.
+/// Vault and OpenBao add a second copy of `SHA256SUMS`, encrypted with a cluster key.
 const SEALED_NAME: &str = "SHA256SUMS.sealed";
 
 /// The magic number at offset 16 of every BoltDB file.
@@ -24,10 +24,10 @@ const BOLT_MAGIC: [u8; 4] = [0xed, 0xda, 0x0c, 0xed];
 /// Number of leading bytes needed to recognise a BoltDB file.
 pub(super) const BOLT_HEAD_BYTES: u64 = 20;
 
-/// Maximum number of cluster members that the description of an etcd snapshot lists.
+/// Maximum number of cluster members listed when describing an etcd snapshot.
 const CLUSTER_MEMBERS_MAX: usize = 9;
 
-/// An archive that is not a backup of raftlog.
+/// An archive that is not a raftlog backup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Foreign {
     /// An archive written by `consul snapshot save`, `nomad operator snapshot save` or `vault
@@ -44,19 +44,19 @@ pub enum Foreign {
     Etcd(Option<EtcdDatabase>),
     /// Files that somebody packed with `tar`.
     Tree {
-        /// Whether it was a backup and lost its manifest.
+        /// Whether this is a raftlog backup that has lost its manifest.
         was_backup: bool,
     },
     /// Not a tar archive.
     Other {
-        /// What it is, by its first bytes.
+        /// The file type, judging by its first bytes.
         what: &'static str,
-        /// Whether gzip compressed it.
+        /// Whether the file is gzip-compressed.
         is_compressed: bool,
     },
 }
 
-/// Whether the content of a member with this name describes other members.
+/// Whether a member with this name holds metadata or checksums for other members.
 pub(super) fn describes_members(name: &str) -> bool {
     matches!(name, META_NAME | SUMS_NAME)
 }
@@ -66,7 +66,7 @@ pub(super) fn is_bolt(head: &[u8]) -> bool {
     head.get(16..20) == Some(&BOLT_MAGIC)
 }
 
-/// Whether a member is the state of a snapshot.
+/// Whether a member holds a snapshot's state machine data.
 pub(super) fn is_state(member: &str) -> bool {
     member.rsplit('/').next() == Some(STATE_NAME)
 }
@@ -128,8 +128,7 @@ impl Foreign {
         Foreign::Other { what, is_compressed }
     }
 
-    /// Recognises an archive without a manifest by its members, and verifies it by the checksums in
-    /// it.
+    /// Identifies a manifest-less archive by its member names, and verifies any checksums in it.
     pub(super) fn of(
         path: &Path,
         members: &BTreeMap<String, MemberSummary>,
@@ -150,7 +149,7 @@ impl Foreign {
 struct Snapshot<'s> {
     path: &'s Path,
     members: &'s BTreeMap<String, MemberSummary>,
-    /// The directory of all members, with a slash at its end; empty without a directory.
+    /// The directory that holds the members, with a trailing slash; empty at the archive root.
     prefix: &'s str,
 }
 
@@ -204,7 +203,7 @@ impl<'s> Snapshot<'s> {
             }
         }
         let meta = read_meta(text(META_NAME).unwrap_or_default());
-        // The snapshot directory of a server, packed with `tar`, has a CRC-64 instead of the list.
+        // A server's snapshot directory, packed with `tar`, has a CRC-64 instead of `SHA256SUMS`.
         let has_sums = self.member(SUMS_NAME).is_some();
         let is_directory = !has_sums && meta.as_ref().is_ok_and(|meta| meta.crc.is_some());
         if !is_directory && !unlisted.is_empty() {

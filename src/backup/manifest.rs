@@ -1,4 +1,4 @@
-//! `MANIFEST.json`, the first member of an archive. `MANIFEST.md` beside this file describes it.
+//! `MANIFEST.json`, the first member of an archive. `MANIFEST.md` in this directory describes it.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -8,7 +8,7 @@ use crate::model::{
 };
 use crate::store::Level;
 
-/// Newest version of the manifest and of the archive's structure that this raftlog reads.
+/// The newest manifest version that this raftlog reads. It also versions the archive layout.
 pub const MANIFEST_VERSION: u32 = 2;
 
 /// The version that every raftlog reads. It is written unless a file is stored without its holes.
@@ -24,7 +24,7 @@ pub const END_NAME: &str = "END.json";
 /// manifest.
 pub const DATA_NAME: &str = "data";
 
-/// Largest manifest that is written or read.
+/// Maximum size of a manifest, for both writing and reading.
 pub const MANIFEST_BYTES_MAX: u64 = 32 << 20;
 
 /// Maximum number of files and directories that an archive holds.
@@ -44,24 +44,24 @@ pub struct Manifest {
     pub created_at: String,
     /// Time of the backup, in seconds since 1970.
     pub created_unix_s: u64,
-    /// Name of the file or directory that was backed up, without the directories above it.
+    /// Base name of the file or directory that was backed up.
     pub source: String,
     /// Format of the store.
     pub format: String,
     /// How the format was recognised.
     pub evidence: Vec<String>,
-    /// The program of the data directory, if it was recognised.
+    /// The program that owns the data directory, if recognised.
     pub layout: Option<LayoutNote>,
-    /// The groups with their bounds and HardState, if the store could be opened.
+    /// The Raft groups with their index ranges and HardState, if the store could be opened.
     pub groups: Vec<GroupNote>,
-    /// The verdict on the store.
+    /// The result of verifying the store.
     pub verdict: Verdict,
     /// Links and special files in the source, which are not packed.
     pub not_packed: Vec<NotPacked>,
-    /// Directories, sorted by name. Names are compared by path component, and have no slash at the
-    /// end.
+    /// Directories, sorted by name. Names are compared by path component, and have no trailing
+    /// slash.
     pub directories: Vec<DirectoryLine>,
-    /// Files, in the same order.
+    /// Files, sorted like `directories`.
     pub files: Vec<FileLine>,
 }
 
@@ -92,26 +92,26 @@ pub struct NotPacked {
     pub kind: String,
 }
 
-/// A directory of an archive.
+/// The manifest's record for a directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DirectoryLine {
     /// The member's name.
     pub path: String,
     /// Permission bits, octal digits.
     pub mode: String,
-    /// Modification time: seconds since 1970, negative before.
+    /// Modification time: seconds since 1970, negative for earlier times.
     pub mtime_s: i64,
-    /// Modification time: nanoseconds of that second.
+    /// Modification time: nanoseconds within the second.
     pub mtime_ns: u32,
-    /// Id of its owner.
+    /// The owner's user id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub uid: Option<u32>,
-    /// Id of its group.
+    /// The group id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gid: Option<u32>,
 }
 
-/// A file of an archive.
+/// The manifest's record for a file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FileLine {
     /// The member's name.
@@ -120,18 +120,18 @@ pub struct FileLine {
     pub size_bytes: u64,
     /// Permission bits, octal digits.
     pub mode: String,
-    /// Modification time: seconds since 1970, negative before.
+    /// Modification time: seconds since 1970, negative for earlier times.
     pub mtime_s: i64,
-    /// Modification time: nanoseconds of that second.
+    /// Modification time: nanoseconds within the second.
     pub mtime_ns: u32,
-    /// Id of its owner.
+    /// The owner's user id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub uid: Option<u32>,
-    /// Id of its group.
+    /// The group id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gid: Option<u32>,
-    /// Number of stored bytes, if the file is stored without its holes. Then its digests leave out
-    /// blocks of zeros, as `MANIFEST.md` describes.
+    /// Number of stored bytes, if the file is stored without its holes. The digests of such a file
+    /// skip all-zero blocks, as `MANIFEST.md` describes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stored_bytes: Option<u64>,
     /// CRC-32 of the content, eight hexadecimal digits.
@@ -145,7 +145,7 @@ pub struct FileLine {
 pub struct Verdict {
     /// `quick` or `full`; null if the store was not verified.
     pub level: Option<String>,
-    /// Whether there was neither an error nor a warning; null if the store was not verified.
+    /// True if there were no errors or warnings; null if the store was not verified.
     pub sound: Option<bool>,
     /// Why the store was not verified. If it is too damaged to be opened, `sound` is false.
     pub not_judged: Option<String>,
@@ -155,22 +155,23 @@ pub struct Verdict {
     pub warnings: u64,
     /// Number of notes.
     pub infos: u64,
-    /// One finding of each code, for each store: the first of those with the highest severity.
+    /// One summary per finding code and store.
     pub findings: Vec<VerdictFinding>,
 }
 
-/// All findings of one code.
+/// A summary of all findings with the same code. The finding shown is the first one with the
+/// highest severity.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct VerdictFinding {
     /// The code.
     pub code: String,
     /// The highest severity of these findings.
     pub severity: String,
-    /// Their number.
+    /// The number of findings.
     pub count: u64,
-    /// The first finding with this severity, in one line.
+    /// The one-line message of the finding shown.
     pub message: String,
-    /// The group of this first finding, if the group has a name.
+    /// The finding's Raft group, if the group has a name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<String>,
     /// The index of the entry, if the finding is about one.
@@ -198,7 +199,7 @@ impl Verdict {
         Verdict { not_judged: Some(reason.to_owned()), ..Verdict::default() }
     }
 
-    /// Combines the verdicts on two stores of one source.
+    /// Combines the verdicts on two stores in the same backup.
     pub(super) fn combine(self, other: Verdict) -> Verdict {
         let sound = match (self.sound, other.sound) {
             (Some(one), Some(two)) => Some(one && two),
@@ -242,7 +243,7 @@ impl Verdict {
 }
 
 impl VerdictFinding {
-    /// The line for `count` findings of one code, of which `fault` is shown.
+    /// Summarises `count` findings with the same code, using `fault` as the example.
     fn of(fault: &Fault, count: u64) -> VerdictFinding {
         VerdictFinding {
             code: fault.code.as_str().to_owned(),
@@ -260,10 +261,10 @@ impl VerdictFinding {
     }
 }
 
-/// The summary of a group.
+/// A summary of one Raft group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct GroupNote {
-    /// Its name; null if the store has only one group, without a name.
+    /// The group's name; null if the store has a single unnamed group.
     pub group: Option<String>,
     /// First index; null for an empty log.
     pub first_index: Option<u64>,
@@ -295,7 +296,7 @@ pub struct VoteNote {
     pub term: Option<u64>,
     /// The candidate, as text or as a decimal number; null if it is not text.
     pub candidate: Option<String>,
-    /// The bytes of the candidate; a number is big-endian.
+    /// The candidate's bytes in hexadecimal. A numeric id is big-endian.
     pub candidate_hex: Option<String>,
 }
 

@@ -58,7 +58,7 @@ pub use pack::{backup, plan};
 pub use restore::restore;
 pub(crate) use source::path_of_candidate;
 
-/// Compression level of gzip: 0 (none) to 9.
+/// The gzip compression level: 0 (none) to 9.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Compression(u8);
 
@@ -82,11 +82,11 @@ impl Default for Compression {
 
 /// Where an archive goes.
 pub enum Destination<'w> {
-    /// A file that does not exist yet. It is written under another name, read back, compared and
-    /// renamed.
+    /// A file that does not exist yet. It is written under a temporary name, read back, compared
+    /// and renamed.
     File(PathBuf),
     /// A stream (`-`). It cannot be read back, so its receiver should compare the digest. A closed
-    /// pipe is an error, because nobody has the backup then.
+    /// pipe is an error, because the receiver did not get the whole backup.
     Stream(&'w mut dyn Write),
 }
 
@@ -98,21 +98,21 @@ pub enum Source {
     Stream(Box<dyn Read + Send>),
 }
 
-/// Options of a backup.
+/// Backup options.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BackupOptions {
     /// How the store is recognised and opened, and how long to wait for a lock.
     pub open: OpenOptions,
-    /// Compression level of gzip.
+    /// The gzip compression level.
     pub compression: Compression,
-    /// Creation time for the manifest, in seconds since 1970: now, or `SOURCE_DATE_EPOCH`. With the
-    /// same time, equal input gives equal archives.
+    /// Creation time for the manifest, in seconds since 1970: now, or `SOURCE_DATE_EPOCH`. The same
+    /// input and the same time produce identical archives.
     pub created_unix_s: u64,
     /// Whether to replace the unfinished archive left by an interrupted run.
     pub replace_partial: bool,
 }
 
-/// Options of a restore.
+/// Restore options.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RestoreOptions {
     /// Only verify the archive and report what would be written.
@@ -122,13 +122,13 @@ pub struct RestoreOptions {
 }
 
 /// Verifies an opened store. Returns `Break` if the operator stopped the job. A store that cannot
-/// be verified gets the verdict [`Verdict::not_judged`], and is backed up all the same.
+/// be verified gets the verdict [`Verdict::not_judged`], and is backed up anyway.
 pub type Judge<'j> = dyn FnMut(&Opened, &mut dyn Observer) -> ControlFlow<(), Verdict> + 'j;
 
 /// The result of a backup, as printed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct BackupResult {
-    /// The archive, as the operator named it; `-` for a stream.
+    /// The archive, as given by the operator; `-` for a stream.
     pub archive: String,
     /// Its size; null for a dry run.
     pub archive_bytes: Option<u64>,
@@ -136,9 +136,9 @@ pub struct BackupResult {
     pub sha256: Option<String>,
     /// Number of packed files, without directories and the manifest.
     pub files: u64,
-    /// Bytes of these files.
+    /// Total size of these files.
     pub bytes: u64,
-    /// The groups of the store that could be read.
+    /// The store's readable Raft groups.
     pub groups: Vec<GroupNote>,
 }
 
@@ -151,8 +151,8 @@ pub struct Backup {
     pub description: Description,
     /// The verdict on the store, which is also in the manifest.
     pub verdict: Verdict,
-    /// Links, sockets and devices that were not packed (R117). Faults of the store are in the
-    /// verdict.
+    /// Links, sockets and devices that were not packed (R117). Faults in the store are reported in
+    /// the verdict.
     pub findings: Findings,
 }
 
@@ -174,15 +174,15 @@ pub struct BackupPlan {
 /// The result of a restore, as printed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct RestoreResult {
-    /// The directory, as the operator named it.
+    /// The directory, as given by the operator.
     pub target: String,
     /// Number of files that were written, or would be.
     pub files: u64,
-    /// Bytes of these files.
+    /// Total size of these files.
     pub bytes: u64,
 }
 
-/// A finished restore, or the plan of one.
+/// A finished restore or dry run.
 #[derive(Clone, Debug)]
 pub struct Restored {
     /// The printed result.
@@ -202,7 +202,7 @@ pub struct Restored {
 pub struct Checked {
     /// What is wrong with the archive.
     pub findings: Findings,
-    /// What the archive is, if it is not a backup of raftlog.
+    /// What the archive is, if it is not a raftlog backup.
     pub foreign: Option<Foreign>,
     /// The manifest, if it is undamaged. It contains the verdict on the store at the time of the
     /// backup.
@@ -213,11 +213,11 @@ pub struct Checked {
     pub sha256: Option<String>,
     /// Number of undamaged files.
     pub files: u64,
-    /// Bytes of these files.
+    /// Total size of these files.
     pub checked_bytes: u64,
 }
 
-/// Why a backup, a restore or verifying an archive failed.
+/// Why a backup, restore or archive verification failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The source or the target is locked, not found, refused or ambiguous.
@@ -231,15 +231,15 @@ pub enum Error {
     Name {
         /// The file.
         path: PathBuf,
-        /// Why, one line.
+        /// The reason, in one line.
         reason: String,
     },
-    /// A file changed while it was backed up: a process uses it without a lock.
+    /// A file changed during the backup, because another process is using it without a lock.
     #[error("{} changed while it was backed up: {what}", path.display())]
     Changed {
         /// The file.
         path: PathBuf,
-        /// What changed, one line.
+        /// What changed, in one line.
         what: String,
     },
     /// There are too many files, or the manifest is too large.
@@ -285,7 +285,7 @@ pub enum Error {
         /// The newest version that this raftlog reads.
         known: u32,
     },
-    /// The archive is not a backup of raftlog.
+    /// The archive is not a raftlog backup.
     #[error("{}: {}", path.display(), foreign.words())]
     Foreign {
         /// The archive.
@@ -293,8 +293,7 @@ pub enum Error {
         /// What it is.
         foreign: Foreign,
     },
-    /// The written files differ when they are read back. They were moved away so that they can be
-    /// examined.
+    /// The files read back differ from what was written. They were set aside for inspection.
     #[error("{} differs from what raftlog wrote: {}", path.display(), summary(findings))]
     Mismatch {
         /// Where the files are now.
@@ -307,7 +306,7 @@ pub enum Error {
     Cancelled,
 }
 
-/// The first finding, and the number of the others.
+/// The first finding, and how many more there are.
 fn summary(findings: &Findings) -> String {
     let more = findings.total().saturating_sub(1);
     match findings.kept().next() {

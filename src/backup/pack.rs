@@ -1,8 +1,8 @@
 //! Packs a store or a data directory: lists its files, reads them to compute their digests, writes
-//! the archive under another name, reads it back and renames it.
+//! the archive under a temporary name, reads it back and renames it.
 //!
-//! An extent is a part of a sparse file that the disk stores. Between the extents are holes, which
-//! read as zeros.
+//! An extent is a range of a sparse file that is stored on disk. Between the extents are holes,
+//! which read as zeros.
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -36,8 +36,7 @@ use crate::vfs::{Clock, FileKind, Fs, OpenMode, Owner};
 ///
 /// A shared lock on the store is held until the archive is complete. A directory is packed with
 /// everything in it, including snapshots and peer lists; a file is packed alone. `judge` verifies
-/// the opened store once. A store that does not open, because it is damaged or has an unsupported
-/// format, is packed all the same.
+/// the opened store once. A damaged or unsupported store is packed even if it cannot be opened.
 ///
 /// # Errors
 /// [`Error::Store`] as from [`crate::store::open::open`]: locked, not found, refused.
@@ -92,9 +91,9 @@ pub fn backup(
 
 /// Reports what [`backup`] would pack into `dest` (`None` for a stream), and writes nothing.
 ///
-/// Source and target are checked and locked as by a backup, and every file is opened. If one of
-/// these steps would stop the backup, it also stops the plan. Files are not read and the store is
-/// not verified, because a backup is made whatever their contents are.
+/// This makes the same checks and takes the same locks as a real backup, and opens every file, so
+/// it fails wherever those steps would fail the backup. It does not read the files or verify the
+/// store, because their contents never prevent a backup.
 ///
 /// # Errors
 /// As [`backup`] before its first write.
@@ -126,7 +125,7 @@ pub fn plan(
     Ok(BackupPlan { result, description, not_judged, files, findings })
 }
 
-/// Checks and locks target and source. A stream has neither `dest` nor target.
+/// Checks the target and locks the source. For a stream, `dest` and the returned target are `None`.
 fn prepare(
     fs: &Arc<dyn Fs>,
     clock: &dyn Clock,
@@ -183,9 +182,8 @@ struct Contents<'p> {
     manifest_bytes: &'p [u8],
     /// One element for each file of the manifest.
     extents: &'p [Extents],
-    /// The digests that are compared when a file is read for the second time, to pack it. `Quick`,
-    /// which is CRC-32 alone, is enough if the archive is read back afterwards, because reading
-    /// back compares the SHA-256 of every file.
+    /// Which digests to compare in the second pass, which packs the files. `Quick` (CRC-32 only) is
+    /// enough if the archive is read back afterwards, because that checks every file's SHA-256.
     second_pass_level: Level,
 }
 
@@ -251,7 +249,7 @@ impl Job<'_> {
         Ok((manifest, all_extents))
     }
 
-    /// Writes the archive under another name, reads it back and renames it.
+    /// Writes the archive under a temporary name, reads it back and renames it.
     fn write_file(&mut self, target: Target, contents: &Contents<'_>) -> Result<End, Error> {
         let partial = target.begin()?;
         let file =
@@ -271,8 +269,7 @@ impl Job<'_> {
         Ok(written)
     }
 
-    /// Restricts the permissions of the archive. Only users who could read every file in it may
-    /// read the archive.
+    /// Restricts the archive's permissions to users who could read every file in it.
     fn restrict(&self, partial: &Path) -> Result<(), Error> {
         let found = self.fs.symlink_metadata(partial).map_err(io_error("access", partial))?;
         let mode = found.mode & (self.source.list.common_mode() | 0o600);
@@ -284,8 +281,8 @@ impl Job<'_> {
         Ok(())
     }
 
-    /// Reads every file for the second time, packs it and compares its digest with that of the
-    /// first pass. `path` is used in error messages.
+    /// Reads every file for the second time, packs it and compares its digest with the first pass.
+    /// `path` is used in error messages.
     fn write<W: Write>(
         &mut self,
         sink: W,
@@ -344,7 +341,7 @@ impl Job<'_> {
                 progress.advance(bytes_left)
             })?;
             let (whole, stored) = digests.finish();
-            if !whole.or(stored).is_some_and(|digest| has_digest(line, digest)) {
+            if !whole.or(stored).is_some_and(|digest| matches_digest(line, digest)) {
                 return Err(changed(&file.path, "its contents changed"));
             }
         }
@@ -417,7 +414,7 @@ fn extents(fs: &dyn Fs, file: &ListedFile) -> Result<Extents, Error> {
         .map_err(io_error("look for holes in", &file.path))?)
 }
 
-/// Reads all of `file`. It must still have the size that it had when it was listed.
+/// Reads all of `file`. Fails if its size has changed since it was listed.
 fn read_file(
     fs: &dyn Fs,
     file: &ListedFile,
@@ -436,7 +433,7 @@ fn read_file(
 }
 
 fn directory_line(found: &ListedFile) -> DirectoryLine {
-    let (mtime_s, mtime_ns) = codec::split_moment(found.metadata.modified_unix_ns);
+    let (mtime_s, mtime_ns) = codec::split_timestamp(found.metadata.modified_unix_ns);
     let mode = format!("{:04o}", found.metadata.mode & 0o7777);
     let Owner { uid, gid } = found.metadata.owner;
     let path = found.name.clone();
@@ -448,7 +445,7 @@ fn file_line(
     digest: Option<Digest>,
     extents: Option<&[Extent]>,
 ) -> Result<FileLine, Error> {
-    let (mtime_s, mtime_ns) = codec::split_moment(found.metadata.modified_unix_ns);
+    let (mtime_s, mtime_ns) = codec::split_timestamp(found.metadata.modified_unix_ns);
     let digest = digest.and_then(|digest| Some((digest.crc32, digest.sha256?)));
     // Never fails: both digests were computed for every file.
     let (crc32, sha256) = digest.ok_or_else(|| changed(&found.path, "it has no digests"))?;
@@ -467,8 +464,9 @@ fn file_line(
     })
 }
 
-/// Whether the line contains `digest`. If `digest` has no SHA-256, only the CRC-32 is compared.
-fn has_digest(line: &FileLine, digest: Digest) -> bool {
+/// Whether the manifest line matches `digest`. If `digest` has no SHA-256, only the CRC-32 is
+/// compared.
+fn matches_digest(line: &FileLine, digest: Digest) -> bool {
     line.crc32 == format!("{:08x}", digest.crc32)
         && digest.sha256.is_none_or(|sha| line.sha256 == sha.to_string())
 }

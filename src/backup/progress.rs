@@ -1,4 +1,4 @@
-//! Progress reporting for backups, restores and the verification of archives.
+//! Progress reporting for backups, restores and archive verification.
 
 use crate::backup::Error;
 use crate::event::{Event, Observer, Phase};
@@ -27,7 +27,7 @@ impl<'o> Progress<'o> {
         self.report(&Event::Started { phase: self.phase, total_bytes, total_entries: None })
     }
 
-    /// Reports `bytes` more bytes as processed. Does nothing before the phase begins.
+    /// Adds `bytes` to the amount processed and reports it. Does nothing before the phase begins.
     pub fn advance(&mut self, bytes: u64) -> Result<(), Error> {
         if !self.has_begun {
             return Ok(());

@@ -27,22 +27,23 @@ use crate::model::{Code, Fault, FaultKind, Findings, IoError, Severity};
 use crate::store::Level;
 use crate::store::etcd_wal::Saved as EtcdDatabase;
 
-/// Maximum number of bytes to which gzip expands one compressed byte.
+/// The highest compression ratio that gzip can achieve.
 const INFLATION_MAX: u64 = 1032;
 
-/// Maximum number of zeros in holes that are digested. A tiny archive can claim holes of any size.
+/// Maximum total size of the holes that are hashed as zeros. A tiny archive can claim holes of any
+/// size.
 pub(super) const HOLES_DIGESTED_MAX: u64 = 16 << 30;
 
 /// Maximum number of members that are tracked: twice as many as a manifest can list.
 const MEMBERS_MAX: usize = 2 * NAMES_MAX;
 
-/// Progress is reported after this many members, even if they have no content.
+/// Number of members between progress reports, so that empty members also cause reports.
 const MEMBERS_PER_REPORT: u64 = 1_024;
 
 /// Memory budget for member names and for the contents of metadata files such as `SHA256SUMS`.
 const TEXT_BYTES_MAX: u64 = 64 << 20;
 
-/// Minimum size of a block of zeros for which `restore` leaves a hole.
+/// The smallest all-zero block that `restore` turns into a hole.
 const ZERO_BLOCK_BYTES_MIN: usize = 64 << 10;
 
 /// Whether `restore` leaves a hole instead of writing this block.
@@ -57,51 +58,47 @@ pub(super) struct ReadResult {
     pub findings: Findings,
     /// The manifest, if it is undamaged.
     pub manifest: Option<Manifest>,
-    /// The directory of the manifest in the archive, which is also that of its files.
+    /// The directory in the archive that holds the manifest. Listed paths are relative to it.
     pub prefix: String,
-    /// What the archive is, if it is not a backup of raftlog.
+    /// What the archive is, if it is not a raftlog backup.
     pub foreign: Option<Foreign>,
     /// Size and digest of the archive, if it was read to its end.
     pub end: Option<End>,
     /// Number of undamaged files.
     pub files: u64,
-    /// Bytes of these files.
+    /// Total size of these files.
     pub bytes: u64,
-    /// Bytes of zeros that `restore` does not write, but leaves as holes.
+    /// Total size of the all-zero blocks that `restore` turns into holes.
     pub zero_bytes: u64,
-    /// Bytes of the holes of all files.
+    /// Total size of the holes in all files.
     pub holes_bytes: u64,
 }
 
 /// An archive to read.
 pub(super) struct Input<'i> {
-    /// Its bytes.
     pub source: Box<dyn Read + Send>,
-    /// Its name in errors.
+    /// The path used in error messages.
     pub path: &'i Path,
-    /// Its size; not known for a stream.
+    /// The archive's size; `None` for a stream.
     pub archive_bytes: Option<u64>,
-    /// What the database of etcd contains, if the input is a file that `etcdctl snapshot save`
-    /// wrote. Always `None` for a stream.
+    /// A summary of the etcd database, if the input is a file written by `etcdctl snapshot save`.
+    /// Always `None` for a stream.
     pub database: Option<EtcdDatabase>,
 }
 
 /// The size, digests and type of a member that has been read.
 #[derive(Debug)]
 pub(super) struct MemberSummary {
-    /// Its type.
     pub kind: MemberKind,
-    /// Its size.
     pub size_bytes: u64,
-    /// The digest of its whole content; `None` if its holes are too large, or if the manifest only
-    /// has the digest of its stored blocks.
+    /// The digest of the whole content. `None` if the holes are too large to hash, or if the
+    /// manifest only needs `stored_digest`.
     pub content_digest: Option<Digest>,
-    /// The digest of its blocks that are not all zeros, for a file that may be stored without its
-    /// holes.
+    /// The digest of the nonzero blocks. Computed only for files that may be stored as sparse.
     stored_digest: Option<Digest>,
-    /// The CRC-64 of its content, if it is the state of a snapshot: hashicorp/raft records it.
+    /// The content's CRC-64, as hashicorp/raft records it. Computed only for a snapshot's state.
     pub crc64: Option<u64>,
-    /// Its content, if it describes other members.
+    /// The content itself, kept only for metadata files such as `SHA256SUMS`.
     pub text: Option<Vec<u8>>,
     /// Whether another member has the same name.
     is_duplicate: bool,
@@ -146,8 +143,8 @@ pub(super) fn read_through(
     reader.finish(end, fault)
 }
 
-/// Calls `visit` for each file of a verified archive, in the order of the archive, and returns
-/// their number.
+/// Calls `visit` for each file of a verified archive, in archive order, and returns the number of
+/// files visited.
 pub(super) fn visit_files(
     input: Input<'_>,
     manifest: &Manifest,
@@ -174,7 +171,7 @@ pub(super) fn visit_files(
     }
 }
 
-/// Why reading ended early. `Fault` is damage of the archive.
+/// Why reading ended early. `Fault` means that the archive is damaged.
 pub(super) enum Halt {
     Fault(Box<Fault>),
     Archive(archive::Error),
@@ -223,7 +220,7 @@ pub(super) fn damaged(path: &Path, fault: Fault) -> Error {
     Error::Damaged { path: path.to_owned(), findings: findings_of(fault) }
 }
 
-/// Converts an error of the archive reader.
+/// Converts an error from the archive reader.
 pub(super) fn archive_error(path: &Path, error: archive::Error) -> Error {
     match error {
         archive::Error::Io(error) => Error::Io(error),
@@ -238,10 +235,9 @@ pub(super) fn archive_error(path: &Path, error: archive::Error) -> Error {
     }
 }
 
-/// The manifest that is nearest to the root of the archive. The files that were backed up can
-/// include other manifests, which lie deeper.
+/// The manifest closest to the archive root. Any deeper manifests are just backed-up files.
 struct FoundManifest {
-    /// Its directory, with a slash at its end; empty at the root of the archive.
+    /// The manifest's directory, with a trailing slash; empty at the archive root.
     prefix: String,
     content: Result<ValidManifest, FaultKind>,
 }
@@ -264,11 +260,11 @@ struct ArchiveReader<'r, 'o> {
     members: BTreeMap<String, MemberSummary>,
     /// Bytes charged against [`TEXT_BYTES_MAX`].
     text_bytes: u64,
-    /// Number of all members so far.
+    /// Number of members seen so far.
     members_read: u64,
     /// Number of members that were ignored because there are too many.
     ignored_members: u64,
-    /// Bytes of all holes so far.
+    /// Total size of the holes seen so far.
     holes_bytes: u64,
     /// As [`ReadResult::zero_bytes`].
     zero_bytes: u64,
@@ -334,8 +330,8 @@ impl ArchiveReader<'_, '_> {
         Ok(())
     }
 
-    /// Reads the content of a file and computes its digests. Which of them are needed depends on
-    /// the manifest, if it was already read.
+    /// Reads the content of a file and computes its digests. If the manifest has already been read,
+    /// it determines which digests are needed.
     fn read_content(
         &mut self,
         member: &Member,
@@ -347,8 +343,8 @@ impl ArchiveReader<'_, '_> {
             Level::Full => Digester::full,
         };
         let manifest = self.manifest.as_ref().and_then(|found| found.content.as_ref().ok());
-        // Without the manifest, it is not known whether a file is stored without its holes. Only
-        // large files can be, so they get both digests.
+        // Only the manifest records which files are stored as sparse. Until it has been read,
+        // compute both digests for any file large enough to qualify.
         let is_sparse = manifest.map(|manifest| manifest.sparse_names.contains(&member.name));
         let may_be_sparse = member.size_bytes >= HOLES_SUM_MIN;
         let (whole, stored) = (is_sparse != Some(true), is_sparse.unwrap_or(may_be_sparse));
@@ -419,8 +415,7 @@ impl ArchiveReader<'_, '_> {
         Ok(end_bytes.map(|end_bytes| ValidManifest { manifest, end_bytes, sparse_names }))
     }
 
-    /// Compares the members with the manifest. `fault` is the damage at which reading ended, if
-    /// any.
+    /// Compares the members with the manifest. `fault` is the damage that stopped reading, if any.
     fn finish(self, end: Option<End>, fault: Option<Fault>) -> Result<ReadResult, Error> {
         let ArchiveReader {
             path,
@@ -433,7 +428,7 @@ impl ArchiveReader<'_, '_> {
             ..
         } = self;
         let mut result = ReadResult { end, zero_bytes, holes_bytes, ..ReadResult::default() };
-        // Other programs also write files with the name `MANIFEST.json`.
+        // Other programs also write files named `MANIFEST.json`.
         let is_ours = |found: &FoundManifest| {
             let data = format!("{}{DATA_NAME}", found.prefix);
             found.content.is_ok() || members.keys().any(|name| name.starts_with(&data))
@@ -491,8 +486,8 @@ impl MemberSummary {
         }
     }
 
-    /// How the member differs from its line in the manifest. `holes_bytes` is the size of the holes
-    /// of all members.
+    /// How the member differs from its line in the manifest. `holes_bytes` is the total size of the
+    /// holes in the archive.
     fn difference(&self, line: &FileLine, holes_bytes: u64) -> Option<FaultKind> {
         if self.is_duplicate {
             return Some(duplicate_fault(&line.path));
@@ -549,7 +544,7 @@ fn add_zeros(crc64: &mut Crc64, mut len_bytes: u64) {
     }
 }
 
-/// What is wrong with a member whose name occurs twice.
+/// The fault for a duplicate member name.
 fn duplicate_fault(name: &str) -> FaultKind {
     let (expected, found) =
         ("each file once".to_owned(), format!("{name:?}, which is there twice"));
@@ -557,8 +552,7 @@ fn duplicate_fault(name: &str) -> FaultKind {
 }
 
 impl ReadResult {
-    /// Compares the members with the manifest. `fault` is the damage at which reading ended, if
-    /// any.
+    /// Compares the members with the manifest. `fault` is the damage that stopped reading, if any.
     fn compare(
         &mut self,
         path: &Path,

@@ -24,15 +24,14 @@ use crate::store::target::{Sealed, Target};
 use crate::store::{Level, StoreError};
 use crate::vfs::{FileKind, Fs, OpenMode, Owner, VfsFile, parent_of};
 
-/// File in the partial target to which a stream is written, so that the archive can be verified
-/// before it is unpacked. No member can have this name, because it has a backslash.
+/// A streamed archive is spooled to this file in the partial target, so that it can be verified
+/// before it is unpacked. The backslash keeps the name from colliding with any member.
 const SPOOL_NAME: &str = ".raftlog\\spool";
 
-/// The permission bits of a file that are restored. Set-user-id bits do not belong in a data
-/// directory.
+/// The mode bits restored on files. Setuid bits do not belong in a data directory.
 const FILE_MODE_MASK: u32 = 0o777;
 
-/// The permission bits of a directory that are restored, with set-group-id and sticky bit.
+/// The mode bits restored on directories, including the setgid and sticky bits.
 const DIRECTORY_MODE_MASK: u32 = 0o3777;
 
 /// Mode of the partial target: all permissions for its owner, and none for others.
@@ -41,14 +40,14 @@ const PRIVATE_MODE: u32 = 0o700;
 /// Verifies the whole archive, then writes its files into the new directory `target`.
 ///
 /// The backup of a single file is restored as `target/<file name>`. Modes and modification times
-/// are restored, except for set-user-id bits. Owners are restored if this process may set them; see
+/// are restored, except for setuid bits. Owners are restored if this process may set them; see
 /// [`Restored::owner`]. A dry run checks everything that a real run checks before it writes.
 ///
 /// # Errors
-/// [`Error::Foreign`] if the archive is not a backup of raftlog. [`Error::Damaged`] if it is
-/// damaged; nothing was written then. [`Error::Store`] if the target is refused.
-/// [`Error::NoSpace`], [`Error::Io`]. [`Error::Mismatch`] if a file differs when it is read
-/// back. [`Error::Unsupported`], [`Error::Cancelled`].
+/// [`Error::Foreign`] if the archive is not a raftlog backup. [`Error::Damaged`] if it is damaged,
+/// in which case nothing is written. [`Error::Store`] if the target is refused. [`Error::NoSpace`],
+/// [`Error::Io`]. [`Error::Mismatch`] if a file differs when it is read back.
+/// [`Error::Unsupported`], [`Error::Cancelled`].
 pub fn restore(
     fs: &Arc<dyn Fs>,
     archive: Source,
@@ -127,7 +126,7 @@ fn refuse_file(fs: &dyn Fs, target: &Path) -> Result<(), Error> {
 /// A running restore.
 struct Job<'j> {
     fs: &'j Arc<dyn Fs>,
-    /// The name of the archive in errors.
+    /// The archive name used in error messages.
     name: PathBuf,
     target: Target,
 }
@@ -203,8 +202,8 @@ impl Job<'_> {
         }
     }
 
-    /// Writes all files into the partial target and renames it. `spool` is the file with the
-    /// archive, if it came from a stream.
+    /// Writes all files into the partial target and renames it. `spool` is the temporary copy of a
+    /// streamed archive, if any.
     fn unpack(
         &self,
         archive: &Path,
@@ -346,8 +345,8 @@ impl FileWriter<'_> {
         Ok(())
     }
 
-    /// Sets mode and time, and the owner if this process may do that. If it may not, the root
-    /// directory stays private, because otherwise the wrong group could read it.
+    /// Sets the mode, modification time and, if permitted, the owner. If the owner cannot be set,
+    /// the root directory stays private so that the wrong group cannot read it.
     fn set_attributes(
         &self,
         path: &Path,
@@ -359,7 +358,7 @@ impl FileWriter<'_> {
         let Some(owner) = owner else {
             return set_attributes(self.fs, path, mode, modified_unix_ns);
         };
-        // The owner is set after mode and time, because the new owner can change the file at once.
+        // Set the owner last, because the new owner could modify the file immediately.
         set_attributes(self.fs, path, mode & PRIVATE_MODE, modified_unix_ns)?;
         if self.fs.hand_over(path, owner, mode).is_err() {
             let mode = if path == self.root { mode & PRIVATE_MODE } else { mode };
@@ -378,7 +377,7 @@ impl FileWriter<'_> {
     }
 }
 
-/// The path of a member below `root`. Its name was checked and begins with `data`.
+/// The path of a member below `root`. `name` has been validated and begins with `data`.
 fn path_below(root: &Path, name: &str) -> PathBuf {
     let mut path = root.to_owned();
     path.extend(name.split('/').skip(1));

@@ -26,14 +26,14 @@ pub(super) struct LockedSource {
     pub list: FileList,
     /// Links, sockets and devices, which are not packed.
     pub findings: Findings,
-    /// The path that is packed. It is not a link.
+    /// The path to pack, resolved if it was a symbolic link.
     pub root: PathBuf,
     /// Path of the log, which is below `root`.
     log: PathBuf,
-    /// Every store of the source, beginning with the one in `description`: the opened store, which
-    /// holds its own locks, or the verdict on it if it does not open.
+    /// Every store in the source, starting with the one in `description`. An opened store holds its
+    /// own locks. A store that failed to open is represented by its verdict.
     stores: Vec<Result<Opened, Verdict>>,
-    /// Locks on the files of stores that do not open.
+    /// Locks on the files of stores that failed to open.
     _locks: Vec<Box<dyn Held>>,
 }
 
@@ -44,7 +44,7 @@ pub(super) fn describe(
     options: &OpenOptions,
 ) -> Result<Description, Error> {
     let detected = match detect(fs, path, options) {
-        // A directory with several stores is packed as a whole. The first store describes it.
+        // A directory with several stores is packed as a whole. Use the first store's description.
         Err(StoreError::Ambiguous { candidates, .. }) if is_directory(fs.as_ref(), path) => {
             let first = candidates.first().and_then(|line| path_of_candidate(fs.as_ref(), line));
             detect(fs, &first.unwrap_or_else(|| path.to_owned()), options)?
@@ -52,7 +52,7 @@ pub(super) fn describe(
         Err(StoreError::Fault(fault)) if is_directory(fs.as_ref(), path) => {
             return Ok(describe_without_log(path, &fault));
         }
-        // Without a log, the key-value store of etcd may be the only copy of the data.
+        // Without a log, etcd's key-value store may be the only copy of the data.
         Err(StoreError::NotFound { .. }) if store_without_log(fs.as_ref(), path)?.is_some() => {
             let log = path.join("member/wal");
             let description = Description::of(&log, Format::EtcdWal);
@@ -92,7 +92,7 @@ fn is_directory(fs: &dyn Fs, path: &Path) -> bool {
     fs.metadata(path).is_ok_and(|found| found.kind == FileKind::Dir)
 }
 
-/// The path at the beginning of a line of [`StoreError::Ambiguous`], such as `raft.db (boltdb)`.
+/// Extracts the path from a candidate in [`StoreError::Ambiguous`], such as `raft.db (boltdb)`.
 pub(crate) fn path_of_candidate(fs: &dyn Fs, line: &str) -> Option<PathBuf> {
     // The path can contain ` (` too. Try the longest path first.
     let ends = line.rmatch_indices(" (").map(|(at, _)| at);
@@ -146,8 +146,8 @@ pub(super) fn lock(
     Ok(LockedSource { description, list, findings, root, log, stores, _locks: locks })
 }
 
-/// Lists everything below `root`. A FastLog can keep files that it no longer needs in another
-/// directory, its archive, which is listed too.
+/// Lists everything below `root`. FastLog can move files that it no longer needs to a separate
+/// archive directory; those files are listed too.
 fn list_files(
     fs: &dyn Fs,
     root: &Path,
@@ -166,7 +166,7 @@ fn list_files(
     Ok(list)
 }
 
-/// The files to lock for one of several stores, which does not open.
+/// The files to lock when `store`, one of several in the source, fails to open.
 fn lock_files_of(fs: &Arc<dyn Fs>, store: &Path, options: &OpenOptions) -> Vec<PathBuf> {
     match describe(fs, store, options) {
         Ok(description) => description.lock_files(),
@@ -198,7 +198,8 @@ fn open_stores(
 }
 
 impl LockedSource {
-    /// The verdict on all stores. Its file paths are relative to the packed directory.
+    /// Verifies all stores and combines their verdicts. File paths in the result are relative to
+    /// the packed directory.
     pub fn verdict(
         &self,
         fs: &dyn Fs,
@@ -225,8 +226,8 @@ impl LockedSource {
         self.stores.iter().find_map(|store| store.as_ref().err()?.not_judged.as_deref())
     }
 
-    /// The path of `file` relative to the root. If `file` is the root itself or lies outside of it,
-    /// returns only its name. `resolved` is the root without links.
+    /// The path of `file` relative to the root. If `file` is the root itself or is outside it,
+    /// returns only the file name. `resolved` is the canonical root path.
     fn relative_path(&self, resolved: Option<&Path>, file: &Path) -> String {
         let roots = [Some(self.root.as_path()), resolved];
         let below = roots.into_iter().flatten().find_map(|root| file.strip_prefix(root).ok());
@@ -254,7 +255,7 @@ impl LockedSource {
         Ok(notes)
     }
 
-    /// Checks that no file was created, removed or changed since they were listed.
+    /// Checks that no file was created, removed or changed since the source was listed.
     pub fn check_unchanged(&self, fs: &dyn Fs) -> Result<(), Error> {
         match self.list.difference(&list_files(fs, &self.root, &self.log, &self.stores)?) {
             None => Ok(()),
@@ -284,7 +285,7 @@ fn unless_damaged<T>(read: Result<T, StoreError>) -> Result<Option<T>, Error> {
     }
 }
 
-/// The verdict on a store that does not open. Damaged stores and formats that raftlog cannot read
+/// The verdict on a store that failed to open. Damaged stores and formats that raftlog cannot read
 /// are backed up too. Every other error is returned.
 fn verdict_without_opening(error: StoreError) -> Result<Verdict, Error> {
     let error = error.plain();
@@ -306,7 +307,7 @@ fn verdict_without_opening(error: StoreError) -> Result<Verdict, Error> {
     }
 }
 
-/// `path`, or if it is a link, its resolved target.
+/// Resolves `path` if it is a symbolic link, and otherwise returns it unchanged.
 fn follow_link(fs: &dyn Fs, path: &Path) -> Result<PathBuf, Error> {
     if fs.symlink_metadata(path).map_err(io_error("access", path))?.kind == FileKind::Link {
         return Ok(fs.canonicalize(path).map_err(io_error("access", path))?);
@@ -333,7 +334,8 @@ fn check_complete(fs: &dyn Fs, list: &FileList, description: &Description) -> Re
     Ok(())
 }
 
-/// Refuses a data directory in which another process holds a lock: its server is running.
+/// Refuses a data directory in which another process holds a lock, because that means the server is
+/// running.
 fn refuse_running_server(fs: &dyn Fs, list: &FileList) -> Result<(), Error> {
     for file in &list.files {
         if let LockState::Held(holder) =

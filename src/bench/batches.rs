@@ -1,10 +1,10 @@
-//! Makes the entries that the benchmark appends. A value is the payload of an entry.
+//! Generates the entries that the benchmark appends. "Value" means an entry's payload.
 
 use crate::bench::cell::ValueBytes;
 use crate::bench::logs::noise;
 use crate::model::{Entry, LogIndex, Term};
 
-/// Makes batches of entries. Each batch has the same payloads, with new indexes.
+/// Generates batches of entries. Each batch has the same payloads, with new indexes.
 pub(super) struct BatchSource {
     entries: Vec<Entry>,
     next_index: u64,
@@ -15,7 +15,8 @@ impl BatchSource {
     pub(super) fn new(value: ValueBytes, batch_entries: u32) -> BatchSource {
         let (noise, value_bytes) = (noise(), value.0);
         let room = noise.len().saturating_sub(value_bytes).max(1);
-        // The step is a prime number, so each payload begins at a different offset in the noise.
+        // Payloads are slices of a buffer of random bytes. A prime stride starts each one at a
+        // different offset.
         let payload = |number: usize| {
             let start = number.wrapping_mul(7_919) % room;
             noise.slice(start..start.saturating_add(value_bytes)).unwrap_or_default()

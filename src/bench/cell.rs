@@ -1,7 +1,7 @@
-//! A cell is one measurement of the benchmark: an engine, what it does, and with which settings.
+//! A cell is one benchmark measurement: an engine, an operation and their settings.
 //!
-//! `bench` measures each cell in a process of its own, which gets the cell as a line of text in
-//! `--cell`. With the same line, a profiler can repeat the measurement.
+//! `bench` measures each cell in a separate process, passing it as one line of text in `--cell`.
+//! The same line can be used to repeat the measurement under a profiler.
 
 use std::fmt;
 use std::str::FromStr;
@@ -11,7 +11,7 @@ use crate::bench::LogShape;
 use crate::fastlog::policy::{BATCH_ENTRIES, BATCH_INTERVAL, Flush, Strategy};
 use crate::model::Durability;
 
-/// Maximum size of a value.
+/// Maximum size of a value (an entry's payload).
 pub const VALUE_BYTES_MAX: usize = 1 << 20;
 
 /// Declares an enum whose variants each have a string name, with `ALL`, `as_str` and `FromStr`.
@@ -26,7 +26,7 @@ macro_rules! named_enum {
         }
 
         impl $name {
-            /// All of them, in the order in which reports list them.
+            /// All variants, in the order in which reports list them.
             pub const ALL: &[$name] = &[$($name::$variant,)+];
 
             /// The name used on the command line and in all output.
@@ -57,7 +57,7 @@ named_enum! {
         B => "B",
         /// One writer appends batches of 64 entries.
         C => "C",
-        /// Appends that are acknowledged before they are synced: levels -1 and 0.
+        /// Appends that are acknowledged before they are synced: durability levels -1 and 0.
         D => "D",
         /// Appends, truncations and compactions.
         E => "E",
@@ -67,7 +67,7 @@ named_enum! {
         G => "G",
         /// A log and a state machine, in one engine or in two.
         H => "H",
-        /// The operations in the benchmark of raft-fastlog itself.
+        /// The operations from raft-fastlog's own benchmark.
         I => "I",
         /// Appends to logs of different sizes.
         S => "S",
@@ -87,13 +87,13 @@ named_enum! {
         FastLog => "fastlog",
         /// redb, with a transaction for each call.
         Redb => "redb",
-        /// raft-engine, of TiKV.
+        /// TiKV's raft-engine.
         RaftEngine => "raft-engine",
         /// fjall, a log-structured store.
         Fjall => "fjall",
         /// okaywal.
         OkayWal => "okaywal",
-        /// raft-log, of Databend.
+        /// Databend's raft-log.
         RaftLog => "raft-log",
         /// redb, with log and state machine in one database.
         RedbShared => "redb-shared",
@@ -113,9 +113,9 @@ named_enum! {
         RandomRead => "random-read",
         /// Reads 64 entries in order.
         RangeRead => "range-read",
-        /// Opens the log with its index in memory.
+        /// Opens the log and loads its index into memory.
         OpenIndex => "open-index",
-        /// Opens the log with every entry in memory.
+        /// Opens the log and loads every entry into memory.
         OpenEntries => "open-entries",
         /// Alternates between a synced write to the log and an unsynced one to the state machine.
         Interleaved => "interleaved",
@@ -151,7 +151,7 @@ named_enum! {
 }
 
 impl Workload {
-    /// The workload in one line.
+    /// A one-line description of the workload.
     pub fn title(self) -> &'static str {
         match self {
             Workload::A => "one writer, one entry per sync",
@@ -169,23 +169,22 @@ impl Workload {
 }
 
 impl Engine {
-    /// Whether it belongs to another project. raftlog contains such engines only if it was built
-    /// with the feature `bench-peers`.
+    /// Whether this is a third-party engine that needs the `bench-peers` feature.
     pub fn is_peer(self) -> bool {
         matches!(self, Engine::RaftEngine | Engine::Fjall | Engine::OkayWal | Engine::RaftLog)
     }
 
-    /// Whether this raftlog contains the engine.
+    /// Whether this build includes the engine.
     pub fn is_built_in(self) -> bool {
         !self.is_peer() || cfg!(feature = "bench-peers")
     }
 
-    /// Whether it is one of the baselines, which use plain system calls.
+    /// Whether this is a baseline ("limit") engine, which uses plain system calls.
     pub fn is_limit(self) -> bool {
         matches!(self, Engine::Limit | Engine::LimitJoined | Engine::LimitDirect)
     }
 
-    /// The letters of the workloads in which it is measured.
+    /// The letters of the workloads in which this engine is measured.
     pub(super) fn workloads(self) -> &'static str {
         match self {
             Engine::Limit => "ABCDEFGHI",
@@ -198,7 +197,7 @@ impl Engine {
         }
     }
 
-    /// Whether it syncs every write. Such an engine is measured only at level 1.
+    /// Whether the engine syncs every write, and so is measured only at durability level 1.
     pub(super) fn always_syncs(self) -> bool {
         matches!(self, Engine::LimitDirect | Engine::OkayWal)
     }
@@ -237,7 +236,7 @@ pub fn flush_words(flush: Flush) -> String {
 /// Parses a flush policy as [`flush_words`] writes it.
 ///
 /// # Errors
-/// When there is no such policy, with the reason.
+/// An explanatory message if `text` is not a valid policy.
 pub fn parse_flush(text: &str) -> Result<Flush, String> {
     let wrong = || {
         let (entries, ms) = (BATCH_ENTRIES, BATCH_INTERVAL.as_millis());
@@ -293,7 +292,7 @@ pub struct Cell {
     pub engine: Engine,
     /// The durability level.
     pub durability: Durability,
-    /// The mode of FastLog; `None` for other engines.
+    /// FastLog's mode; `None` for other engines.
     pub mode: Option<Mode>,
     /// Size of each value.
     pub value: ValueBytes,
@@ -319,7 +318,7 @@ impl Cell {
         {
             return None;
         }
-        // The limit reads the whole log in any case, so it has only one way to open a log.
+        // The baseline always reads the whole log, so both open operations share one baseline.
         let operation = match self.operation {
             Operation::OpenEntries => Operation::OpenIndex,
             operation => operation,
@@ -338,15 +337,15 @@ impl Cell {
         (self.workload == Workload::G).then_some(LogShape { entries: self.extent, payload_bytes })
     }
 
-    /// Number of written bytes after which the measurement ends early.
+    /// The measurement ends early once it has written this many bytes.
     pub fn bytes_max(&self) -> u64 {
         const BYTES_PER_SECOND: f64 = (2u64 << 30) as f64;
         let bytes = (self.seconds * BYTES_PER_SECOND) as u64;
         bytes.clamp(16 << 20, 1 << 30)
     }
 
-    /// Size of the log before the measurement, in bytes. It is an estimate: 256 bytes for a group,
-    /// and 128 for each entry besides its value.
+    /// Estimated size of the log before the measurement, in bytes. Assumes 256 bytes per group and
+    /// 128 bytes of overhead per entry.
     pub fn filled_bytes(&self) -> u64 {
         match self.operation {
             Operation::AfterSegments => self.extent.saturating_mul(SEGMENT_BYTES),
@@ -358,7 +357,7 @@ impl Cell {
     /// The most disk space that the cell needs, in bytes.
     pub fn room_bytes(&self) -> u64 {
         if matches!(self.operation, Operation::OpenIndex | Operation::OpenEntries) {
-            // At most three engines have such a log, and these logs stay until the end.
+            // Up to three engines each need a log to open, and all are kept until the run ends.
             return self.extent.saturating_mul(3 * (self.value.0 as u64 + 256));
         }
         let values = self.bytes_max().saturating_add(self.filled_bytes());
@@ -375,7 +374,7 @@ impl Cell {
 /// Size of a segment for [`Operation::AfterSegments`].
 pub(super) const SEGMENT_BYTES: u64 = 256 << 10;
 
-/// Number of fields in the line of a cell.
+/// Number of fields in a cell's text form.
 const FIELDS: usize = 11;
 
 impl fmt::Display for Cell {
@@ -454,7 +453,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cell_reads_back_from_its_line() {
+    fn a_cell_round_trips_through_text() {
         for mode in Mode::ALL.map(Some).into_iter().chain([None]) {
             let cell = Cell {
                 workload: Workload::C,
@@ -470,8 +469,8 @@ mod tests {
             };
             assert_eq!(cell.to_string().parse::<Cell>(), Ok(cell));
         }
-        // Each line has a single fault: a missing field, or a level, an engine, a size, a duration
-        // or a strategy that is not possible.
+        // Each line has a single fault: a missing field, or an invalid level, engine, size,
+        // duration or strategy.
         for wrong in [
             "",
             "A append fastlog 1 disk-first immediate 128 1 1 0",
@@ -487,7 +486,7 @@ mod tests {
     }
 
     #[test]
-    fn flush_policies_read_back_from_their_words() {
+    fn flush_policies_round_trip_through_text() {
         let custom = Flush::Batch { threshold_entries: 8, interval: Duration::from_millis(20) };
         for flush in [Flush::Immediate, Flush::BATCH, custom] {
             assert_eq!(parse_flush(&flush_words(flush)), Ok(flush));
@@ -498,7 +497,7 @@ mod tests {
     }
 
     #[test]
-    fn values_have_a_size_up_to_a_mebibyte() {
+    fn value_sizes_parse_from_one_byte_to_one_mib() {
         let sizes = ["128", "128B", "1KiB", "1MiB"].map(|text| text.parse::<ValueBytes>());
         assert_eq!(sizes, [128, 128, 1 << 10, 1 << 20].map(|bytes| Ok(ValueBytes(bytes))));
         for wrong in ["", "0", "KiB", "-1", "+1", "1.5KiB", "2MiB", "1GiB", "9999999999999999MiB"] {

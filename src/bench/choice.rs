@@ -2,8 +2,7 @@
 //! appends of 1 KiB to FastLog.
 //!
 //! `SERIES` is the table of everything that can be measured, and [`Choice`] is what an operator
-//! chooses from it. An operator who chooses nothing gets the tour: a selection of all workloads
-//! that takes two minutes.
+//! chooses from it. The default is the "tour": a two-minute sample of every workload.
 
 use crate::bench::LogShape;
 use crate::bench::cell::{Cell, Engine, Mode, Operation, ValueBytes, Workload};
@@ -27,8 +26,8 @@ const OPENED_LOG: LogShape = LogShape { entries: 1 << 20, payload_bytes: 1 << 10
 /// The log that workload G opens on the tour: 256 MiB.
 const OPENED_LOG_ON_THE_TOUR: LogShape = LogShape { entries: 1 << 18, payload_bytes: 1 << 10 };
 
-/// The cells that measure one operation of a workload: one cell for each combination of level,
-/// value size, batch size and extent.
+/// The cells that measure one operation of a workload: one cell for each combination of durability
+/// level, value size, batch size and extent.
 #[derive(Clone, Copy)]
 struct Series {
     workload: Workload,
@@ -53,7 +52,7 @@ const fn series(
     Series { workload, operation, levels, values, batches: &[1], writers: 1, extents: &[0] }
 }
 
-/// An operation from the benchmark of tidwall/raft-fastlog, on a log of 4,096 entries.
+/// An operation from tidwall/raft-fastlog's benchmark, on a log of 4,096 entries.
 const fn raft_fastlog(operation: Operation) -> Series {
     Series { extents: &[4_096], ..series(Workload::I, operation, &[High], &[B128]) }
 }
@@ -102,22 +101,22 @@ const SERIES: &[Series] = &[
 ];
 
 /// What to measure. If the workloads, engines, value sizes and levels are all left empty, `bench`
-/// makes a tour: it measures a selection of the cells of each workload, which takes two minutes.
+/// runs the tour, a two-minute sample of every workload.
 #[derive(Clone, Debug)]
 pub struct Choice {
     /// Workloads; empty means all.
     pub workloads: Vec<Workload>,
     /// Engines; empty means all that this program was built with.
     pub engines: Vec<Engine>,
-    /// Value sizes; empty means those of each workload.
+    /// Value sizes; empty means each workload's defaults.
     pub values: Vec<ValueBytes>,
-    /// Durability levels; empty means those of each workload.
+    /// Durability levels; empty means each workload's defaults.
     pub durabilities: Vec<Durability>,
-    /// Strategies of FastLog; empty means those of each workload.
+    /// FastLog strategies; empty means each workload's defaults.
     pub strategies: Vec<Strategy>,
-    /// Flush policies of FastLog; empty means those of each workload.
+    /// FastLog flush policies; empty means each workload's defaults.
     pub flushes: Vec<Flush>,
-    /// The logs that workload G opens; empty means one of 1 GiB, or of 256 MiB on the tour.
+    /// The logs that workload G opens; empty means a single 1 GiB log (256 MiB on the tour).
     pub opened: Vec<LogShape>,
     /// How many seconds each cell is measured.
     pub seconds: f64,
@@ -139,20 +138,20 @@ impl Default for Choice {
 }
 
 impl Choice {
-    /// The cells to measure. Cells that are compared with each other are next to each other.
+    /// The cells to measure. Cells that are compared with each other are adjacent.
     pub fn cells(&self) -> Vec<Cell> {
         let mut cells = Vec::new();
         for workload in self.chosen_workloads() {
-            let is_of_workload = |series: &&Series| series.workload == workload;
-            let of_workload: Vec<&Series> = SERIES.iter().filter(is_of_workload).collect();
+            let is_in_workload = |series: &&Series| series.workload == workload;
+            let workload_series: Vec<&Series> = SERIES.iter().filter(is_in_workload).collect();
             if workload == Workload::G {
-                self.add_openings(&of_workload, &mut cells);
+                self.add_open_cells(&workload_series, &mut cells);
                 continue;
             }
             // All series of a workload have the same levels.
-            let levels = of_workload.first().map_or(&[][..], |series| series.levels);
+            let levels = workload_series.first().map_or(&[][..], |series| series.levels);
             for durability in chosen_or(&self.durabilities, levels) {
-                for series in &of_workload {
+                for series in &workload_series {
                     self.add_series(series, durability, &mut cells);
                 }
             }
@@ -160,13 +159,13 @@ impl Choice {
         cells
     }
 
-    /// The first flag that was given although it changes none of the chosen workloads.
+    /// The first flag that was given but has no effect on the chosen workloads.
     pub fn flag_without_effect(&self) -> Option<&'static str> {
         let any = |is_affected: fn(Workload) -> bool| self.chosen_workloads().any(is_affected);
-        // Workload G opens the logs of `--log`, always at level 1.
+        // Workload G opens the logs given with `--log`, always at level 1.
         let opens_logs = any(|workload| workload == Workload::G);
         let has_values_and_levels = any(|workload| workload != Workload::G);
-        // Workloads G and H use only the default strategy and flush policy of FastLog.
+        // Workloads G and H use only FastLog's default strategy and flush policy.
         let has_modes = any(|workload| !matches!(workload, Workload::G | Workload::H));
         let flags = [
             ("--log", !self.opened.is_empty(), opens_logs),
@@ -193,10 +192,10 @@ impl Choice {
     }
 
     /// Adds the cells of workload G, which open a log.
-    fn add_openings(&self, openings: &[&Series], cells: &mut Vec<Cell>) {
+    fn add_open_cells(&self, open_series: &[&Series], cells: &mut Vec<Cell>) {
         let default = if self.is_tour() { OPENED_LOG_ON_THE_TOUR } else { OPENED_LOG };
         for log in chosen_or(&self.opened, &[default]) {
-            for series in openings {
+            for series in open_series {
                 let value = ValueBytes(log.payload_bytes);
                 let batch = 1;
                 let limit = self.limit_cell(series, High, value, batch, log.entries);
@@ -222,8 +221,8 @@ impl Choice {
         }
     }
 
-    /// The baseline cell, whose engine is `limit`. [`Choice::add_for_each_engine`] derives the
-    /// cells of the engines from it.
+    /// The baseline cell, whose engine is `limit`. [`Choice::add_for_each_engine`] derives each
+    /// engine's cell from it.
     fn limit_cell(
         &self,
         series: &Series,
@@ -246,7 +245,7 @@ impl Choice {
         }
     }
 
-    /// Adds the same cell for each engine, and for each mode of FastLog.
+    /// Adds the same cell for each engine, and for each FastLog mode.
     fn add_for_each_engine(&self, cell: &Cell, cells: &mut Vec<Cell>) {
         for engine in Engine::ALL.iter().copied().filter(|engine| self.is_compared(*engine, cell)) {
             let cell = Cell { engine, ..cell.clone() };
@@ -256,7 +255,7 @@ impl Choice {
                         .into_iter()
                         .map(|mode| Cell { mode: Some(mode), ..cell.clone() }),
                 ),
-                // Some operations have no limit, and some have the same limit as another operation.
+                // Skip operations that have no baseline or share another operation's baseline.
                 Engine::Limit if cell.limit().as_ref() != Some(&cell) => {}
                 _ => cells.push(cell),
             }
@@ -269,8 +268,8 @@ impl Choice {
             true => engine.is_built_in(),
             false => self.engines.contains(&engine),
         };
-        // The tour compares FastLog with `limit` at all value sizes, and with other engines only at
-        // 1 KiB. Engines that are not in every build appear in workload A only.
+        // The tour compares FastLog with the `limit` baseline at all value sizes, but other engines
+        // append only 1 KiB values. Feature-gated engines appear in workload A only.
         let is_left_out = self.is_tour()
             && !matches!(engine, Engine::Limit | Engine::FastLog)
             && ((engine.is_peer() && cell.workload != Workload::A)
@@ -281,10 +280,10 @@ impl Choice {
             && (cell.durability == High || !engine.always_syncs())
     }
 
-    /// The modes in which FastLog measures a cell. A mode is a strategy with a flush policy.
+    /// The FastLog modes in which a cell is measured. A mode is a strategy with a flush policy.
     ///
-    /// Without a choice, single entries of 1 KiB in workloads A and D are measured in every mode.
-    /// All other cells flush immediately, and only workload D has the strategy `mem-first`.
+    /// By default, single 1 KiB entries in workloads A and D are measured in every mode. All other
+    /// cells flush immediately and use `disk-first`; workload D also uses `mem-first`.
     fn modes(&self, cell: &Cell) -> Vec<Mode> {
         if matches!(cell.workload, Workload::G | Workload::H) {
             return vec![Mode::default()];
@@ -326,7 +325,7 @@ fn is_on_the_tour(cell: &Cell) -> bool {
     }
 }
 
-/// Returns `chosen` without repetitions, or `default` if nothing was chosen.
+/// Returns `chosen` without duplicates, or `default` if nothing was chosen.
 fn chosen_or<T: Copy + PartialEq>(chosen: &[T], default: &[T]) -> Vec<T> {
     let mut distinct = Vec::new();
     for item in if chosen.is_empty() { default } else { chosen } {
@@ -343,7 +342,7 @@ mod tests {
     use crate::bench::rounds::estimate_seconds;
 
     #[test]
-    fn cells_that_others_are_compared_with_are_measured_and_no_cell_comes_twice() {
+    fn the_tour_includes_every_baseline_and_has_no_duplicates() {
         let cells = Choice::default().cells();
         for (at, cell) in cells.iter().enumerate() {
             assert!(!cells[..at].contains(cell), "{cell} comes twice");
@@ -362,7 +361,7 @@ mod tests {
     }
 
     #[test]
-    fn larger_values_do_not_make_the_log_that_is_read_larger() {
+    fn the_read_workload_caps_its_log_size_for_large_values() {
         let choice =
             Choice { workloads: vec![Workload::F], values: vec![MIB1], ..Choice::default() };
         for cell in choice.cells() {
@@ -416,6 +415,6 @@ mod tests {
             workloads: vec![Workload::D],
             ..Choice::default()
         };
-        assert!(direct.cells().is_empty(), "writes past the page cache are always synced");
+        assert!(direct.cells().is_empty(), "direct I/O writes are always synced");
     }
 }
