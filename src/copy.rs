@@ -6,7 +6,7 @@ use crate::model::{Entry, EntryFields, GroupId};
 use crate::store::target::Sealed;
 use crate::store::{Entries, LogSink, StoreError};
 
-/// A batch is written when its payloads and extensions have this many bytes.
+/// A batch is written when its payloads and extensions reach this many bytes.
 const BATCH_BYTES: usize = 1 << 20;
 /// A batch is written when it has this many entries, however small they are.
 const BATCH_ENTRIES: usize = 4_096;
@@ -74,8 +74,8 @@ impl From<Stopped> for Rejection {
 }
 
 impl Rejection {
-    /// The rejection for an error from reading the target. If the disk fails, nothing is known
-    /// about the target; every other error means that it was written wrongly.
+    /// Classifies an error from reading the target back. An I/O error proves nothing about the
+    /// target. Any other error means that the target was written incorrectly.
     pub(crate) fn of_target(error: StoreError) -> Rejection {
         match error {
             StoreError::Io(_) => Rejection::Failed(error),
@@ -83,7 +83,7 @@ impl Rejection {
         }
     }
 
-    /// Adds the name of the group, if it has one.
+    /// Prefixes the description with the group's name, if the group has one.
     pub(crate) fn in_group(self, group: &GroupId) -> Rejection {
         match (self, group.name()) {
             (Rejection::Different(difference), Some(name)) => {

@@ -71,8 +71,9 @@ fn show_overview(
     }
     let group = arguments.group.chosen();
     let with_stats = view == View::Stats;
-    let looked = inspect::look((&opened).into(), group.as_ref(), with_stats, &mut session.watch());
-    let outcome = looked.map_err(|error| advice::for_inspect(error, &session.context(path)))?;
+    let inspected =
+        inspect::look((&opened).into(), group.as_ref(), with_stats, &mut session.watch());
+    let outcome = inspected.map_err(|error| advice::for_inspect(error, &session.context(path)))?;
     let layout = source.layout.as_mut().filter(|layout| layout.node.is_none());
     if let (Some(layout), Some(identity)) = (layout, outcome.identity) {
         layout.node = Some(identity.id);
@@ -95,8 +96,8 @@ fn show_overview(
     Ok(())
 }
 
-/// Which entries are shown, and how. The caller sets `product`, the program that wrote the log,
-/// after it has opened the log.
+/// The options that select and format entries. The caller fills in `product`, the program that
+/// wrote the log, once the log is open.
 fn entry_options(session: &Session, arguments: &Inspect) -> Result<EntryOptions> {
     let now = session.clock.wall();
     type Moment = fn(When, Duration) -> Option<Timestamp>;
@@ -120,8 +121,8 @@ fn entry_options(session: &Session, arguments: &Inspect) -> Result<EntryOptions>
         return Err(Failure::new(Kind::Usage, message));
     }
     let filter = Filter { text: arguments.grep.clone(), key: arguments.key.clone(), since, until };
-    // Someone who searches wants to read the entries that are found.
-    let usual_payload = match filter == Filter::default() {
+    // A search shows payloads by default, because the user will want to read the matches.
+    let default_payload = match filter == Filter::default() {
         true => PayloadMode::None,
         false => PayloadMode::Readable,
     };
@@ -132,7 +133,7 @@ fn entry_options(session: &Session, arguments: &Inspect) -> Result<EntryOptions>
         kinds: arguments.kind.clone(),
         filter,
         limit: arguments.limit,
-        payload: arguments.payload.unwrap_or(usual_payload),
+        payload: arguments.payload.unwrap_or(default_payload),
         product: None,
     })
 }
@@ -205,8 +206,8 @@ fn stream(
 }
 
 /// Opens the log and describes it in `source`. Fails if the log lacks the `wanted` group, or if the
-/// operator searches by time and no entry has a time. Also returns whether any group of the log has
-/// a name.
+/// operator searches by time and no entry has a time. Also returns whether the log has any named
+/// groups.
 fn open(
     session: &Session,
     arguments: &Inspect,
@@ -261,8 +262,8 @@ fn print_items(
     opened: &Opened,
     stream: &mut Stream,
 ) -> Result<Streamed, inspect::Error> {
-    // The width is known only if standard output is a terminal. A progress bar between the printed
-    // lines would make them hard to read.
+    // The width is known only if standard output is a terminal. There, a progress bar would get
+    // mixed up with the printed lines.
     let progress = match session.out.width {
         Some(_) => progress::Mode::Never,
         None => session.flags.messages.progress,
@@ -285,7 +286,7 @@ fn follow(
     opened: Opened,
     stream: &mut Stream,
 ) -> Result<Streamed, inspect::Error> {
-    // Open exactly this log each time, because another log beside it may be an old copy.
+    // Always reopen this exact log: another log in the same directory may be an old copy.
     let path = opened.description.store.clone();
     let options = OpenOptions { alone: true, ..open_options(session, arguments) };
     let mut already_open = Some(opened.store);
@@ -334,8 +335,8 @@ fn follow(
     inspect::follow(&mut reopen, &session.clock, entry_options, audience, watch)
 }
 
-/// Prints JSON lines for a log that could not be opened: the first line, the findings, and the last
-/// line with the reason.
+/// Prints JSON lines for a log that could not be opened: a header line, the findings, and a final
+/// line with the error.
 fn report_unopened(session: &Session, items: Items, source: &Source, failure: &Failure) -> Exit {
     let exit = failure.kind.exit();
     let has_group_names = false;

@@ -1,9 +1,9 @@
 //! Handles Ctrl-C, SIGTERM and SIGHUP. The first signal asks the job to stop. A second signal ends
 //! the process, but only if it comes at least half a second later, because `timeout` and service
-//! managers send two signals at once: one to the process and one to its group.
+//! managers send two signals at once: one to the process and one to its process group.
 //!
-//! SIGHUP means that the terminal was closed. It stops a job as SIGTERM does, so that nothing
-//! unfinished is left. Under `nohup`, SIGHUP is ignored and the job goes on.
+//! SIGHUP means that the terminal was closed. Like SIGTERM, it stops the job cleanly, leaving no
+//! partial files. Under `nohup`, SIGHUP is ignored and the job continues.
 
 use std::io::{self, Read};
 use std::os::unix::net::UnixStream;
@@ -19,25 +19,24 @@ use crate::report::Exit;
 use crate::vfs::Clock;
 use crate::vfs::os::{OsClock, ignores_signal};
 
-/// Signals that come this soon after the first one are ignored.
+/// How long further signals are ignored after the first one.
 const IGNORED_WITHIN: Duration = Duration::from_millis(500);
 
 /// Records whether a signal was received.
 #[derive(Clone, Debug, Default)]
 pub struct Interruption {
-    /// The exit code for the signal; 0 without one.
+    /// The exit code for the signal, or 0 if none has arrived.
     exit_code: Arc<AtomicUsize>,
 }
 
 impl Interruption {
-    /// Listens for signals from now on.
+    /// Installs the signal handlers.
     pub fn install() -> io::Result<Interruption> {
         let interruption = Interruption::default();
         let next_signal_exits = Arc::new(AtomicBool::new(false));
         let (receiver, sender) = UnixStream::pair()?;
-        // A write beyond the limit of `ulimit -f` sends SIGXFSZ, which would end the process and
-        // leave an unfinished target. With a handler for the signal, the write returns an error
-        // instead.
+        // A write past the `ulimit -f` limit raises SIGXFSZ, which would end the process and leave
+        // an unfinished target. With a handler for the signal, the write returns an error instead.
         flag::register(SIGXFSZ, Arc::default())?;
         for (signal, exit) in
             [(SIGINT, Exit::Interrupted), (SIGTERM, Exit::Terminated), (SIGHUP, Exit::Terminated)]
@@ -67,7 +66,8 @@ impl Interruption {
     }
 }
 
-/// Waits for the first signal. [`IGNORED_WITHIN`] later, lets the next signal end the process.
+/// Waits for the first signal, sleeps for [`IGNORED_WITHIN`], and then allows the next signal to
+/// end the process.
 fn arm_exit(mut receiver: UnixStream, next_signal_exits: &AtomicBool) {
     if receiver.read(&mut [0]).is_ok_and(|read| read > 0) {
         OsClock.sleep(IGNORED_WITHIN);

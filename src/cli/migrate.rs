@@ -47,8 +47,8 @@ pub fn run(session: &Session, arguments: &Migrate) -> Result<Exit> {
     })
 }
 
-/// The steps that let a server use `target`, if `target` is a second log in the server's data
-/// directory. The server opens only one of the two logs, and often the old one.
+/// The steps that switch a server to `target`. Empty unless `target` is a second log in the
+/// server's data directory. The server opens only one of the two logs, and often the old one.
 fn steps_to_switch(
     session: &Session,
     arguments: &Migrate,
@@ -85,7 +85,7 @@ fn replaces_source(arguments: &Migrate, opened: &Opened, answer: &Answer<Migrati
     arguments.to == *format && (changes_times || removes_fault())
 }
 
-/// Refuses flags that are for another target format.
+/// Rejects flags that do not apply to the target format.
 fn check_flags(arguments: &Migrate) -> Result<()> {
     let flags = [
         ("--durability", arguments.durability.is_some(), Format::FastLog),
@@ -125,7 +125,7 @@ pub fn copy(
     })?;
     let notes = &mut outcome.migration.plan.notes;
     notes.extend(note_about_fastlog(arguments, opened));
-    // The plan also names errors outside of this log, because the server may use another log in the
+    // The plan also lists errors outside this log, because the server may use another log in the
     // same data directory.
     let Description { faults, store, .. } = &opened.description;
     let is_elsewhere = |fault: &&Fault| {
@@ -139,15 +139,15 @@ pub fn copy(
     if arguments.target_args.dry_run {
         answer.next.push(session.context(path).without_dry_run());
     } else {
-        // A target in the data directory of its source is a second log there, so the directory's
-        // path has become ambiguous.
+        // If the target is inside the source's data directory, that directory now holds two logs,
+        // so the suggested commands must name the source log itself.
         let is_inside = target_path.starts_with(path);
         let path = if is_inside { &opened.description.store } else { path };
         answer.next =
             next_commands(session, arguments, (path, target_path), (&options.sink, &groups));
         answer.chown = session.chown_hint(&opened.description.store, target_path);
     }
-    // The copy may lack entries of a damaged source that `repair` can still read.
+    // If the source is damaged, `repair` may recover entries that the copy lacks.
     let from = Some(opened.description.format.as_str());
     answer.next.extend(advice::salvage_command(&session.context(path), from, &answer.findings));
     Ok(())
@@ -166,13 +166,13 @@ fn refuse_unreadable_format(arguments: &Migrate, opened: &Opened, target: &Path)
     )))
 }
 
-/// A note that the server of this log cannot read `fastlog`. Dkron Pro reads a format with a
-/// similar name.
+/// A note that the server that wrote this log cannot read `fastlog`. Dkron Pro reads a format with
+/// a similar name.
 fn note_about_fastlog(arguments: &Migrate, opened: &Opened) -> Option<String> {
     let from = opened.store.format();
-    let is_of_hashicorp = Product::Hashicorp.server().store(from).is_some();
+    let is_hashicorp_format = Product::Hashicorp.server().store(from).is_some();
     let product = opened.description.product();
-    let product = product.or(is_of_hashicorp.then_some(Product::Hashicorp))?;
+    let product = product.or(is_hashicorp_format.then_some(Product::Hashicorp))?;
     if arguments.to != Format::FastLog || product.server().stores.is_empty() {
         return None;
     }
@@ -196,7 +196,7 @@ fn options(session: &Session, arguments: &Migrate, opened: &Opened) -> Result<Op
         }
         known => known,
     };
-    // raft-wal always stores append times in the old form, but not every server reads that form
+    // raft-wal always stores append times in the old form, but some servers cannot read that form
     // from boltdb.
     let reads_new_only = product.is_some_and(|one| one.reads_times(TimeForm::Old) == Some(false));
     let needs_new_form =
@@ -213,8 +213,8 @@ fn options(session: &Session, arguments: &Migrate, opened: &Opened) -> Result<Op
     })
 }
 
-/// How the target is written. A redb target gets the schema that the operator chose for it. Without
-/// such a choice, it gets the schema, tables, file format and file names of a redb source.
+/// The options for writing the target. A redb target uses the schema that the operator chose. By
+/// default it inherits the schema, tables, file format and file names of a redb source.
 fn sink_options(
     session: &Session,
     arguments: &Migrate,
@@ -228,7 +228,7 @@ fn sink_options(
     };
     let schema = target_schema(session, arguments, is_from_redb);
     let schema = schema.or(origin.as_ref().map(|origin| origin.schema.clone()));
-    // Tables, file format and files of the source belong to its own schema.
+    // Inherit the source's tables, file format and file names only if the schema stays the same.
     let origin = origin.filter(|origin| Some(&origin.schema) == schema.as_ref());
     let given = session.flags.redb.schema();
     Ok(SinkOptions {
@@ -246,15 +246,15 @@ fn sink_options(
     })
 }
 
-/// The schema that was given for a redb target. `--redb-schema` describes a redb source, and the
-/// target only if the source is not a redb file.
+/// The schema that the operator chose for a redb target. `--redb-schema` applies to the source if
+/// that is a redb file, and otherwise to the target.
 fn target_schema(session: &Session, arguments: &Migrate, is_from_redb: bool) -> Option<String> {
     let shared = session.flags.redb.redb_schema.clone().filter(|_| !is_from_redb);
     arguments.to_redb_schema.clone().or(shared)
 }
 
-/// The commands that verify a new target, and compare it with its source. The target holds
-/// `groups`.
+/// The commands that verify a new target and compare it with its source. `groups` lists the groups
+/// in the target.
 fn next_commands(
     session: &Session,
     arguments: &Migrate,
@@ -269,9 +269,10 @@ fn next_commands(
         let name = names.table(group);
         name.is_some_and(|name| family_of(Path::new(&name)).as_ref() == Some(names))
     };
-    let has_files = schemas::of_target(sink).file_a_group && groups.len() > 1;
-    let needs_pattern =
-        |names: &&Names| !has_files || !groups.iter().all(|group| is_numbered(names, group));
+    let has_several_files = schemas::of_target(sink).file_a_group && groups.len() > 1;
+    let needs_pattern = |names: &&Names| {
+        !has_several_files || !groups.iter().all(|group| is_numbered(names, group))
+    };
     let pattern = sink.redb_files.as_ref().filter(needs_pattern).map(Names::pattern);
     // The target uses either the source's tables or tables that raftlog detects without flags.
     let has_same_tables = arguments.to != Format::Redb || sink.redb == source_tables;

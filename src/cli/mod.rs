@@ -1,5 +1,5 @@
-//! The command line. It turns arguments into the options of a job, and its outcome into a report
-//! and an exit code.
+//! The command line. It turns arguments into job options, and the job's outcome into a report and
+//! an exit code.
 
 mod advice;
 mod archives;
@@ -41,7 +41,7 @@ use crate::report::{Color, Exit, Paint};
 
 pub use help::command;
 
-/// Runs the program with the arguments of the process.
+/// Runs the program with the process's command-line arguments.
 pub fn run() -> ExitCode {
     std::panic::set_hook(Box::new(|panic| {
         let place = panic.location().map_or(String::new(), |place| format!(" ({place})"));
@@ -130,8 +130,7 @@ fn dispatch(session: &Session, command: Command) -> Result<Exit> {
     }
 }
 
-/// The value of `--color`, read without the parser, because the parser may fail and its message
-/// needs the colour.
+/// The value of `--color`, extracted before parsing so that it also applies to parse errors.
 fn color_before_parsing(arguments: &[OsString]) -> Color {
     let (mut color, ignore_case) = (Color::Auto, false);
     let mut words = arguments.iter().filter_map(|argument| argument.to_str());
@@ -156,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn a_panic_ends_with_70_after_unfinished_targets_are_removed() {
+    fn a_panic_exits_with_70_after_unfinished_targets_are_removed() {
         struct Partial<'a>(&'a std::cell::Cell<bool>);
         impl Drop for Partial<'_> {
             fn drop(&mut self) {

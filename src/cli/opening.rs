@@ -89,8 +89,8 @@ impl Session {
         })
     }
 
-    /// Checks that a target can be written at `path`. An unfinished target of an interrupted run is
-    /// replaced if `replace_partial` is true, or if the operator agrees.
+    /// Checks that a target can be written at `path`. An unfinished target left by an interrupted
+    /// run is replaced if `replace_partial` is true, or if the operator agrees.
     pub fn target(&self, path: &Path, replace_partial: bool) -> Result<Target> {
         let check = |replace_partial| Target::check(Arc::clone(&self.fs), path, replace_partial);
         let checked = match check(replace_partial) {
@@ -100,7 +100,7 @@ impl Session {
         checked.map_err(|error| advice::for_target(error, self, path))
     }
 
-    /// Writes a small file, such as a report in HTML. It appears complete or not at all.
+    /// Writes a small file, such as an HTML report, atomically.
     pub fn write_file(&self, target: Target, text: &str) -> Result<()> {
         let path = target.path().to_owned();
         let written = target.begin().and_then(|partial| {
@@ -119,8 +119,8 @@ impl Session {
         written.map_err(|error| advice::for_target(error, self, &path))
     }
 
-    /// The failure for a `path` that did not open. For an archive, the hints are commands that work
-    /// with archives.
+    /// Builds the failure for a `path` that could not be opened. If `path` is an archive, the hints
+    /// suggest commands that accept archives.
     pub fn opening_failure(&self, path: &Path, error: StoreError) -> Box<Failure> {
         let is_unsupported = matches!(error, StoreError::Unsupported { .. });
         let mut failure = advice::for_store(error, &self.context(path));
@@ -147,7 +147,7 @@ impl Session {
         failure
     }
 
-    /// Describes a path that did not open, by its content.
+    /// Describes a path that could not be opened, using format detection alone.
     pub fn source_by_content(&self, path: &Path, options: &OpenOptions) -> Source {
         match detect(&self.fs, path, options) {
             Ok(Detected::Store(description)) => source_of(&description),
@@ -164,19 +164,18 @@ impl Session {
         }
     }
 
-    /// Warns that the server must not be started before the command has ended. This is only printed
-    /// for a server that gives up when its files are locked, and only if reading takes a while:
-    /// because the log is large, or because its entries are printed as a stream, whose reader may
-    /// be slow.
+    /// Warns against starting the server while the command holds the log's lock. The warning
+    /// applies only to servers that give up on locked files. It is printed only if reading may take
+    /// a while: the log is large, or its entries are streamed to a possibly slow reader.
     pub fn warn_of_lock(&self, description: &Description, prints_stream: bool) {
         /// Bytes that a slow disk reads in a second.
-        const SECOND_BYTES: u64 = 64 << 20;
+        const LARGE_LOG_BYTES: u64 = 64 << 20;
         let Some(server) = description.product().map(Product::server) else { return };
         let size_bytes: u64 = description.files.iter().map(|file| file.size_bytes).sum();
         // This function is called when a log is opened, and again before its entries are printed as
-        // a stream. For a large log, the first call prints the note. For a small log, the second
-        // does.
-        let is_due = prints_stream != (size_bytes >= SECOND_BYTES);
+        // a stream. The note is printed once: by the first call for a large log, and by the second
+        // call for a small one.
+        let is_due = prints_stream != (size_bytes >= LARGE_LOG_BYTES);
         if let Some(seconds) = server.lock_wait_s.filter(|_| is_due && !self.flags.messages.quiet) {
             let (name, wait) = (server.name, words::count(seconds.into(), "second", "seconds"));
             tell(&format!(
@@ -218,7 +217,7 @@ pub fn source_of(description: &Description) -> Source {
     }
 }
 
-/// A source of which only the path is known.
+/// Describes a source by its path alone.
 pub fn source_at(path: &Path) -> Source {
     Source::unknown(path.to_string_lossy().into_owned())
 }

@@ -1,4 +1,4 @@
-//! Parts of the commands that hints suggest, quoted for a shell.
+//! Shell-quoted paths and flags for the commands that hints suggest.
 
 use std::ffi::OsStr;
 use std::path::Path;
@@ -9,13 +9,13 @@ use crate::vfs::os::OsFs;
 
 pub use crate::store::{quoted, quoted_path};
 
-/// The quoted path for a file that a suggested command creates: `path` with `suffix` at its end. If
+/// The quoted path for a file that a suggested command creates: `path` with `suffix` appended. If
 /// that file exists, a number is added so that the command neither fails nor overwrites it.
 pub fn new_path(path: &Path, suffix: &str) -> String {
     quoted_path(&unused_name(&OsFs, path, suffix))
 }
 
-/// The flag that chooses `group`, with a space before it.
+/// The flag that selects `group`, with a leading space.
 pub fn group_flag(group: Option<&GroupId>) -> String {
     match group {
         Some(GroupId::Named(name)) => format!(" --group={}", quoted(OsStr::new(name.as_ref()))),
@@ -34,8 +34,8 @@ pub const REDB_FLAGS: [&str; 6] = [
     "--redb-file-pattern",
 ];
 
-/// The flags that choose `schema` for a redb file, to follow a path on a command line. Each flag
-/// has a space before it.
+/// The flags that select `schema` for a redb file. Each has a leading space, so the result can be
+/// appended to a command line.
 pub fn redb_flags(schema: &RedbSchema) -> String {
     let codec = schema.codec.map(|codec| codec.as_str().to_owned());
     let values = [

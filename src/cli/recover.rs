@@ -18,12 +18,12 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
     session.run("recover", |answer| {
         let (compared, _, stores) =
             compare::open_and_compare(session, &arguments.compare, &mut answer.sources)?;
-        let are_unsupported = stores.iter().flatten().all(is_unsupported);
+        let all_unsupported = stores.iter().flatten().all(is_unsupported);
         let mut nodes = arguments.compare.nodes.iter().zip(&stores);
         let lost = nodes.find(|(_, opened)| is_beyond_repair(opened)).map(|(path, _)| path);
         // `plan` opens one of the nodes again, so their locks must be free.
         drop(stores);
-        if are_unsupported {
+        if all_unsupported {
             return Err(refused(session, &Refusal::UnknownProgram, arguments));
         }
         if let Some(path) = lost {
@@ -57,7 +57,7 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
     })
 }
 
-/// Whether the log belongs to a program whose clusters raftlog cannot recover.
+/// Whether the log comes from a program that `recover` does not support.
 fn is_unsupported(opened: &Opened) -> bool {
     opened.description.product().is_some_and(|product| !recover::is_supported(product))
 }
@@ -107,8 +107,8 @@ fn refused(session: &Session, why: &Refusal, arguments: &Recover) -> Box<Failure
 
 /// Writes `peers.json` where the server looks for it, with the owner of the log.
 fn write(session: &Session, peers: &mut Peers) -> Result<()> {
-    // Some servers delete a `peers.json` if there is no `peers.info` beside it, so write that file
-    // first.
+    // Some servers delete `peers.json` unless there is a `peers.info` next to it, so write
+    // `peers.info` first.
     let beside = peers.beside.iter().filter(|path| session.fs.symlink_metadata(path).is_err());
     let beside = beside.map(|path| (path, "made for peers.json\n"));
     for (path, text) in beside.chain([(&peers.path, peers.text.as_str())]) {

@@ -138,7 +138,7 @@ fn make_readable(session: &Session, path: &Path, mode: u32) -> io::Result<()> {
     session.fs.set_attributes(path, mode, modified_unix_ns)
 }
 
-/// Writes a page unless it is there already. Refuses to replace another file with this name.
+/// Writes a page unless an identical file exists. Refuses to overwrite a file with other contents.
 fn write_page(session: &Session, path: &Path, page: &str) -> Result<()> {
     let file = match session.fs.open(path, OpenMode::CreateNew) {
         Ok(file) => file,

@@ -1,5 +1,5 @@
-//! `repair`: writes what can be read of a damaged log to a new store, and suggests what to do with
-//! it.
+//! `repair`: copies the readable parts of a damaged log to a new store, and suggests the next
+//! steps.
 
 use crate::cli::advice;
 use crate::cli::arguments::Repair as Arguments;
@@ -54,8 +54,8 @@ fn repair(session: &Session, arguments: &Arguments, answer: &mut Answer<Repair>)
         }
         failure
     })?;
-    // `repair::run` sees only the log. Add the errors that its data directory shows, for example
-    // that the log is not where its server expects it.
+    // `repair::run` sees only the log. Add the errors found in the data directory, such as a log
+    // that is not where its server expects it.
     for fault in &description.faults {
         if fault.severity == Severity::Error && !repair.beside.contains(fault) {
             repair.beside.push(fault.clone());
@@ -65,7 +65,7 @@ fn repair(session: &Session, arguments: &Arguments, answer: &mut Answer<Repair>)
     answer.findings = repair::findings(salvage.as_ref(), &repair);
     let (from, to) = (path.to_string_lossy(), arguments.out.to_string_lossy());
     answer.text = repaired::text(&from, &to, &repair, &answer.findings, session.out);
-    answer.text.push_str(&files_beside(session, description, snapshots.as_ref()));
+    answer.text.push_str(&uncopied_files_line(session, description, snapshots.as_ref()));
     answer.is_plan = dry_run;
     answer.exit = exit_of_repair(&repair, salvage.as_ref());
     if dry_run {
@@ -138,9 +138,9 @@ fn command_for_lost_entries(
     ))
 }
 
-/// The commands to run after a repair, usually ending with `verify`. They first replace the source
-/// with the result if the result is complete, or if it depends on snapshots or a database beside
-/// the source, which `verify` would not find elsewhere.
+/// The commands to run after a repair, usually ending with `verify`. If the result is complete, the
+/// commands first move it into the source's place. They also do so if the result depends on
+/// snapshots or a database next to the source, because `verify` finds those only there.
 fn next_steps(
     session: &Session,
     arguments: &Arguments,
@@ -151,8 +151,7 @@ fn next_steps(
     // With these flags, other commands find the log in the result.
     let flags = redb_flags(&repair.told);
     if repair.rejoin {
-        // The node has to join its cluster again, for which the operator empties its directory. So
-        // suggest a backup first.
+        // The node has to rejoin its cluster with an empty directory, so suggest a backup first.
         let name = description.path.file_name().unwrap_or("node".as_ref());
         let archive = new_path(name.as_ref(), ".tar.gz");
         return vec![format!("raftlog backup {source} {archive}")];
@@ -163,25 +162,26 @@ fn next_steps(
         return vec![format!("raftlog verify {source}{flags}")];
     }
     let needs_snapshot = repair.misses_entries() && repair.covered_by_snapshot;
-    let belongs_to_snapshots =
+    let depends_on_snapshots =
         snapshots.is_some() && (needs_snapshot || !repair.set_aside.is_empty());
     // TiKV uses raft-engine. Only the database in its data directory shows which entries the log
     // lacks.
-    let belongs_to_database = description.format == Format::RaftEngine
+    let depends_on_database = description.format == Format::RaftEngine
         && description.data_dir.is_some()
         && repair.misses_entries();
-    // The result lacks the other tables of a redb source, which the program of the source may need.
-    let is_whole = matches!(repair.wholeness(), Wholeness::Whole | Wholeness::Noted)
+    // The result lacks the other tables of a redb source, which the application may need.
+    let is_complete = matches!(repair.wholeness(), Wholeness::Whole | Wholeness::Noted)
         && repair.other_contents.is_empty();
-    let is_judged_in_place =
-        (belongs_to_snapshots || belongs_to_database || is_whole) && !is_old_copy(description);
+    let should_replace_source =
+        (depends_on_snapshots || depends_on_database || is_complete) && !is_old_copy(description);
     let verify_out = format!("raftlog verify {out}{flags}");
     let Ok(store) = behind_link(fs, &description.store) else { return vec![verify_out] };
     let logs = (store.as_path(), arguments.out.as_path());
     let replace = || replacement_commands(fs, logs, parent_of(&arguments.out), ".damaged");
-    if !is_judged_in_place || description.store.file_name().is_none() {
+    if !should_replace_source || description.store.file_name().is_none() {
         let mut next = vec![verify_out];
-        // No other node has what is missing, so the operator may have to do without it.
+        // With a single voter, no other node has the missing entries, so the operator may have to
+        // do without them.
         let is_last_resort = repair.voters == Some(1)
             && repair.entries > 0
             && repair.misses_entries()
@@ -206,9 +206,8 @@ fn next_steps(
     next
 }
 
-/// The report line about files beside the log that were not copied, because `repair` copies the log
-/// alone.
-fn files_beside(
+/// The report line that lists related files that were not copied. `repair` copies only the log.
+fn uncopied_files_line(
     session: &Session,
     description: &Description,
     snapshots: Option<&Snapshots>,

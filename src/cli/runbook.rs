@@ -1,6 +1,5 @@
-//! `runbook`: prints a procedure for the nodes of a cluster, as a script or a playbook. The printed
-//! scripts call this command again, with `--in-use` and `--strays`, to ask about the logs of a
-//! node.
+//! `runbook`: prints a cluster procedure as a script or a playbook. The printed scripts call this
+//! command again, with `--in-use` and `--strays`, to check a node's logs.
 
 use std::path::Path;
 
@@ -38,8 +37,8 @@ pub fn run(session: &Session, arguments: &Runbook) -> Result<Exit> {
     session.print_text(&runbook::render(arguments.name, &arguments.nodes, render, &command))
 }
 
-/// Prints the strays: files that are at the path of a node's log, but do not belong to the node. A
-/// script reads one path per line.
+/// Prints the strays: logs and snapshots that are in a node's directory but do not belong to the
+/// node. The calling script expects one path per line.
 fn list_strays(session: &Session, arguments: &Runbook, places: Places<'_>) -> Result<Exit> {
     let session = session.with_flags(&StoreArgs {
         lock_timeout: arguments.patience.unwrap_or_default(),

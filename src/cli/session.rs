@@ -1,4 +1,4 @@
-//! The context that every command gets, and the printing of results and failures.
+//! [`Session`], the context that every command runs in. It also prints results and failures.
 
 use std::ffi::OsString;
 use std::io::{self, IsTerminal, stderr, stdin};
@@ -34,7 +34,8 @@ pub struct Session {
     pub out: Paint,
     /// Colours and width for standard error.
     pub err: Paint,
-    /// The flags that many commands share. A command without them has their defaults.
+    /// The flags that many commands share. Flags that a command does not accept keep their
+    /// defaults.
     pub flags: StoreArgs,
     /// Whether a fastlog and its archive are read as one log.
     pub with_fastlog_archive: bool,
@@ -43,7 +44,7 @@ pub struct Session {
 }
 
 /// The output of a command that prints one result rather than a stream of lines. The command fills
-/// it in as it goes, so that the JSON of a command that fails still names its sources.
+/// it in as it goes, so that the JSON output names the sources even if the command fails.
 pub struct Answer<R> {
     pub sources: Sources,
     pub result: Option<R>,
@@ -56,7 +57,7 @@ pub struct Answer<R> {
     pub is_plan: bool,
     /// Commands worth running next.
     pub next: Vec<String>,
-    /// The `chown` command that root has to run, if the target could not get its owner.
+    /// The `chown` command that root has to run, if raftlog could not set the target's owner.
     pub chown: Option<String>,
 }
 
@@ -140,28 +141,28 @@ impl Session {
         Watch { progress, interruption: self.interruption.clone() }
     }
 
-    /// Repeats `attempt` while it fails because of a lock. Ends early after a signal, or when the
-    /// time of `--lock-timeout` is over. `attempt` receives how long it may wait for the lock.
+    /// Repeats `attempt` while it fails because of a lock. Gives up after a signal, or when
+    /// `--lock-timeout` expires. The argument to `attempt` is how long it may wait for the lock.
     pub fn retry_while_locked<T, E>(
         &self,
         is_locked: impl Fn(&E) -> bool,
         mut attempt: impl FnMut(Duration) -> Result<T, E>,
     ) -> Result<T, E> {
-        /// Longest time of one attempt. Signals are checked between attempts.
-        const ATTEMPT: Duration = Duration::from_millis(200);
+        /// Maximum duration of one attempt. Signals are checked between attempts.
+        const ATTEMPT_MAX: Duration = Duration::from_millis(200);
         let began = now();
         loop {
             let time_left = self.flags.lock_timeout.saturating_sub(now().saturating_sub(began));
-            let done = attempt(time_left.min(ATTEMPT));
-            let is_final_attempt = time_left <= ATTEMPT || self.interruption.exit().is_some();
+            let done = attempt(time_left.min(ATTEMPT_MAX));
+            let is_final_attempt = time_left <= ATTEMPT_MAX || self.interruption.exit().is_some();
             if is_final_attempt || !done.as_ref().is_err_and(&is_locked) {
                 return done;
             }
         }
     }
 
-    /// If `error` refused `target` because an interrupted run left an unfinished target, asks
-    /// whether to replace the unfinished target. Without a terminal the answer is no.
+    /// If `error` reports an unfinished `target` left by an interrupted run, asks the operator
+    /// whether to replace it. Without a terminal the answer is no.
     pub fn may_replace(&self, error: &StoreError, target: &Path) -> bool {
         let has_terminal = stdin().is_terminal() && stderr().is_terminal();
         if !has_terminal || !advice::is_unfinished(error, target) {
@@ -200,7 +201,7 @@ impl Session {
         Ok(self.exit_after(write_out(text), Exit::Ok))
     }
 
-    /// Turns an I/O error into a failure. `action` is what was tried with `path`.
+    /// Turns an I/O error into a failure. `action` names the operation that failed on `path`.
     pub fn failed(
         &self,
         action: &'static str,
@@ -216,8 +217,8 @@ impl Session {
     }
 
     fn print<R: Serialize>(&self, command: &'static str, answer: Answer<R>) -> Exit {
-        /// Commands for which the exit code is enough if they succeed. `--quiet` then leaves out
-        /// their result.
+        /// Commands that print no result on success under `--quiet`, because the exit code is
+        /// enough.
         const SILENT: [&str; 6] = ["verify", "migrate", "compact", "backup", "restore", "repair"];
         let exit = answer.exit;
         let is_quiet = self.flags.messages.quiet;
@@ -286,8 +287,8 @@ impl Session {
     /// The `chown` command that gives `target` the owner of `source`. `None` if `target` already
     /// has this owner.
     pub fn chown_hint(&self, source: &Path, target: &Path) -> Option<String> {
-        // If an owner cannot be read, there is no command. The target is complete, so this is not a
-        // failure.
+        // If an owner cannot be read, omit the hint instead of failing: the target is already
+        // complete.
         let owner = missing_owner(self.fs.as_ref(), source, target).ok()??;
         Some(chown_command(owner, target))
     }

@@ -1,5 +1,5 @@
-//! `simulate`: cuts the power of a log engine on a simulated disk, and reports which promises the
-//! engine broke.
+//! `simulate`: runs a log engine on a simulated disk, cuts the power, and reports which guarantees
+//! the engine broke.
 //!
 //! A mode is a combination of durability level, write order and flush policy. A case names one
 //! power cut of a simulation, so that it can be replayed.
@@ -59,8 +59,8 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
             return Ok(session.exit_after(write_out(&document(&failed)), exit));
         }
     };
-    // A signal takes precedence over broken promises, which are errors. Hazards (losses that a
-    // level allows but that are dangerous) are warnings, and matter only with `--strict`.
+    // A signal takes precedence over any finding. Broken guarantees are errors. Hazards (dangerous
+    // losses that the durability level allows) are warnings, and matter only with `--strict`.
     let worst = outcome.findings.iter().map(|finding| finding.severity).max();
     let exit = match (session.interruption.exit(), worst) {
         (Some(exit), _) => exit,
@@ -82,7 +82,7 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
     Ok(session.exit_after(written, exit))
 }
 
-/// Refuses flags that only FastLog has, if the tested engine is raft-fastlog.
+/// Rejects FastLog-only flags if the engine under test is raft-fastlog.
 fn refuse_fastlog_flags(arguments: &Simulate) -> Result<()> {
     if arguments.engine == Engine::Fastlog {
         return Ok(());
@@ -141,7 +141,7 @@ fn disk_model(session: &Session, arguments: &Simulate) -> Result<DiskModel> {
     }
 }
 
-/// Makes the workload similar to the log of a store, if a store or the shape of its log was given.
+/// Models the workload on a real log, if the operator gave a store or a workload shape.
 fn imitate_store(
     session: &Session,
     arguments: &Simulate,
@@ -238,7 +238,8 @@ fn replay(
     options: &Options,
     case: &Case,
 ) -> Result<(Outcome, String)> {
-    // With `--jobs`, the power was cut during a job; without it, while the engine wrote.
+    // With `--jobs`, the case is a power cut during a job such as `migrate`. Otherwise it is a
+    // power cut while the engine was writing.
     let job = options.jobs.first().filter(|_| !arguments.jobs.is_empty());
     let is_one_run = match job {
         Some(_) => options.jobs.len() == 1,

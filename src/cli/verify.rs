@@ -26,8 +26,8 @@ struct Judged {
     exit: Exit,
     /// The `compact` command, if it is worth running.
     compact: Option<String>,
-    /// The groups of the store. A finding can name a group that is not among them, if the log of
-    /// that group is missing.
+    /// The groups of the store. A finding may name a group that is not listed here, if that group's
+    /// log is missing.
     groups: Vec<GroupId>,
 }
 
@@ -52,7 +52,8 @@ pub fn run(session: &Session, arguments: &Verify) -> Result<Exit> {
     })
 }
 
-/// Reports the results for all paths, each with its source and the milliseconds that it took.
+/// Reports the results for all paths. Each result comes with its source and its duration in
+/// milliseconds.
 fn report(
     session: &Session,
     arguments: &Verify,
@@ -90,7 +91,7 @@ fn report(
         sources.push(source);
         verdicts.stores.push(judged.verdict);
     }
-    // `min_by_key` prefers the first of several stores that are equally bad.
+    // `min_by_key` picks the first store if several are equally bad.
     let worst = steps.into_iter().min_by_key(|(severity, _)| Reverse(*severity));
     answer.next.extend(worst.map(|(_, step)| step));
     answer.next.extend(compact);
@@ -102,7 +103,7 @@ fn report(
     answer.result = Some(verdicts);
 }
 
-/// The command that saves the log, or that shows or removes the cause of the most severe finding.
+/// The command to suggest next. It salvages the log, or shows or fixes the most severe finding.
 fn next_step(context: &Context, format: Option<&str>, judged: &Judged) -> Option<String> {
     let verdict = &judged.verdict;
     // An archive without a verdict: `backup` could not judge the store that it packed.
@@ -127,7 +128,8 @@ fn next_step(context: &Context, format: Option<&str>, judged: &Judged) -> Option
         let (path, new) = (quoted_path(path), new_path(path, ".new"));
         return Some(format!("raftlog migrate {path} {new} --to {format}"));
     }
-    // A finding about append times names the flag for the form that the server reads.
+    // The text of a finding about append times contains the `--time-form` flag that the server
+    // needs.
     let times = findings.kept().find_map(|fault| {
         let words = fault.kind.to_string();
         let flags = ["--time-form old", "--time-form new"];
@@ -138,7 +140,7 @@ fn next_step(context: &Context, format: Option<&str>, judged: &Judged) -> Option
         return Some(format!("raftlog migrate {log} {new} --to boltdb {flag}"));
     }
     let view_flags = match (worst.code, worst.index) {
-        // Faults of terms, vote, commit index and other values of the state.
+        // Faults in the term, the vote, the commit index or other state values.
         (Code::R105 | Code::R106 | Code::R113 | Code::R118 | Code::R125, _) => "--state".to_owned(),
         // Damaged or incomplete parts of files.
         (Code::R114 | Code::R115 | Code::R116 | Code::R119 | Code::R123, _) => {
@@ -160,7 +162,7 @@ fn next_step(context: &Context, format: Option<&str>, judged: &Judged) -> Option
     Some(format!("raftlog inspect {} {view_flags}{group}{flags}", quoted_path(path)))
 }
 
-/// Judges a store or an archive, and describes it in `source`.
+/// Verifies a store or an archive, and describes it in `source`.
 fn judge(
     session: &Session,
     arguments: &Verify,
@@ -260,7 +262,8 @@ fn judge_archive(
     })
 }
 
-/// Judges the log in a tar archive of a directory as if it were unpacked. Nothing is written.
+/// Verifies the log in a tar archive of a directory, as if the archive were unpacked. Nothing is
+/// written.
 fn judge_tree(
     session: &Session,
     arguments: &Verify,
@@ -302,7 +305,7 @@ fn judge_tree(
     source.evidence = inner_source.evidence;
     source.layout = inner_source.layout;
     judged.compact = None;
-    // Hints for the log do not work on an archive.
+    // The commands in the usual hints do not accept an archive.
     if let Some(failure) = &mut judged.failure {
         failure.hints = advice::foreign_hints(path, foreign);
     }
@@ -331,8 +334,8 @@ fn recorded_finding(line: &VerdictFinding) -> Option<Fault> {
     Some(fault)
 }
 
-/// The result for a PATH that could not be judged. If damage is the reason, this is a verdict and
-/// not a failure.
+/// The result for a path that could not be verified. If the cause is damage, it is reported as a
+/// verdict rather than a failure.
 fn not_judged(arguments: &Verify, path: &Path, mut failure: Box<Failure>) -> Judged {
     let (path, level) = (path.to_string_lossy().into_owned(), arguments.level.as_str());
     let verdict = StoreVerdict::of_failure(path, level.to_owned(), failure.note());

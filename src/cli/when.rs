@@ -45,12 +45,12 @@ impl When {
         })
     }
 
-    /// Whether the time needs a zone and has none.
+    /// Whether the value depends on a time zone that the user did not give.
     pub fn lacks_zone(self) -> bool {
         !matches!(self, When::At(_) | When::Ago(_))
     }
 
-    /// As [`When::at`], but returns the end of a day that was typed without a time.
+    /// As [`When::at`], but a day without a time resolves to its end.
     pub fn through(self, now: Duration) -> Option<Timestamp> {
         const TO_END_OF_DAY: Duration = Duration::from_nanos(24 * 3600 * 1_000_000_000 - 1);
         let time = self.at(now)?;
@@ -60,8 +60,8 @@ impl When {
         }
     }
 
-    /// Resolves to a timestamp; a day without a time resolves to its start. `now` is the current
-    /// time since 1970. `None` if the result is outside the years that a log can have.
+    /// Resolves to a timestamp; a day without a time resolves to its start. `now` is the time since
+    /// the Unix epoch. `None` if the result is outside the years that a log can have.
     pub fn at(self, now: Duration) -> Option<Timestamp> {
         let seconds = i64::try_from(now.as_secs()).ok()?;
         let now = Timestamp::new(seconds, now.subsec_nanos().cast_signed()).ok()?;

@@ -1,5 +1,5 @@
-//! Decides which fields `diff` compares: those that both formats can hold, without the ones that
-//! the operator ignores.
+//! Decides which fields `diff` compares: those that both formats can hold, minus those that the
+//! operator ignores.
 
 use crate::compare::Error;
 use crate::model::{EntryFields, Field, StateDifference, StateFields};
@@ -10,11 +10,11 @@ use crate::store::{Profile, VoteForm};
 pub(super) struct ComparedFields {
     pub(super) entry: EntryFields,
     pub(super) state: StateFields,
-    /// The names that the operator ignores, except those that `entry` and `state` already leave
-    /// out.
+    /// Ignored names that have no flag in `entry` or `state`: `presence`, `state` and
+    /// `state:<key>`.
     ignored: Vec<String>,
-    /// Whether both formats can hold values under any key in the state (the stable keys of
-    /// hashicorp/raft). Other formats hold only a fixed set of keys.
+    /// Whether both formats can hold arbitrary state keys (the stable keys of hashicorp/raft).
+    /// Other formats hold only a fixed set of keys.
     both_hold_any_key: bool,
     /// Fields that one of the formats cannot hold.
     not_comparable: Vec<&'static str>,
@@ -76,8 +76,8 @@ impl ComparedFields {
         self.ignored.iter().any(|name| name == "presence")
     }
 
-    /// Whether a difference between the states counts. A value that only one store has does not
-    /// count if the format of the other store may be unable to hold it.
+    /// Whether a difference between the states counts. A value found in only one store counts only
+    /// if both formats can hold arbitrary keys.
     pub(super) fn is_compared(&self, difference: &StateDifference) -> bool {
         let Field::State(_) = &difference.field else { return true };
         let name = difference.field.to_string();
@@ -92,7 +92,7 @@ impl ComparedFields {
     }
 }
 
-/// Whether the candidates of votes can be compared between two formats.
+/// Whether two formats record the voted-for candidate in comparable forms.
 fn are_votes_comparable(a: VoteForm, b: VoteForm) -> bool {
     a == b || a == VoteForm::Both || b == VoteForm::Both
 }

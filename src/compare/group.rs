@@ -1,4 +1,4 @@
-//! Compares one group of two stores, by reading both logs side by side in index order.
+//! Compares one group across two stores by reading both logs side by side in index order.
 
 use std::cmp::Ordering;
 use std::iter::Peekable;
@@ -22,7 +22,7 @@ pub(super) type Log<'scope> = Peekable<Ahead<'scope>>;
 pub(super) struct Side<'s> {
     pub(super) store: &'s dyn Store,
     pub(super) findings: Findings,
-    /// Whether a part of the store could not be read. If so, the stores are never reported
+    /// Whether a part of the store could not be read. If so, the stores are never reported as
     /// identical.
     pub(super) unreadable: bool,
     /// Whether the store's single unnamed log stands in for a group of any name.
@@ -37,7 +37,7 @@ impl GroupState {
         Some(self.0.as_ref()?.bounds?.last())
     }
 
-    /// Number of indexes in `range` that the log has.
+    /// Number of indexes in `range` that are within the log's bounds.
     pub(super) fn indexes_in(&self, range: IndexRange) -> u64 {
         let bounds = self.0.as_ref().and_then(|state| state.bounds);
         bounds.and_then(|bounds| bounds.intersection(range)).map_or(0, IndexRange::count)
@@ -51,8 +51,8 @@ impl<'s> Side<'s> {
         Side { store, findings, unreadable: false, ignores_group_name: false }
     }
 
-    /// If the store holds a single log without a name, lets this log be compared with a group of
-    /// any name. A log gets a name when it is migrated into a store of several groups.
+    /// If the store holds a single unnamed log, lets that log match a group of any name. This is
+    /// needed because a log gets a name when it is migrated into a multi-group store.
     pub(super) fn ignore_group_name(&mut self) -> Result<(), Error> {
         self.ignores_group_name = self.store.groups()? == [GroupId::Unnamed];
         Ok(())
@@ -77,7 +77,8 @@ impl<'s> Side<'s> {
         }
     }
 
-    /// Adds damage to the findings. Returns every other error, which ends the job.
+    /// Records `error` as a finding if it reports damage. Any other error is returned and ends the
+    /// job.
     fn add_damage(&mut self, error: StoreError) -> Result<(), Error> {
         let StoreError::Fault(fault) = error else { return Err(error.into()) };
         self.unreadable = true;
@@ -87,7 +88,7 @@ impl<'s> Side<'s> {
         Ok(())
     }
 
-    /// The entries of `group`, which another thread reads.
+    /// Starts reading the entries of `group` on another thread.
     pub(super) fn log<'scope>(
         &mut self,
         scope: &'scope Scope<'scope, '_>,
@@ -107,8 +108,8 @@ impl<'s> Side<'s> {
         }
     }
 
-    /// Returns the index of the next readable entry, and leaves the entry in `log`. Adds the damage
-    /// before this entry to the findings.
+    /// Returns the index of the next readable entry, and leaves the entry in `log`. Any damage
+    /// before that entry is added to the findings.
     pub(super) fn peek(&mut self, log: &mut Option<Log<'_>>) -> Result<Option<LogIndex>, Error> {
         let Some(log) = log else { return Ok(None) };
         loop {
@@ -255,7 +256,7 @@ impl Sides<'_, '_> {
     }
 }
 
-/// The value of a field, as it is printed. Contents are printed as size and digest.
+/// The value of a field, as it is printed. Binary data is printed as its size and digest.
 fn field_text(entry: &Entry, field: &Field) -> Option<String> {
     let digest = |bytes: &[u8]| {
         let digest = data_encoding::HEXLOWER.encode(&Sha256::digest(bytes));

@@ -37,15 +37,15 @@ impl Default for Options {
 /// The result of [`diff`].
 #[derive(Clone, Debug)]
 pub struct Outcome {
-    /// What `diff` prints in JSON as `result`.
+    /// The differences between the stores.
     pub difference: Difference,
-    /// Damage of the first store.
+    /// Damage found in the first store.
     pub findings_a: Findings,
-    /// Damage of the second store.
+    /// Damage found in the second store.
     pub findings_b: Findings,
 }
 
-/// `result` of `diff`.
+/// The `result` object in the JSON output of `diff`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Difference {
     /// Whether every compared field is equal and nothing is damaged.
@@ -56,7 +56,7 @@ pub struct Difference {
     pub groups: Vec<GroupDifference>,
     /// Fields that one of the formats cannot hold.
     pub not_comparable: Vec<String>,
-    /// Fields that the operator left out.
+    /// Fields that the operator chose to ignore.
     pub ignored: Vec<String>,
 }
 
@@ -69,9 +69,9 @@ pub struct FirstDifference {
     pub index: Option<LogIndex>,
     /// The field.
     pub field: String,
-    /// Its value in the first store, or null. Payloads are shown by size and digest.
+    /// The field's value in the first store, or null. Payloads are shown by size and digest.
     pub a: Option<String>,
-    /// Its value in the second store, or null. Payloads are shown by size and digest.
+    /// The field's value in the second store, or null. Payloads are shown by size and digest.
     pub b: Option<String>,
 }
 
@@ -144,7 +144,7 @@ pub fn diff(
     present.extend(groups_b);
     let mut groups = chosen_groups(present, options.group.as_ref())?;
     // If each store has a single log, the two logs are compared with each other, even if only one
-    // of them has a name. Then remove the unnamed group, which is sorted first.
+    // of them has a name. In that case, drop the unnamed group, which sorts first.
     if has_one_each && groups.len() == 2 && groups.contains(&GroupId::Unnamed) {
         groups.remove(0);
     }
@@ -186,7 +186,7 @@ pub fn diff(
     Ok(Outcome { difference, findings_a: side_a.findings, findings_b: side_b.findings })
 }
 
-/// The groups in `present`, or the chosen one.
+/// The groups to compare: `group` if given, otherwise all groups in `present`.
 fn chosen_groups(
     mut present: Vec<GroupId>,
     group: Option<&GroupId>,

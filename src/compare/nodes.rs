@@ -6,8 +6,8 @@
 //! read side by side in index order, each by its own thread, so memory does not grow with the
 //! length of the logs.
 //!
-//! A snapshot, or a log that begins above 1, counts as a log with all earlier entries: only
-//! committed entries are compacted, and those are the same on every node.
+//! A node with a snapshot, or with a log that begins after index 1, is treated as having all
+//! earlier entries: only committed entries are compacted, and those are the same on every node.
 
 mod left_out;
 mod merge;
@@ -39,7 +39,7 @@ pub struct Node<'s> {
     pub path: &'s str,
     /// Its store.
     pub store: &'s dyn Store,
-    /// The snapshots beside it.
+    /// The snapshots next to the store.
     pub snapshots: Option<&'s Snapshots>,
 }
 
@@ -59,23 +59,24 @@ pub struct Given<'s> {
     pub opened: Result<Source<'s>, &'s str>,
     /// The position of an earlier node whose store has the same bytes.
     pub same_as: Option<usize>,
-    /// Whether it must be a copy of that earlier node: two nodes never have the same bytes in this
-    /// format, or all other files in the two data directories are the same too.
+    /// Whether this node is certainly a copy of the `same_as` node. That is so if the format never
+    /// produces identical bytes on two nodes, or if all other files in the two data directories
+    /// match too.
     pub is_clone: bool,
 }
 
 /// The result of comparing nodes.
 #[derive(Clone, Debug)]
 pub struct Outcome {
-    /// What `compare` prints in JSON as `result`.
+    /// The state of each node, and the verdict on each group.
     pub cluster: Cluster,
-    /// Damage of all stores.
+    /// Damage found in any of the stores.
     pub findings: Findings,
-    /// Whether a part of a log could not be read. Then the nodes may differ there.
+    /// Whether a part of a log could not be read. If so, the nodes may differ in that part.
     pub unreadable: bool,
 }
 
-/// `result` of `compare`.
+/// The `result` object in the JSON output of `compare`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]
 pub struct Cluster {
     /// A row for each group and node: groups ascending, nodes in the given order. Nodes that were
@@ -88,7 +89,7 @@ pub struct Cluster {
     /// The most serious conflict of any group: the first `impossible` one, or else the first
     /// `forked` one, or else the first one.
     pub conflict: Option<Conflict>,
-    /// Fields of entries that were not compared, because the format of some node cannot hold them.
+    /// Entry fields that were not compared, because some node's format cannot hold them.
     pub not_comparable: Vec<String>,
 }
 
@@ -99,9 +100,9 @@ pub struct NodeView {
     pub group: GroupId,
     /// The node, as the operator named it.
     pub path: String,
-    /// Format of its store; `unknown` if it cannot be read.
+    /// The store format; `unknown` if the store cannot be read.
     pub format: String,
-    /// Its id as a member of the cluster, if it is known.
+    /// The node's member id, if known.
     pub member: Option<String>,
     /// First index present.
     pub first_index: Option<LogIndex>,
@@ -111,10 +112,10 @@ pub struct NodeView {
     pub last_term: Option<Term>,
     /// Term, vote and commit index.
     pub hard_state: HardStateView,
-    /// Whether it is a log of etcd, which writes the ids of members in hex.
+    /// Whether this is an etcd log. etcd writes member ids in hexadecimal.
     #[serde(skip)]
     pub is_etcds: bool,
-    /// The newest known snapshot, in the store or beside it.
+    /// The newest known snapshot, in the store or next to it.
     pub snapshot: Option<SnapshotView>,
     /// The last index through which this log has the same entries as most nodes. Null if nothing
     /// could be compared, because the others have these entries only in a snapshot.
@@ -122,38 +123,41 @@ pub struct NodeView {
     /// The first index at which this log and another one both have an entry. Below it, nothing
     /// could be compared.
     pub compared_from: Option<LogIndex>,
-    /// The first index at which its entry differs from that of most nodes. A tie goes to the entry
-    /// with the higher term.
+    /// The first index at which this log differs from the most common entry. If entries are equally
+    /// common, the one with the higher term wins.
     pub differs_from: Option<LogIndex>,
-    /// Term of its own entry there.
+    /// Term of this node's entry at `differs_from`.
     pub differs_term: Option<Term>,
-    /// Whether the given voters are a majority and can elect this node: its last term and last
-    /// index are not below theirs, no entry is missing, and it has all that is certainly committed.
-    /// Null if a store does not record terms.
+    /// Whether the given voters are a majority and can elect this node. Its log must be at least as
+    /// up to date as theirs, have no gaps, and contain every entry known to be committed. Null if a
+    /// store does not record terms.
     pub may_lead: Option<bool>,
-    /// Whether it votes, as far as its identity is known.
+    /// Whether the node is a voter, as far as its identity is known.
     pub votes: bool,
     /// Index of the newest membership, if the node is not in it: it was removed, or never joined.
     pub no_member_since: Option<LogIndex>,
-    /// Other logs in its directory. Its server may use one of them.
+    /// Other logs in the node's directory. The server may be using one of them instead.
     #[serde(skip)]
     pub other_logs: Vec<PathBuf>,
-    /// Whether the membership of `no_member_since` is a `peers.json` with which no node has started
-    /// yet.
+    /// Whether the membership that excludes this node comes from a `peers.json` that no node has
+    /// applied yet.
     #[serde(skip)]
     pub is_left_out_by_file: bool,
-    /// Why it cannot lead, even if all others vote for it. Null if it can, or was not judged. A
-    /// node that lost its stored vote has a reason here too, but may lead if no other node can.
+    /// Why the node cannot lead, even if all others vote for it. Null if it can lead or was left
+    /// out. A node that lost its stored vote has a reason here too, but may lead if no other node
+    /// can.
     pub why_not: Option<WhyNot>,
-    /// What its next start does with a `peers.json`; null if there is none.
+    /// What the server will do with its `peers.json` at the next start; null if there is no such
+    /// file.
     pub recovery: Option<String>,
-    /// Entries that may be committed and that it lacks.
+    /// Possibly committed entries that the node lacks.
     pub lacks: Vec<IndexRange>,
     /// For a non-voter: entries at the end of its log that no given voter has. Otherwise null.
     pub alone: Option<IndexRange>,
-    /// Why it was not judged; null if it was.
+    /// Why the node was left out of the comparison; null if it was compared.
     pub left_out: Option<LeftOut>,
-    /// Another judged node whose log has the same bytes, although a server may have written to it.
+    /// Another compared node whose log is byte-identical to this one. Set only if a server may have
+    /// written to this log.
     #[serde(skip)]
     pub same_as: Option<String>,
 }
@@ -171,25 +175,25 @@ pub struct WhyNot {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum WhyNotKind {
-    /// Its server does not start on its files, or cannot append to its log.
+    /// The server cannot start with these files, or cannot append to the log.
     Fault,
-    /// A `peers.json` gives it a different membership from the other nodes.
+    /// A `peers.json` gives the node a membership that the other nodes do not have.
     OtherMembers,
-    /// It does not vote.
+    /// The node is not a voter.
     NoVote,
-    /// Its identity is unknown, and it could be a non-voter.
+    /// The node's identity is unknown, so it could be a non-voter or a copy of another node.
     UnknownMember,
-    /// Its log is empty. If it had entries, it forgot what it had acknowledged.
+    /// The log is empty. If it ever had entries, the node has forgotten what it acknowledged.
     Empty,
-    /// It is an old copy and forgot what it acknowledged later.
+    /// The node is an old copy, and lacks what it acknowledged after the copy was made.
     Outdated,
-    /// It lacks entries.
+    /// The log lacks entries.
     Incomplete,
-    /// It lost its stored term and vote, so it could vote twice in one term.
+    /// The node lost its stored term and vote, so it could vote twice in one term.
     LostVote,
 }
 
-/// Why a node was not judged.
+/// Why a node was left out of the comparison.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct LeftOut {
     /// The category of the reason.
@@ -198,15 +202,15 @@ pub struct LeftOut {
     pub reason: String,
 }
 
-/// The kinds of reasons why a node was not judged.
+/// The kinds of reasons why a node was left out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum LeftOutKind {
-    /// It cannot be read.
+    /// The node cannot be read.
     Unreadable,
-    /// It belongs to a different cluster from most of the nodes.
+    /// The node belongs to a different cluster from most of the others.
     OtherCluster,
-    /// It is a copy of a node that was judged, or an older state of it.
+    /// The node is a copy, possibly an older one, of a node that was compared.
     Copy,
 }
 
@@ -215,10 +219,10 @@ pub enum LeftOutKind {
 pub struct GroupVerdict {
     /// The group.
     pub group: GroupId,
-    /// Number of servers of which a majority is needed: the voters of the newest membership, or the
+    /// The cluster size used to compute a majority: the voters of the newest membership, or the
     /// given nodes if no voter is known.
     pub servers: u64,
-    /// How many of them are among the given nodes.
+    /// How many of those servers are among the given nodes.
     pub given: u64,
     /// The fewest servers that can commit an entry. During joint consensus they have to be a
     /// majority of the old voters and of the new ones.
@@ -231,20 +235,20 @@ pub struct GroupVerdict {
     pub majority_through: Option<LogIndex>,
     /// The last index that may be committed, if servers that were not given have it too.
     pub may_be_committed_through: Option<LogIndex>,
-    /// The last index that is certainly committed, by a snapshot, a compaction or a recorded commit
-    /// index.
+    /// The last index that a snapshot, a compaction or a recorded commit index proves to be
+    /// committed.
     pub committed_through: Option<LogIndex>,
-    /// Paths of the nodes that lack the fewest entries that may be committed. If a majority was
-    /// given, they lack none. Empty if logs contradict each other in a way that Raft never does.
+    /// Paths of the nodes that lack the fewest possibly committed entries. If a majority was given,
+    /// they lack none. Empty if logs contradict each other in a way that Raft never does.
     pub most_complete: Vec<String>,
     /// Paths of the nodes that could lead.
     pub may_lead: Vec<String>,
-    /// The first conflict between nodes. A conflict that Raft cannot resolve comes before others.
+    /// The first conflict between nodes. A conflict that Raft cannot resolve takes precedence.
     pub conflict: Option<Conflict>,
 }
 
-/// A group in joint consensus. There, the numbers of a [`GroupVerdict`] do not say whether nodes
-/// are a majority, because that depends on which members they are.
+/// A group in joint consensus. The counts in a [`GroupVerdict`] cannot show whether the given nodes
+/// are a majority of such a group, because that depends on which members they are.
 #[derive(Clone, Debug)]
 pub(crate) struct Joint {
     /// The ids of the old voters, and those of the new ones.
@@ -271,11 +275,11 @@ pub struct Conflict {
     pub group: GroupId,
     /// The index.
     pub index: LogIndex,
-    /// What it means.
+    /// The kind of conflict.
     pub kind: ConflictKind,
-    /// One of the two.
+    /// One of the two nodes.
     pub a: ConflictSide,
-    /// The other.
+    /// The other node.
     pub b: ConflictSide,
 }
 
@@ -298,8 +302,8 @@ pub enum ConflictKind {
     /// Entries of different terms that may both have been committed. This happens after somebody
     /// replaced the membership by force, or started nodes without their logs.
     Forked,
-    /// Different entries of one term, or equal entries of one term after different ones. One
-    /// leader makes all entries of a term, so this cannot come from Raft.
+    /// Different entries of one term, or equal entries of one term after different ones. A single
+    /// leader writes all entries of a term, so Raft cannot produce this.
     Impossible,
 }
 
@@ -323,7 +327,7 @@ pub fn compare(
 /// belongs to another cluster or is a copy of another node.
 ///
 /// # Errors
-/// When no node can be read, none has `group`, or the observer stops.
+/// When no node can be read, no node has `group`, or the observer cancels the comparison.
 pub fn compare_given(
     nodes: &[Given<'_>],
     group: Option<&GroupId>,
@@ -388,7 +392,7 @@ pub(crate) fn compare_with_joint_groups(
     };
     for view in &mut outcome.cluster.nodes {
         let node = nodes.iter().find(|node| node.path == view.path);
-        // A store in the format raft-fastlog does not show whether a server has written to it.
+        // A raft-fastlog store does not show whether a server has written to it.
         let may_be_in_use = |source: Source<'_>| {
             source.store.is_in_use() || source.store.format() == Format::RaftFastlog
         };
@@ -479,7 +483,7 @@ fn compare_logs(
     for fault in nodes.iter().flat_map(obstacles) {
         let is_same = |known: &Fault| (known.code, &known.place) == (fault.code, &fault.place);
         // R104 is a deleted entry that the server restores when it starts. It concerns only this
-        // node, and the line about the node explains it.
+        // node, and the node's row in the report explains it.
         if fault.code != Code::R104 && !findings.kept().any(is_same) {
             findings.add(fault);
         }

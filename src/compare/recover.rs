@@ -13,7 +13,7 @@ use crate::model::{IndexRange, LogIndex, Server, Term};
 use crate::node::{Evidence, Node};
 use crate::store::{Description, Product, rejoin};
 
-/// `result` of `recover`.
+/// The `result` object in the JSON output of `recover`.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 pub struct Recovery {
     /// Path of the node to keep, as the operator gave it.
@@ -28,7 +28,7 @@ pub struct Recovery {
     pub missing_voters: u64,
     /// The file that gives the server its new members; null for etcd, which has a flag for that.
     pub peers: Option<Peers>,
-    /// The steps, in this order.
+    /// The steps for the operator to follow, in order.
     pub steps: Vec<String>,
 }
 
@@ -37,7 +37,7 @@ pub struct Recovery {
 pub struct Peers {
     /// Where the server looks for the file.
     pub path: PathBuf,
-    /// Its content.
+    /// The file's contents.
     pub text: String,
     /// Another file that must exist, with any content: otherwise the server ignores `peers.json`.
     pub beside: Option<PathBuf>,
@@ -45,7 +45,7 @@ pub struct Peers {
     pub written: bool,
 }
 
-/// Why a cluster is not recovered.
+/// Why raftlog refuses to plan a recovery.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// The nodes can elect a leader.
@@ -77,8 +77,8 @@ pub enum Refusal {
         /// The node.
         path: String,
     },
-    /// A node is a copy or belongs to another cluster. Or one of these is unknown: the voters, the
-    /// member id of a node, or which of two logs its server uses.
+    /// A node is a copy or belongs to another cluster. Also used if raftlog cannot determine the
+    /// voters, a node's member id, or which of two logs a server uses.
     #[error("{path}: {why}")]
     Doubtful {
         /// The node.
@@ -86,14 +86,14 @@ pub enum Refusal {
         /// What is wrong or unknown.
         why: String,
     },
-    /// The server of the node to keep does not start on its log. Or a majority of the voters was
-    /// given, and one of these voters does not start: once it is repaired, they may elect a leader,
-    /// and no recovery is needed.
+    /// The node to keep cannot start with its log. Also used if a majority of the voters was given
+    /// and one of them cannot start. Repairing that voter may let them elect a leader without a
+    /// recovery.
     #[error("{path} would not start: {why}. Correct that first")]
     DoesNotStart {
         /// The node.
         path: String,
-        /// Why.
+        /// Why the server would not start.
         why: String,
     },
     /// The program is unknown, or raftlog does not know how its clusters are recovered.
@@ -102,7 +102,7 @@ pub enum Refusal {
          program of this log is none of them, or is not known"
     )]
     UnknownProgram,
-    /// The id of the node is not known. Its server needs it in the new membership.
+    /// The node's id, which the new membership must contain, is unknown.
     #[error("no file in {path} says which member it is. The members are {}", .members.join(", "))]
     UnknownMember {
         /// The node.
@@ -124,7 +124,7 @@ pub enum Refusal {
     OtherMember {
         /// The node.
         path: String,
-        /// Its id.
+        /// The id in the node's files.
         id: String,
         /// Ids of the members.
         members: Vec<String>,
@@ -136,7 +136,8 @@ pub fn is_supported(product: Product) -> bool {
     product == Product::Etcd || product.server().peers.is_some()
 }
 
-/// Chooses the node to keep: the first of those that lack the fewest entries that may be committed.
+/// Chooses the node to keep: the one that lacks the fewest possibly committed entries. The first
+/// node wins a tie.
 ///
 /// # Errors
 /// See [`Refusal`].
@@ -202,7 +203,7 @@ pub fn choice(cluster: &Cluster) -> Result<(&GroupVerdict, &NodeView), Refusal> 
     Ok((verdict, best))
 }
 
-/// Plans how the server of `node` starts again alone. `description` describes its store, and
+/// Plans how to restart `node` as a single-node cluster. `description` describes its store, and
 /// `member` is the id that the operator gave.
 ///
 /// # Errors
@@ -260,8 +261,8 @@ pub fn plan(
     })
 }
 
-/// Looks up the node in its own membership, by the id in its files or else by `member`, the id that
-/// the operator gave.
+/// Looks up the node in its own membership, by the id in its files. Falls back to `member`, the id
+/// that the operator gave.
 fn own_server((node, best): (&Node, &NodeView), member: Option<&str>) -> Result<Server, Refusal> {
     let log = node.log(&best.group);
     let membership = log.and_then(|log| log.membership.as_ref());

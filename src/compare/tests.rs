@@ -60,7 +60,7 @@ fn equal_stores_are_identical_and_counted() {
 }
 
 #[test]
-fn every_field_of_an_entry_makes_a_difference_unless_it_is_ignored() {
+fn every_entry_field_is_compared_unless_it_is_ignored() {
     let time =
         AppendInstant { unix_seconds: 7, nanoseconds: 8, form: TimeForm::Old, zone: Zone::Utc };
     type Change = Box<dyn Fn(&mut crate::model::Entry)>;
@@ -177,7 +177,7 @@ fn fields_that_one_format_cannot_store_are_skipped_and_listed() {
 #[test]
 fn a_damaged_entry_is_a_finding_and_its_store_is_not_identical() {
     let mut b = three_entries();
-    // Any code with the severity of an error would do.
+    // Any error-level code would do.
     let fault = Fault::new(Code::R122, FaultKind::Note { found: "x".to_owned() });
     b.group(&GroupId::Unnamed).1[1] = Err(Box::new(fault));
     let outcome =

@@ -1,5 +1,5 @@
-//! Decodes what the Raft library d-engine writes into its log: changes of members, and the commands
-//! of the key-value store that comes with it. Both are protobuf messages.
+//! Decodes what the Raft library d-engine writes into its log: membership changes, and the commands
+//! of its built-in key-value store. Both are protobuf messages.
 
 use serde_json::{Map, Value, json};
 
@@ -26,7 +26,7 @@ pub(super) fn command(payload: &[u8], values: Values) -> Option<Value> {
     for field in fields(message) {
         let (name, value) = match field.ok()? {
             (1, Field::Bytes(key)) => ("key", std::str::from_utf8(key).ok()?.into()),
-            // Of a compare-and-swap, only the key is shown.
+            // For a compare-and-swap, only the key is shown.
             _ if kind == COMPARE_AND_SWAP => continue,
             (2, Field::Bytes(value)) if kind == INSERT => match std::str::from_utf8(value) {
                 Ok(value) if values == Values::Shown => ("value", value.into()),
@@ -40,7 +40,7 @@ pub(super) fn command(payload: &[u8], values: Values) -> Option<Value> {
     (decoded.contains_key("key") && commands.next().is_none()).then_some(decoded.into())
 }
 
-/// Decodes a change of members: a message with a single field, whose number is the type of the
+/// Decodes a membership change: a message with a single field, whose number is the type of the
 /// change.
 pub(super) fn change(payload: &[u8]) -> Option<Value> {
     let mut changes = fields(payload);
@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn commands_of_the_key_value_store_name_their_key() {
+    fn key_value_commands_name_their_key() {
         // Field 1 is an insert. It contains a key, a value, and a time to live of 5 seconds.
         let insert = [&[0x0a, 9, 0x0a, 1][..], b"k", &[0x12, 2], b"ab", &[0x18, 5]].concat();
         let sizes = json!({ "command": "insert", "key": "k", "value_bytes": 2, "ttl": 5 });
@@ -98,12 +98,12 @@ mod tests {
     }
 
     #[test]
-    fn changes_of_members_name_their_nodes() {
+    fn membership_changes_name_their_nodes() {
         // Field 1 adds node 3, which has the address `h:1`.
         let add = [&[0x0a, 9, 8, 3, 0x12, 3][..], b"h:1", &[0x18, 1]].concat();
         let expected = json!({ "change": "add-node", "nodes": [3], "address": "h:1" });
         assert_eq!(change(&add), Some(expected));
-        // Field 4 promotes the nodes 3 and 4.
+        // Field 4 promotes nodes 3 and 4.
         let many = [0x22, 6, 0x0a, 2, 3, 4, 0x10, 3];
         let expected = json!({ "change": "promote-many", "nodes": [3, 4] });
         assert_eq!(change(&many), Some(expected));

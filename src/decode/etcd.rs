@@ -1,9 +1,8 @@
-//! Decodes what etcd writes into its log: changes of membership (raftpb), and requests
-//! (etcdserverpb).
+//! Decodes what etcd writes into its log: membership changes (raftpb) and requests (etcdserverpb).
 //!
-//! A change of version 1 (`ConfChange`) adds, removes or updates one node. A change of version 2
-//! (`ConfChangeV2`) is a list of such changes. Dgraph and raft-rs, which TiKV uses, write almost
-//! the same messages. The `Dialect` of a log identifies the Raft library that encoded them.
+//! A v1 change (`ConfChange`) adds, removes or updates one node. A v2 change (`ConfChangeV2`) is a
+//! list of such changes. Dgraph and raft-rs (used by TiKV) write almost the same messages. The
+//! `Dialect` of a log identifies the Raft library that encoded them.
 
 mod requests;
 
@@ -17,21 +16,20 @@ pub(super) use requests::{hidden_request, request, request_type};
 
 /// The name of the change that ends a joint membership. Its message is empty.
 const LEAVE: &str = "leave-joint";
-/// The name of the transition that uses joint consensus only for several changes at once.
+/// The name of the transition that uses joint consensus only if there is more than one change.
 const AUTO: &str = "auto";
 
-/// Decodes a change of membership of version 1 or 2.
+/// Decodes a v1 or v2 membership change.
 pub(super) fn conf_change(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> Option<Value> {
     match kind {
         _ if dialect == Dialect::DEngine => None,
-        EntryKind::ConfChange => decode_change(dialect, payload).ok().flatten(),
-        EntryKind::ConfChangeV2 => decode_changes(dialect, payload).ok().flatten(),
+        EntryKind::ConfChange => decode_v1(dialect, payload).ok().flatten(),
+        EntryKind::ConfChangeV2 => decode_v2(dialect, payload).ok().flatten(),
         _ => None,
     }
 }
 
-/// The name of a change with this number. raft-rs cannot update a node, so its number 2 adds a
-/// learner.
+/// The name of change type `number`. raft-rs has no update type, and uses 2 for adding a learner.
 fn change_name(dialect: Dialect, number: u64) -> Option<&'static str> {
     Some(match (dialect, number) {
         (_, 0) => "add-node",
@@ -44,8 +42,8 @@ fn change_name(dialect: Dialect, number: u64) -> Option<&'static str> {
     })
 }
 
-/// Decodes a change of version 1. `None` if its type is not known.
-fn decode_change(dialect: Dialect, payload: &[u8]) -> Result<Option<Value>, NoMessage> {
+/// Decodes a v1 change. `None` if its type is not known.
+fn decode_v1(dialect: Dialect, payload: &[u8]) -> Result<Option<Value>, NoMessage> {
     let (mut id, mut change, mut node, mut context) = (0, 0, 0, None);
     for field in fields(payload) {
         match field? {
@@ -57,7 +55,8 @@ fn decode_change(dialect: Dialect, payload: &[u8]) -> Result<Option<Value>, NoMe
             _ => {}
         }
     }
-    // An empty payload would decode as "add node 0". It was encrypted or lost, and names no node.
+    // An empty payload would decode as "add node 0". Reject it: the real payload was encrypted or
+    // lost.
     let change = change_name(dialect, change).filter(|_| !payload.is_empty());
     let Some(change) = change else { return Ok(None) };
     let mut decoded = json!({ "change": change, "node": format!("{node:x}") });
@@ -73,8 +72,8 @@ fn decode_change(dialect: Dialect, payload: &[u8]) -> Result<Option<Value>, NoMe
     Ok(Some(decoded))
 }
 
-/// The address in the context that Dgraph writes. Its fields are: 1 the node again, 2 its group, 3
-/// the address.
+/// Extracts the address from the context of a Dgraph change. The context holds the node id (field
+/// 1), its group (2) and its address (3).
 fn dgraph_address(context: &[u8], node: u64) -> Option<&str> {
     let (mut id, mut address) = (None, None);
     for field in fields(context) {
@@ -88,8 +87,8 @@ fn dgraph_address(context: &[u8], node: u64) -> Option<&str> {
     address.filter(|_| id == Some(node))
 }
 
-/// Adds the context of a change to the decoded change. etcd's context is the member as JSON. Its id
-/// is shown in hexadecimal, as in all other output.
+/// Adds the context of a change to the decoded change. In etcd, the context describes the member in
+/// JSON. The member id is shown in hexadecimal, as in all other output.
 fn add_context(context: Option<&[u8]>, decoded: &mut Map<String, Value>) {
     let Some(bytes) = context.filter(|bytes| !bytes.is_empty()) else { return };
     match serde_json::from_slice::<Map<String, Value>>(bytes) {
@@ -105,8 +104,8 @@ fn add_context(context: Option<&[u8]>, decoded: &mut Map<String, Value>) {
     }
 }
 
-/// Decodes a change of version 2. `None` if it contains a type that is not known.
-fn decode_changes(dialect: Dialect, payload: &[u8]) -> Result<Option<Value>, NoMessage> {
+/// Decodes a v2 change. `None` if it contains a type that is not known.
+fn decode_v2(dialect: Dialect, payload: &[u8]) -> Result<Option<Value>, NoMessage> {
     let (mut transition, mut list, mut context) = (0, Vec::new(), None);
     for field in fields(payload) {
         match field? {
@@ -134,7 +133,7 @@ fn decode_changes(dialect: Dialect, payload: &[u8]) -> Result<Option<Value>, NoM
     Ok(Some(decoded))
 }
 
-/// What a change of membership does to joint consensus.
+/// What a membership change does to joint consensus.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum JointStep {
     /// The voters before the change keep their vote until a later change leaves joint consensus.
@@ -143,8 +142,8 @@ pub(crate) enum JointStep {
     Leave,
 }
 
-/// Whether a change enters or leaves joint consensus. `None` if it takes effect in one step, as a
-/// single change does unless its transition asks for joint consensus.
+/// Whether a change enters or leaves joint consensus. `None` if it takes effect in one step. That
+/// is the case for a single change, unless its transition requests joint consensus.
 pub(crate) fn joint_step(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> Option<JointStep> {
     let decoded = conf_change(dialect, kind, payload)?;
     match (decoded["transition"].as_str()?, decoded["changes"].as_array()?.len()) {
@@ -154,7 +153,7 @@ pub(crate) fn joint_step(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> O
     }
 }
 
-/// How the numeric ids of a list of members are written.
+/// How numeric member ids are written in a member list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum IdNotation {
     /// As in etcd, and in every decoded change.
@@ -163,8 +162,8 @@ pub(crate) enum IdNotation {
     Decimal,
 }
 
-/// Applies a change of membership to `servers`. Returns false if the change cannot be decoded. As
-/// in etcd, a change to an address that another member already has is ignored; the result is true.
+/// Applies a membership change to `servers`. Returns false only if the change cannot be decoded. As
+/// in etcd, a change is ignored if another member already has its address.
 pub(crate) fn apply_change(
     (dialect, notation): (Dialect, IdNotation),
     kind: EntryKind,
@@ -242,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn changes_of_membership_are_read_in_both_versions() {
+    fn v1_and_v2_membership_changes_are_decoded() {
         let member = br#"{"id":16355919312918685271,"peerURLs":["http://h:1"],"name":"n1"}"#;
         // Field 2 is the type of the change, and field 3 the node.
         let add = [vec![8, 0, 0x10, 0, 0x18, 0x11], field(4, member)].concat();
@@ -268,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn raft_rs_has_another_number_for_learners() {
+    fn raft_rs_numbers_add_learner_differently() {
         let decoded = |dialect, number| {
             let change = [0x10, number, 0x18, 4];
             let decoded = conf_change(dialect, EntryKind::ConfChange, &change);

@@ -20,7 +20,7 @@ use crate::report::{Source, Sources};
 use crate::store::open::with_newest_commit;
 use crate::store::{Format, GroupedStore, SinkOptions, Store, StoreError, Whose};
 
-/// A store with the name of the group that it becomes.
+/// One `NAME=PATH` argument: the group name in the target, and the path of the source store.
 type Input = (GroupId, PathBuf);
 
 pub(super) fn migrate(
@@ -87,8 +87,8 @@ pub(super) fn migrate(
     Ok(())
 }
 
-/// The stores and the target that the command line names. `--group-of` consumes all arguments that
-/// follow it. The last of them is the target, unless the target is given elsewhere.
+/// Parses the source stores and the target from the command line. `--group-of` consumes all
+/// arguments that follow it. The last of them is the target, unless the target is given elsewhere.
 fn inputs(arguments: &Migrate) -> Result<(Vec<Input>, PathBuf)> {
     let wrong = |message: String| {
         let hint = "raftlog migrate --to fastlog --group-of a=PATH b=PATH DST";
@@ -164,7 +164,7 @@ fn open(
     Ok((store, paths))
 }
 
-/// The path of the store to which the error belongs, or the first path if that is not known.
+/// The path of the store that caused `error`, or the first path if the store is unknown.
 fn path_of_error<'m>(error: &migrate::Error, inputs: &'m [Input]) -> &'m Path {
     let group = match error {
         migrate::Error::Findings { outcome } => {
@@ -186,8 +186,8 @@ fn path_of_error<'m>(error: &migrate::Error, inputs: &'m [Input]) -> &'m Path {
 }
 
 /// Adds a note for each log with the same member id and cluster id as an earlier one. Clusters that
-/// were started alike have the same ids, so only equal entries prove that one log is a copy of the
-/// other.
+/// were bootstrapped the same way share these ids, so only matching entries prove that one log is a
+/// copy of the other.
 fn note_same_members(stores: &[(GroupId, Box<dyn Store>)], notes: &mut Notes) {
     let owner = |store: &dyn Store| {
         let group = store.groups().ok()?.into_iter().next()?;
@@ -219,7 +219,8 @@ fn note_same_members(stores: &[(GroupId, Box<dyn Store>)], notes: &mut Notes) {
 }
 
 /// Whether two logs have the same entries at the end of their common index range. Entries without
-/// payload prove nothing, because clusters that were started alike have the same ones.
+/// payload prove nothing, because they are identical in clusters that were bootstrapped the same
+/// way.
 fn is_copy(one: &dyn Store, other: &dyn Store) -> Result<bool, StoreError> {
     /// Number of entries that are compared.
     const COMPARED_ENTRIES: u64 = 9;

@@ -56,7 +56,13 @@ const ALL: [TargetJob; 10] = [
         prepare: |fs| back_up(fs, BACKUP),
         run: restore,
     },
-    TargetJob { name: "repair", source: REDB, target: TARGET, prepare: break_redb, run: repair },
+    TargetJob {
+        name: "repair",
+        source: REDB,
+        target: TARGET,
+        prepare: make_corrupt_redb,
+        run: repair,
+    },
     TargetJob {
         name: "archive",
         source: LOG,
@@ -76,7 +82,7 @@ pub fn job_or_none(text: &str) -> Result<Option<TargetJob>, String> {
     Ok(found)
 }
 
-/// The jobs to test: all, unless some are given.
+/// The jobs to test: the given ones, or all by default.
 pub fn jobs_to_test(given: &[Option<TargetJob>]) -> Vec<TargetJob> {
     if given.is_empty() { ALL.to_vec() } else { given.iter().copied().flatten().collect() }
 }
@@ -136,7 +142,7 @@ fn restore(fs: &SimFs) -> Result<(), String> {
 }
 
 /// Copies the log to a redb file, and changes a byte of an entry there.
-fn break_redb(fs: &SimFs) -> Result<(), String> {
+fn make_corrupt_redb(fs: &SimFs) -> Result<(), String> {
     migrate(fs, LOG, Format::Redb, REDB)?;
     let file = fs.open(Path::new(REDB), OpenMode::ReadWrite).map_err(error_text)?;
     let mut bytes = vec![0; usize::try_from(file.size().map_err(error_text)?).map_err(error_text)?];
@@ -150,13 +156,13 @@ fn break_redb(fs: &SimFs) -> Result<(), String> {
     file.write_at(at as u64 + 3, &[0]).and_then(|()| file.sync()).map_err(error_text)
 }
 
-/// Copies the log, appends to the copy until it begins another segment, and compacts it.
+/// Copies the log, appends to the copy until it starts a new segment, and compacts it.
 fn compact(fs: &SimFs) -> Result<(), String> {
     keep(&fs.disk(), Path::new(LOG), fs, Path::new(PURGED)).map_err(error_text)?;
     let (log, group) = (open_purged(fs)?, GroupNo(1));
     let mut index = log.state(group).and_then(|state| state.bounds).ok_or("no entries")?.last();
     let term = log.read(group, index).map_err(error_text)?.ok_or("no entry")?.term;
-    // Segments have 16 KiB, so three entries of 9 KiB need more than one.
+    // Segments hold 16 KiB, so three 9 KiB entries force a new segment.
     for _ in 0..3 {
         index = index.next().ok_or("no index")?;
         let mut batch = Batch::new();

@@ -19,7 +19,7 @@ use crate::simulate::{Options, Outcome, Simulated};
 use crate::vfs::Clock;
 use crate::vfs::os::{OsClock, OsFs};
 
-/// The work of a child process, which writes to the log in `dir` until it is killed. `from` is the
+/// The child's entry point. Writes to the log in `dir` until the process is killed. `from` is the
 /// number of operations that the log already holds.
 pub(super) fn run_child(options: &Options, dir: &Path, from: usize) -> Result<Exit> {
     let mode = options.modes.first().copied().unwrap_or_default();
@@ -32,7 +32,7 @@ pub(super) fn run_child(options: &Options, dir: &Path, from: usize) -> Result<Ex
     Ok(Exit::Ok)
 }
 
-/// Kills `count` children, one after the other, and checks what each of them left.
+/// Kills `count` children, one after the other, and checks the log after each kill.
 pub(super) fn run(
     session: &Session,
     options: &Options,
@@ -45,7 +45,7 @@ pub(super) fn run(
     let (mut done, mut complete) = (0, true);
     let mut watch = session.watch();
     let started = Event::Started { phase, total_bytes: None, total_entries: Some(count) };
-    // A request to stop can be ignored here, because the observer is asked again after each child.
+    // A request to stop can be ignored here, because the observer is polled again after each child.
     let _asked_again = watch.on(&started);
     while done < count {
         let round = rounds.next_round();
@@ -92,9 +92,9 @@ fn ensure_empty(session: &Session, dir: &Path) -> Result<()> {
 
 /// How a child ended.
 enum Ended {
-    /// It was killed, after it had sent these messages.
+    /// The child was killed after sending these messages.
     Killed(Vec<Message>),
-    /// It ended too early, with this exit status and error message.
+    /// The child exited early. Holds its exit status and error message.
     ByItself(String),
 }
 
@@ -116,8 +116,8 @@ fn start_and_kill(session: &Session, round: &Round, dir: &Path) -> Result<Ended,
         .stderr(Stdio::piped())
         .spawn()
         .map_err(failed("start"))?;
-    // The time until a child is killed begins with its first message, because a child that has not
-    // done anything yet proves nothing.
+    // Start the kill timer at the child's first message, because killing a child that has done
+    // nothing yet proves nothing.
     let mut messages = vec![0; process::TOLD_BYTES];
     let began = child.stdout.as_mut().is_some_and(|out| out.read_exact(&mut messages).is_ok());
     if !began {

@@ -11,7 +11,7 @@ use crate::store::{Product, Whose};
 
 /// For each node, the reason why it is left out of the comparison; `None` if it is compared. A node
 /// is left out if it belongs to a different cluster from most nodes, or if it is a copy of another
-/// node, because a copy must not count for a majority. Most logs do not record their node's id.
+/// node, because a copy must not count towards a majority. Most logs do not record their node's id.
 /// Such a log counts as a copy if it contains a membership and has the same bytes as another log.
 pub(super) fn left_out(nodes: &[Option<Node>], given: &[Given<'_>]) -> Vec<Option<LeftOut>> {
     let mut clusters: Vec<Vec<usize>> = Vec::new();
@@ -19,7 +19,7 @@ pub(super) fn left_out(nodes: &[Option<Node>], given: &[Given<'_>]) -> Vec<Optio
         let Some(node) = node else { continue };
         let belongs_to = |cluster: &&mut Vec<usize>| {
             let mut others = cluster.iter().filter_map(|other| nodes.get(*other)?.as_ref());
-            others.all(|other| !are_of_different_clusters(other, node))
+            others.all(|other| !are_in_different_clusters(other, node))
         };
         match clusters.iter_mut().find(belongs_to) {
             Some(cluster) => cluster.push(at),
@@ -77,8 +77,8 @@ fn rank(node: &Node, at: usize) -> impl Ord + use<> {
     (last_state(node), is_sound, Reverse(at))
 }
 
-/// The term of a node and the end of its log. Of two copies, the one that stopped later has the
-/// higher pair.
+/// A node's current term, and the term and index at which its log ends. Of two copies, the one that
+/// stopped later has the higher pair.
 fn last_state(node: &Node) -> (Option<Term>, Option<(Term, LogIndex)>) {
     node.logs.iter().map(|log| (log.state.hard.term, log.recency())).max().unwrap_or_default()
 }
@@ -127,40 +127,40 @@ fn have_different_ids(a: &Node, b: &Node) -> bool {
 }
 
 /// Whether two nodes cannot belong to one cluster.
-fn are_of_different_clusters(a: &Node, b: &Node) -> bool {
-    if other_product(a, b).is_some() {
+fn are_in_different_clusters(a: &Node, b: &Node) -> bool {
+    if incompatible_products(a, b).is_some() {
         return true;
     }
     if let (Some(a), Some(b)) = (a.cluster, b.cluster) {
         return a != b;
     }
-    a.logs
-        .iter()
-        .any(|log_a| b.log(&log_a.group).is_some_and(|log_b| have_other_members(log_a, log_b)))
+    a.logs.iter().any(|log_a| {
+        b.log(&log_a.group).is_some_and(|log_b| have_incompatible_members(log_a, log_b))
+    })
 }
 
-/// Whether the members in two logs show that they belong to different clusters.
-fn have_other_members(a: &Log, b: &Log) -> bool {
+/// Whether the memberships of two logs show that the logs belong to different clusters.
+fn have_incompatible_members(a: &Log, b: &Log) -> bool {
     // The first entry lists the initial members (the founders), and is the same on all nodes of a
     // cluster.
     if let (Some(a), Some(b)) = (&a.founders, &b.founders) {
         return a.since.index == b.since.index && !a.means_same(b);
     }
-    // A compacted log no longer has the first entry. But its snapshot still names the first members
-    // if nobody joined or left. After a recovery with `peers.json`, the snapshot names the members
-    // in that file, which are some of the first members.
-    let kept_founders = |log: &Log| {
+    // A compacted log no longer has the first entry. But its snapshot still lists the founders if
+    // nobody joined or left. After a recovery with `peers.json`, the snapshot lists the members in
+    // that file, a subset of the founders.
+    let snapshot_founders = |log: &Log| {
         let is_first = |known: &Membership| known.since.index <= LogIndex(1);
         log.membership.clone().filter(is_first).filter(|_| log.founders.is_none())
     };
-    let are_some_of = |some: &Option<Membership>, all: &Membership| {
+    let is_subset = |some: &Option<Membership>, all: &Membership| {
         let is_there = |one: &Server| all.servers.iter().any(|other| is_same_server(one, other));
         some.as_ref().is_some_and(|some| some.servers.iter().all(is_there))
     };
-    let (kept_a, kept_b) = (kept_founders(a), kept_founders(b));
+    let (kept_a, kept_b) = (snapshot_founders(a), snapshot_founders(b));
     let founders = |log: &Log, kept: &Option<Membership>| log.founders.clone().or(kept.clone());
     if let (Some(a), Some(b)) = (founders(a, &kept_a), founders(b, &kept_b)) {
-        return !a.means_same(&b) && !are_some_of(&kept_a, &b) && !are_some_of(&kept_b, &a);
+        return !a.means_same(&b) && !is_subset(&kept_a, &b) && !is_subset(&kept_b, &a);
     }
     let (Some(a), Some(b)) = (&a.membership, &b.membership) else { return false };
     !a.servers.iter().any(|one| b.servers.iter().any(|other| is_same_server(one, other)))
@@ -173,8 +173,8 @@ fn is_same_server(a: &Server, b: &Server) -> bool {
     a.id == b.id || (has_no_id && a.address == b.address)
 }
 
-/// The programs of two nodes, if no cluster can have both.
-fn other_product(a: &Node, b: &Node) -> Option<[&'static str; 2]> {
+/// The names of the programs that two nodes run, if those programs cannot share a cluster.
+fn incompatible_products(a: &Node, b: &Node) -> Option<[&'static str; 2]> {
     // The products `Hashicorp` and `Raftlog` mean an unknown program, or a log that was converted.
     let is_known = |product: &Product| !matches!(product, Product::Hashicorp | Product::Raftlog);
     let (product_a, product_b) = (a.product.filter(is_known)?, b.product.filter(is_known)?);
@@ -185,7 +185,7 @@ fn other_product(a: &Node, b: &Node) -> Option<[&'static str; 2]> {
 }
 
 fn other_cluster_reason(node: &Node, chosen: &Node, chosen_path: &str) -> String {
-    if let Some([own, other]) = other_product(node, chosen) {
+    if let Some([own, other]) = incompatible_products(node, chosen) {
         return format!("a node of {own}, but {chosen_path} belongs to {other}");
     }
     if let (Some(own), Some(other)) = (node.cluster, chosen.cluster) {
@@ -206,18 +206,19 @@ fn other_cluster_reason(node: &Node, chosen: &Node, chosen_path: &str) -> String
     )
 }
 
-/// Two stores that cannot be two nodes of one cluster, by their positions.
+/// Why two stores cannot be distinct nodes of one cluster. The first two fields of each variant are
+/// the stores' positions in the input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unfit {
-    /// Both are logs of the same member, whose id is the third field. A copy must not count for a
-    /// majority.
+    /// Both are logs of the same member, whose id is the third field. A copy must not count towards
+    /// a majority.
     OneMember(usize, usize, u64),
-    /// They are members of different clusters, whose ids are the third field.
+    /// The stores belong to different clusters, whose ids are the third field.
     OtherClusters(usize, usize, [u64; 2]),
 }
 
-/// The first two stores that cannot be two nodes of one cluster. `None` proves little, because most
-/// logs do not say which node they belong to.
+/// Finds the first pair of stores that cannot be distinct nodes of one cluster. `None` proves
+/// little, because most logs do not record which node they belong to.
 ///
 /// # Errors
 /// When a store cannot be read.

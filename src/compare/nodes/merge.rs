@@ -1,4 +1,4 @@
-//! Compares one group of all nodes index by index, by reading their logs side by side.
+//! Compares one group across all nodes, index by index, by reading their logs side by side.
 
 use crate::compare::group::{GroupState, Log as Entries, Side};
 use crate::compare::nodes::{ComparedNode, Conflict, ConflictKind, ConflictSide, Failure};
@@ -10,7 +10,7 @@ use crate::model::{
 use crate::node::Log;
 use crate::store::open::memberships;
 
-/// The fields of entries that are compared.
+/// The entry fields that are compared.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Fields {
     entry: EntryFields,
@@ -35,7 +35,7 @@ pub(super) fn fields(nodes: &[ComparedNode<'_>]) -> Fields {
 }
 
 impl Fields {
-    /// Fields that the format of some node cannot hold.
+    /// Fields that some node's format cannot hold.
     pub(super) fn not_comparable(&self) -> Vec<String> {
         [(self.entry.term, "term"), (self.entry.extensions, "extensions")]
             .into_iter()
@@ -62,8 +62,8 @@ pub(super) struct Lane<'n> {
     pub(super) agrees_through: Option<LogIndex>,
     /// Whether all entries so far are the same as on most nodes.
     agrees: bool,
-    /// Whether the most recently compared entries are in no other log, but only in a snapshot of
-    /// another node. Then it is not known whether that node had the same entries.
+    /// Whether the most recently compared entries are unconfirmed: no other log has them, and
+    /// another node's snapshot covers their indexes. That node may have had different entries.
     is_unproven: bool,
     /// The first entry that differs from the one on most nodes.
     pub(super) first_difference: Option<LogId>,
@@ -125,8 +125,8 @@ pub(super) struct LogMerge<'n> {
     diverged_pairs: Vec<Vec<bool>>,
     has_conflict: bool,
     pub(super) diverged: Option<Conflict>,
-    /// At the first index where the most common entry has a lower term than another node's entry:
-    /// that higher term, and which nodes have the common entry.
+    /// Set at the first index where some node's entry has a higher term than the most common entry.
+    /// Holds that higher term, and which nodes have the common entry.
     pub(super) outvoted: Option<(Term, Vec<bool>)>,
     pub(super) impossible: Option<Conflict>,
     /// How the payload of a membership entry is encoded.
@@ -203,8 +203,9 @@ impl<'n> LogMerge<'n> {
     }
 
     /// Compares the indexes between the previous entry and the next one. No node has an entry
-    /// there, so only snapshots can cover these indexes. `through` is the last of them. `None`
-    /// means that no entry follows: then the indexes end where the newest snapshot ends.
+    /// there, so only snapshots can cover these indexes. `through` is the last index to compare. It
+    /// is `None` if no entry follows, in which case the comparison runs to the end of the newest
+    /// snapshot.
     fn compare_snapshots(&mut self, snapshot_ends: &[LogIndex], through: Option<LogIndex>) {
         let Some(previous) = self.previous else {
             // There is nothing to compare below the first entry of all logs. If no log has an
@@ -320,12 +321,12 @@ impl<'n> LogMerge<'n> {
 
     /// The term of the committed entry at `index`, if a snapshot ends there.
     fn committed_term(&self, index: LogIndex) -> Option<Term> {
-        let of_lanes = self.lanes.iter().find_map(|lane| lane.committed_term(index));
-        of_lanes.filter(|_| self.fields.terms)
+        let snapshot_term = self.lanes.iter().find_map(|lane| lane.committed_term(index));
+        snapshot_term.filter(|_| self.fields.terms)
     }
 
-    /// Compares the entries of each pair of nodes. If the snapshot of a node ends at this index,
-    /// also compares its term with the entries of the other nodes.
+    /// Compares the entries of each pair of nodes. If a node's snapshot ends at this index, also
+    /// compares the snapshot's term with the other nodes' entries.
     fn compare_pairs(&mut self, index: LogIndex, row: &[Option<Entry>]) {
         for (a, entry_a) in row.iter().enumerate() {
             let Some(entry_a) = entry_a else { continue };
@@ -377,7 +378,7 @@ impl<'n> LogMerge<'n> {
 }
 
 /// Whether two entries are the same. Memberships are compared by their meaning, because each server
-/// of a new cluster writes the first one itself.
+/// of a new cluster encodes the initial membership itself.
 fn is_same_entry(a: &Entry, b: &Entry, fields: &Fields, dialect: Dialect) -> bool {
     if std::ptr::eq(a, b) {
         return true;

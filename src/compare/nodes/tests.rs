@@ -1,5 +1,5 @@
-//! Compares the logs of small clusters, which are kept in memory. The nodes are named `n1`, `n2`
-//! and so on, in the order in which a test gives them.
+//! Tests of node comparison, on small in-memory clusters. The nodes are named `n1`, `n2` and so on,
+//! in the order in which a test gives them.
 
 use super::*;
 use crate::event::Unobserved;
@@ -8,8 +8,7 @@ use crate::model::{
 };
 use crate::store::memory::MemoryStore;
 
-/// A log with an entry at each index of these ranges. Each range comes with the term of its
-/// entries.
+/// Builds a log from pairs of an index range and the term of its entries.
 fn log(ranges: &[(std::ops::RangeInclusive<u64>, u64)]) -> MemoryStore {
     let pairs: Vec<(u64, u64)> = ranges
         .iter()
@@ -86,7 +85,7 @@ fn a_node_that_is_behind_agrees_but_may_not_lead() {
     assert_eq!(nodes(&found), [(Some(18), None, Some(false)), complete, complete]);
     assert_eq!(through(&found), [Some(18), Some(22), None]);
     assert_eq!(found.conflict, None);
-    // If only one of three nodes has the newest entries, the other two can elect one of themselves.
+    // If only one of three nodes has the newest entries, the other two can still be elected.
     let found = cluster(&[&short, &short, &long]);
     assert_eq!(found.groups[0].may_lead, ["n1", "n2", "n3"]);
     assert_eq!(through(&found), [Some(18), Some(18), None]);
@@ -94,7 +93,7 @@ fn a_node_that_is_behind_agrees_but_may_not_lead() {
 }
 
 #[test]
-fn an_uncommitted_tail_of_an_old_leader_is_a_divergence_of_terms() {
+fn an_old_leaders_uncommitted_tail_is_reported_as_diverged() {
     let old = log(&[(1..=15, 1), (16..=19, 2)]);
     let new = log(&[(1..=15, 1), (16..=22, 3)]);
     let found = cluster(&[&old, &new, &new]);
@@ -107,7 +106,7 @@ fn an_uncommitted_tail_of_an_old_leader_is_a_divergence_of_terms() {
 }
 
 #[test]
-fn of_two_logs_whose_ends_differ_the_one_with_the_higher_term_agrees_further() {
+fn the_higher_term_wins_a_tie_between_two_diverged_logs() {
     let (a, b) = (log(&[(1..=15, 1), (16..=19, 2)]), log(&[(1..=15, 1), (16..=16, 3)]));
     let behind = log(&[(1..=15, 1)]);
     let found = cluster(&[&a, &b, &behind]);
@@ -153,7 +152,7 @@ fn an_equal_entry_after_different_ones_is_impossible_and_reported_first() {
 }
 
 #[test]
-fn a_log_that_begins_later_holds_what_was_compacted() {
+fn a_compacted_log_counts_as_having_the_compacted_entries() {
     let whole = log(&[(1..=20, 1)]);
     let compacted = with_snapshot(log(&[(11..=20, 1)]), 10, 1);
     let found = cluster(&[&whole, &compacted, &with_snapshot(log(&[]), 20, 1)]);
@@ -172,7 +171,7 @@ fn logs_that_begin_at_index_0_are_compared_like_those_that_begin_at_index_1() {
     let found = cluster(&[&whole, &compacted]);
     assert_eq!(through(&found), [Some(20), Some(20), Some(10)]);
     assert_eq!(nodes(&found), [(Some(20), None, Some(true)); 2]);
-    // A log with entry 0 alone is not empty, and this entry can be committed.
+    // A log that holds only entry 0 is not empty, and this entry can be committed.
     let mut one = log(&[(0..=0, 0)]);
     let found = cluster(&[&one, &one, &log(&[])]);
     assert_eq!(through(&found), [None, Some(0), None]);
@@ -215,8 +214,8 @@ fn an_entry_that_contradicts_a_snapshot_is_reported() {
 #[test]
 fn voters_that_were_not_given_count_for_the_majority() {
     // The first entry is a membership with five voters, in msgpack, as hashicorp/raft writes it.
-    // 0x81 and 0x83 begin a map with 1 and 3 fields, 0x95 a list of 5, and 0xa1 to 0xa8 a text with
-    // 1 to 8 letters. Suffrage 0 is a voter.
+    // 0x81 and 0x83 begin a map with 1 and 3 fields, 0x95 an array of 5, and 0xa1 to 0xa8 a string
+    // of 1 to 8 bytes. Suffrage 0 is a voter.
     let servers = ["a", "b", "c", "d", "e"].map(|id| {
         let mut server = vec![0x83, 0xa7];
         server.extend(b"Address");
@@ -244,7 +243,7 @@ fn voters_that_were_not_given_count_for_the_majority() {
 fn damage_is_a_finding_and_ends_the_agreement() {
     let node = log(&[(1..=5, 1)]);
     let mut damaged = node.clone();
-    // Any code of an error would do.
+    // Any error-level code would do.
     let fault = Fault::new(Code::R122, FaultKind::Note { found: "x".to_owned() });
     damaged.group(&GroupId::Unnamed).1[2] = Err(Box::new(fault));
     let found = outcome(&[&node, &damaged, &node]);

@@ -1,4 +1,4 @@
-//! Concludes from the compared logs of a group which nodes may lead and what may be committed.
+//! Decides which nodes may lead and what may be committed, once a group's logs have been compared.
 //!
 //! A `Lane` holds the result of comparing one node's log with the others. Lanes and nodes have the
 //! same order, so one position selects both.
@@ -18,8 +18,8 @@ const RANGES_LISTED_MAX: usize = 4;
 /// Selects nodes by their positions.
 type NodeFilter<'f> = dyn Fn(usize) -> bool + 'f;
 
-/// Returns a row of the report for each node, the verdict on the group, and its joint consensus if
-/// it is in one.
+/// Returns a report row for each node, the verdict on the group, and the old and new voters if the
+/// group is in joint consensus.
 pub(super) fn judge(
     nodes: &[ComparedNode<'_>],
     group: &GroupId,
@@ -29,8 +29,8 @@ pub(super) fn judge(
     let committed_through = cluster.committed();
     let lanes = &merge.lanes;
     let has_terms = merge.has_terms();
-    // The last index through which the logs of enough nodes agree. `are_enough` says whether the
-    // nodes that a filter selects are enough.
+    // The last index through which the logs of enough nodes agree. `are_enough` decides this for
+    // the set of nodes that a filter selects.
     let agreed_through = |are_enough: &dyn Fn(&NodeFilter<'_>) -> bool| {
         let is_agreed = |index: LogIndex| {
             are_enough(&|node| {
@@ -43,7 +43,7 @@ pub(super) fn judge(
     let majority_through = equal_on_majority.max(committed_through);
     let may_be_committed_through =
         agreed_through(&|nodes| cluster.can_be_majority(nodes)).max(committed_through);
-    // Without compaction, most logs begin at 1, and those of openraft at 0.
+    // Without compaction, most logs begin at index 1, but openraft logs begin at 0.
     let firsts = nodes.iter().filter_map(|node| Some(node.content.log(group)?.first?.index));
     let lowest = firsts.fold(LogIndex(1), LogIndex::min);
     let mut views = Vec::new();
@@ -71,7 +71,7 @@ pub(super) fn judge(
             missing_entries(node.content.log(group), lane, (lowest, may_be_committed_through));
         views.push(view);
     }
-    // Entries after the end of every voter's log are only in the logs of nodes without a vote.
+    // Find the entries that only non-voters have: those past the end of every voter's log.
     let voters = lanes.iter().enumerate().filter(|(at, _)| cluster.is_voter(*at));
     let voter_ends =
         voters.filter_map(|(_, lane)| lane.last.map(|id| id.index).max(lane.covered_through));
@@ -82,12 +82,12 @@ pub(super) fn judge(
     }
     let mut conflict = merge.impossible.or(merge.diverged);
     if let Some(conflict) = conflict.as_mut().filter(|one| one.kind == ConflictKind::Diverged) {
-        // A node that is no longer a member, but has entries from the conflict on, went on alone.
-        let went_on_alone = |view: &NodeView| {
+        // A former member that has entries at or after the conflict must have continued on its own.
+        let continued_alone = |view: &NodeView| {
             view.no_member_since.is_some() && view.last_index >= Some(conflict.index)
         };
         let outvoted = merge.outvoted.as_ref();
-        if views.iter().any(went_on_alone) || are_both_committed(lanes, outvoted, &cluster) {
+        if views.iter().any(continued_alone) || are_both_committed(lanes, outvoted, &cluster) {
             conflict.kind = ConflictKind::Forked;
             // Each side may have committed entries that the other side lacks. Whichever node leads,
             // some of them are lost, so the report names no leader.
@@ -95,8 +95,8 @@ pub(super) fn judge(
         }
     }
     if let Some(conflict) = conflict.as_ref().filter(|one| one.kind == ConflictKind::Impossible) {
-        // One of the logs was changed outside of Raft. Only a majority with equal logs shows which
-        // one. Without such a majority, no node may lead.
+        // One of the logs was changed outside of Raft. It takes a majority with equal logs to tell
+        // which one. Without such a majority, no node may lead.
         let has_equal_majority = equal_on_majority >= Some(conflict.index);
         let may_be_changed =
             |view: &&mut NodeView| !has_equal_majority || view.differs_from.is_some();
@@ -238,7 +238,7 @@ fn why_not(hindrance: &Hindrance, cluster: &Cluster) -> WhyNot {
 }
 
 /// The entries from `lowest` through `end` that a node lacks: the [gaps](Log::gaps) in its log,
-/// everything from its first different entry on, and everything after its last entry.
+/// everything from its first conflicting entry onwards, and everything after its last entry.
 fn missing_entries(
     log: Option<&Log>,
     lane: &Lane<'_>,
@@ -258,7 +258,7 @@ fn missing_entries(
 }
 
 impl NodeView {
-    /// The row of a node, without the results of the comparison.
+    /// A node's report row, without the results of the comparison.
     fn of(path: &str, content: &node::Node, group: &GroupId) -> NodeView {
         let log = content.log(group);
         let state = log.map(|log| &log.state);

@@ -1,13 +1,13 @@
-//! Decodes the requests of etcd's clients. Values are shown by their size, or in full if the user
-//! asks for them.
+//! Decodes etcd client requests. Values are shown by their size, or in full if the user asks for
+//! them.
 //!
-//! etcd has two APIs. In version 3, a protobuf field number identifies the type of a request. In
-//! version 2, which has its own key-value store, a request has a method and a path, like HTTP.
+//! etcd has two APIs. In v3, a protobuf field number identifies the request type. In v2, which has
+//! its own key-value store, a request has a method and a path, like HTTP.
 //!
-//! Some requests can hold a password: those that authenticate, add or change a user, and requests
-//! of version 2 on the users in its store. Only the name of such a request and its user are shown.
-//! Payloads that are not encoded exactly as by etcd are not shown at all, because a damaged one may
-//! hold a password in an unexpected field.
+//! Some requests can hold a password: those that authenticate, add or change a user, and v2
+//! requests that access user records. Their values are always redacted. Payloads that are not
+//! encoded exactly as etcd would encode them are not shown at all, because a damaged one may hold a
+//! password in an unexpected field.
 
 use data_encoding::BASE64;
 use serde_json::{Map, Value, json};
@@ -17,16 +17,16 @@ use crate::decode::{RequestType, Values};
 
 /// Maximum nesting depth of transactions.
 const DEPTH_MAX: usize = 8;
-/// Methods of requests of version 2.
+/// The methods of v2 requests.
 const METHODS: [&str; 7] = ["PUT", "POST", "DELETE", "QGET", "SYNC", "GET", "HEAD"];
-/// The number of the header field. The header holds the request id, the user, and the revision of
-/// the user's rights.
+/// The number of the header field. The header holds the request id, the user, and the auth
+/// revision.
 const HEADER: u64 = 100;
-/// The number of the field that holds a request of version 2 inside one of version 3. In a request
-/// of version 2 itself, the field with this number is the method.
+/// The number of the field that wraps a v2 request in a v3 request. In a bare v2 request, the same
+/// field holds the method.
 const WRAPPED_V2: u64 = 2;
-/// The directory in the store of version 2 that holds its users, each with a hash of the password.
-/// Keys of clients are below `/1`.
+/// The directory in the v2 store that holds the users and their password hashes. Client keys are
+/// under `/1`.
 const USERS: &[u8] = b"/2/users";
 /// The path of the same directory in the API. Forks of etcd may store it under this path.
 const USERS_IN_API: &[u8] = b"/security/users";
@@ -104,8 +104,8 @@ const REQUESTS: &[(u64, &str, Shape)] = &[
     (1201, "auth_role_delete", &[(1, "role", Kind::Text)]),
     (1202, "auth_role_get", &[(1, "role", Kind::Text)]),
     (1203, "auth_role_grant_permission", &[(1, "name", Kind::Text), (2, "permission", Kind::Key)]),
-    // The key is not shown. An `authenticate` request has its password in the same field, and
-    // damage to one byte can turn its number into this one.
+    // The key is not shown. An `authenticate` request has its password in the same field, and one
+    // corrupt byte can turn that request's number into 1204.
     (1204, "auth_role_revoke_permission", &[(1, "role", Kind::Text)]),
     (1300, "cluster_version_set", &[(1, "version", Kind::Text)]),
     (1301, "cluster_member_attr_set", &[(1, "member", Kind::Id), (2, "attributes", Kind::Value)]),
@@ -113,7 +113,7 @@ const REQUESTS: &[(u64, &str, Shape)] = &[
     (9900, "downgrade_version_test", &[(1, "version", Kind::Text)]),
 ];
 
-/// Fields of a request of version 2.
+/// The fields of a v2 request.
 const V2_FIELDS: Shape = &[
     (2, "method", Kind::Text),
     (3, "path", Kind::Text),
@@ -138,14 +138,13 @@ pub(in crate::decode) fn hidden_request() -> Value {
     json!({ "request": null, "redacted": true })
 }
 
-/// Decodes a request. `None` if it is not known, or not encoded exactly as by etcd.
+/// Decodes a request. `None` if it is not known, or not encoded exactly as etcd would encode it.
 pub(in crate::decode) fn request(payload: &[u8], values: Values) -> Option<Value> {
-    let is_encoded_as_by_etcd = has_shortest_varints(payload).unwrap_or(false);
-    decode_request(payload, values).ok().filter(|_| is_encoded_as_by_etcd).map(Value::from)
+    let is_canonical = has_shortest_varints(payload).unwrap_or(false);
+    decode_request(payload, values).ok().filter(|_| is_canonical).map(Value::from)
 }
 
-/// The type of a request. It is the number of the first field that holds bytes and is not the
-/// header.
+/// The request type, identified by the number of the first bytes field other than the header.
 pub(in crate::decode) fn request_type(payload: &[u8]) -> Option<RequestType> {
     for field in fields(payload) {
         let (number, field) = field.ok()?;
@@ -153,8 +152,8 @@ pub(in crate::decode) fn request_type(payload: &[u8]) -> Option<RequestType> {
         let known = REQUESTS.iter().find(|(known, ..)| *known == number).map(|(_, name, _)| *name);
         match field {
             Field::Bytes(method) if number == WRAPPED_V2 => {
-                // These bytes are the method of a request of version 2, or such a request as a
-                // whole.
+                // These bytes are either the method of a bare v2 request, or an entire wrapped v2
+                // request.
                 let name = METHODS.iter().find(|known| known.as_bytes() == method);
                 return Some((name.copied().unwrap_or("v2"), number).into());
             }
@@ -234,9 +233,9 @@ fn read_header(header: &[u8], into: &mut Map<String, Value>) -> Result<(), NoMes
     Ok(())
 }
 
-/// The name of the user in a request with a password. After damage to a length or a field number,
-/// the name may contain the password. So this function fails on the signs of such damage: fields
-/// out of order, or a name that contains the tag of the next field.
+/// Extracts the user name from a request that holds a password. If a length or a field number is
+/// corrupt, the name may contain the password, so this function fails on any sign of such damage:
+/// fields out of order, or a name that contains the tag of the next field.
 fn user_in(message: &[u8]) -> Result<Option<&str>, NoMessage> {
     let mut name = None;
     for field in fields_in_order(message) {
@@ -247,7 +246,7 @@ fn user_in(message: &[u8]) -> Result<Option<&str>, NoMessage> {
     Ok(name)
 }
 
-/// The fields of a message. Fails if a field does not have a higher number than the one before it.
+/// The fields of a message. Fails unless the field numbers are strictly increasing.
 fn fields_in_order(message: &[u8]) -> impl Iterator<Item = Result<(u64, Field<'_>), NoMessage>> {
     let mut previous = 0;
     fields(message).map(move |field| {
@@ -266,7 +265,7 @@ fn text_without_tag(bytes: &[u8]) -> Result<&str, NoMessage> {
     is_plain.then_some(text).ok_or(NoMessage)
 }
 
-/// Decodes a request of version 2.
+/// Decodes a v2 request.
 fn decode_v2(message: &[u8], values: Values) -> Result<Map<String, Value>, NoMessage> {
     let (mut decoded, mut is_method_known, mut is_secret) = (Map::new(), false, false);
     for field in fields_in_order(message) {
@@ -276,7 +275,7 @@ fn decode_v2(message: &[u8], values: Values) -> Result<Map<String, Value>, NoMes
             }
             (2, Field::Bytes(method)) => is_method_known = is_method(method),
             (3, Field::Bytes(path)) => {
-                is_secret |= is_path_of_users(text_without_tag(path)?.as_bytes())
+                is_secret |= is_users_path(text_without_tag(path)?.as_bytes())
             }
             (4 | 6, Field::Bytes(value)) => is_secret |= contains(value, PASSWORD),
             _ => {}
@@ -296,7 +295,7 @@ fn decode_v2(message: &[u8], values: Values) -> Result<Map<String, Value>, NoMes
     Ok(decoded)
 }
 
-fn is_path_of_users(path: &[u8]) -> bool {
+fn is_users_path(path: &[u8]) -> bool {
     path.starts_with(USERS) || (path.first() == Some(&b'/') && contains(path, USERS_IN_API))
 }
 
