@@ -1,5 +1,5 @@
-//! Writes a log in the format of etcd, for measurements and tests. The log has no snapshots, and
-//! its files (segments) are not preallocated.
+//! Writes an etcd WAL for benchmarks and tests. The log has no snapshots, and its files (segments)
+//! are not preallocated.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -16,16 +16,16 @@ const SEGMENT_BYTES: u64 = 64_000_000;
 /// The buffer is written out when it reaches this size.
 const WRITE_BYTES: usize = 1 << 20;
 
-// Types of records. `store::etcd_wal::format` describes what they contain.
+// Record types. `store::etcd_wal::format` describes what they contain.
 const METADATA: u64 = 1;
 const ENTRY: u64 = 2;
 const STATE: u64 = 3;
 const CHECKSUM: u64 = 4;
 const SNAPSHOT: u64 = 5;
 
-// Numbers of protobuf fields.
-const PAYLOAD_OF_ENTRY: u64 = 4;
-const DATA_OF_RECORD: u64 = 3;
+// Protobuf field numbers.
+const ENTRY_PAYLOAD_FIELD: u64 = 4;
+const RECORD_DATA_FIELD: u64 = 3;
 
 /// Writes a log into a new directory.
 pub struct SegmentWriter {
@@ -37,18 +37,18 @@ pub struct SegmentWriter {
     /// The newest segment, and its path.
     file: Box<dyn VfsFile>,
     path: PathBuf,
-    /// How much of the newest segment was written.
+    /// Bytes written to the newest segment so far.
     written_bytes: u64,
-    /// Records that were not written yet.
+    /// Records not yet written to the file.
     buffer: Vec<u8>,
-    /// The running CRC of the data of all records, carried across segments.
+    /// The running CRC over all record data, carried across segments.
     checksum: u32,
     /// Number of segments.
     segments: u64,
 }
 
 impl SegmentWriter {
-    /// Creates `dir` with the first segment of the member and cluster that `metadata` names.
+    /// Creates `dir` and the first segment. `metadata` holds the member and cluster ids.
     ///
     /// # Errors
     /// When an I/O operation fails.
@@ -93,14 +93,14 @@ impl SegmentWriter {
         let code = u64::from(entry.kind_code.unwrap_or_default());
         let mut data = encode_numbers(&[code, entry.term.0, entry.index.0]);
         if let Some(payload) = &entry.payload {
-            put_bytes_header(&mut data, PAYLOAD_OF_ENTRY, payload.len() as u64);
+            put_bytes_header(&mut data, ENTRY_PAYLOAD_FIELD, payload.len() as u64);
             data.extend_from_slice(payload);
         }
         self.put_record(ENTRY, &data);
         self.write_if_full()
     }
 
-    /// Appends a state with this term and commit index, and no vote (0).
+    /// Appends a `HardState` record with this term and commit index, and no vote (0).
     ///
     /// # Errors
     /// When an I/O operation fails.
@@ -110,7 +110,7 @@ impl SegmentWriter {
         self.write_if_full()
     }
 
-    /// Writes and syncs the rest.
+    /// Writes any buffered records and syncs the log.
     ///
     /// # Errors
     /// When an I/O operation fails.
@@ -162,8 +162,8 @@ fn create_segment(
     Ok((file, path))
 }
 
-/// A protobuf message with `numbers` in the fields 1, 2 and so on. Zeros are encoded too, as by
-/// etcd through version 3.6.
+/// Encodes `numbers` as protobuf fields 1, 2 and so on. Zeros are written explicitly, as they are
+/// by etcd up to version 3.6.
 fn encode_numbers(numbers: &[u64]) -> Vec<u8> {
     let mut message = Vec::new();
     for (field, number) in (1u64..).zip(numbers) {
@@ -180,14 +180,13 @@ fn put_bytes_header(out: &mut Vec<u8>, field: u64, len: u64) {
     put_varint(out, len);
 }
 
-/// Appends a frame: a word of eight bytes with the length of the record, the record, and padding to
-/// a multiple of eight bytes. If there is padding, the highest byte of the length word is 0x80 plus
-/// the length of the padding.
+/// Appends a frame: an 8-byte length word, the record, and padding to a multiple of eight bytes. If
+/// there is padding, the top byte of the length word is 0x80 plus the padding length.
 fn put_frame(out: &mut Vec<u8>, kind: u64, checksum: u32, data: Option<&[u8]>) {
     let mut record = encode_numbers(&[kind, checksum.into()]);
     let data_bytes = data.map_or(0, |data| data.len() as u64);
     if data.is_some() {
-        put_bytes_header(&mut record, DATA_OF_RECORD, data_bytes);
+        put_bytes_header(&mut record, RECORD_DATA_FIELD, data_bytes);
     }
     let len = record.len() as u64 + data_bytes;
     let padding = len.wrapping_neg() % 8;
@@ -207,7 +206,7 @@ mod tests {
     use crate::vfs::os::OsFs;
 
     #[test]
-    fn a_written_log_can_be_read_as_a_log_of_etcd() {
+    fn the_written_log_reads_back_as_an_etcd_wal() {
         let dir = tempfile::tempdir().expect("a directory");
         let wal = dir.path().join("wal");
         let fs: Arc<dyn Fs> = Arc::new(OsFs);

@@ -1,5 +1,5 @@
 //! The baselines ("limits") for `bench --jobs`: how fast the machine can read, copy or compress the
-//! same bytes. The time of a job is divided by the time of its limit.
+//! same bytes. Each job (a raftlog command) is timed relative to its baseline.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -9,10 +9,10 @@ use crate::vfs::{FileKind, Fs, OpenMode, parent_of};
 
 /// Length of each read and write.
 const CHUNK_BYTES: usize = 1 << 20;
-/// Maximum number of names that are listed, far more than any store has.
+/// Maximum number of directory entries to list, far more than any store has.
 const NAMES_MAX: usize = 1_000_000;
 
-/// Makes the error for an action on `path` that failed.
+/// Returns a closure that adds `action` and `path` to an I/O error.
 pub fn io_error(action: &'static str, path: &Path) -> impl FnOnce(std::io::Error) -> IoError {
     let path = path.to_owned();
     move |source| IoError::new(action, path, source)
@@ -52,14 +52,12 @@ fn read_all(
     Ok(())
 }
 
-/// Makes sure that earlier work does not slow down the next measurement. Waits until the file
-/// system of `scratch` has written everything, and makes memory available for `writing_bytes` of
-/// writes.
+/// Makes sure that earlier work does not slow down the next measurement. Syncs the file system that
+/// holds `scratch`, and makes memory available for writing `writing_bytes` bytes.
 ///
-/// A virtual machine returns freed memory to its host after some seconds. Getting this memory back
-/// takes seconds for each GiB, and would slow down the job or its limit. Therefore this function
-/// writes the file `scratch`, which pulls that memory into the page cache, and removes the file
-/// before its data reach the disk.
+/// A virtual machine returns freed memory to its host after a few seconds. Reclaiming it takes
+/// seconds per GiB, which would skew the timings. Writing the `scratch` file pulls that memory into
+/// the page cache beforehand. The file is removed before its data reaches the disk.
 pub fn prepare_machine(fs: &dyn Fs, scratch: &Path, writing_bytes: u64) -> Result<(), IoError> {
     if writing_bytes > 0 {
         let file = fs.open(scratch, OpenMode::CreateNew).map_err(io_error("create", scratch))?;
@@ -76,7 +74,7 @@ pub fn prepare_machine(fs: &dyn Fs, scratch: &Path, writing_bytes: u64) -> Resul
     fs.sync_file_system(dir).map_err(io_error("sync the file system of", dir))
 }
 
-/// Copies the files at `path` one after the other into one new file `to`, and syncs it.
+/// Concatenates the files at `path` into the new file `to`, and syncs it.
 pub fn copy_and_sync(fs: &dyn Fs, path: &Path, to: &Path) -> Result<(), IoError> {
     let target = fs.open(to, OpenMode::CreateNew).map_err(io_error("create", to))?;
     let mut written = 0u64;
@@ -111,7 +109,7 @@ pub fn compressor() -> &'static str {
     if has_pigz { "pigz" } else { "gzip" }
 }
 
-/// Packs `path` into `to` with the `tar` of the system and `compressor`.
+/// Packs `path` into `to` with the system `tar` and `compressor`.
 pub fn tar_and_compress(path: &Path, to: &Path, compressor: &str) -> Result<(), IoError> {
     let parent = parent_of(path);
     let name = path.file_name().unwrap_or(path.as_os_str());

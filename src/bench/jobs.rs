@@ -1,6 +1,6 @@
-//! Measures jobs. A job is a command, such as `raftlog verify`, on a log that is made for it. In
-//! each round every job runs once, followed by its baseline, called its limit: the least work that
-//! the job needs, such as reading the same bytes.
+//! Benchmarks jobs. A job is a command, such as `raftlog verify`, run on a generated log. Each
+//! round runs every job once, followed by its baseline ("limit"): the minimum work that the job
+//! needs, such as reading the same bytes.
 
 mod list;
 
@@ -28,10 +28,10 @@ pub enum Error {
     /// An I/O operation failed.
     #[error(transparent)]
     Io(#[from] IoError),
-    /// A log could not be made.
+    /// A log could not be created.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// A job that is measured failed.
+    /// A benchmarked job failed.
     #[error("`{job}` failed: {message}")]
     Job {
         /// The job.
@@ -39,7 +39,7 @@ pub enum Error {
         /// What it printed.
         message: String,
     },
-    /// An engine that is measured failed.
+    /// A benchmarked engine failed.
     #[error("{engine} failed: {message}")]
     Engine {
         /// The engine.
@@ -71,23 +71,23 @@ pub enum Error {
 /// What to measure.
 #[derive(Clone, Debug)]
 pub struct JobsOptions {
-    /// An existing directory to work in. Everything made there is removed at the end.
+    /// An existing directory to work in. Everything created there is removed at the end.
     pub dir: PathBuf,
     /// Number of rounds.
     pub rounds: u64,
     /// Sizes of the logs.
     pub logs: Vec<LogShape>,
-    /// The machine, as far as the caller knows it.
+    /// Whatever machine details the caller could determine.
     pub machine: Machine,
-    /// The program of `tests/interop`. If it is given, the same jobs are also measured with the Go
-    /// libraries.
+    /// Path of the Go program built from `tests/interop`. If set, the same jobs are also measured
+    /// with the Go libraries.
     pub go: Option<PathBuf>,
-    /// Measures only jobs with one of these words in their names, and the jobs that they are
-    /// compared with. Empty means all.
+    /// Selects the jobs whose names contain one of these words, plus the jobs they are compared
+    /// with. An empty list selects all jobs.
     pub words: Vec<String>,
 }
 
-/// Time and memory that one run of a command took.
+/// The time and memory used by one run of a command.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Launched {
     /// Wall time.
@@ -96,12 +96,12 @@ pub struct Launched {
     pub rss_bytes: Option<u64>,
 }
 
-/// Runs a program (raftlog for `None`) with these arguments in a new process. Discards the output
-/// of the program. If the program fails, returns its error message.
+/// Runs a program in a new process and discards its output. `None` means raftlog itself. If the
+/// program fails, returns its error message.
 pub type Launch<'a> = dyn FnMut(Option<&Path>, &[OsString]) -> Result<Launched, String> + 'a;
 
-/// Only logs with payloads up to this size have a target for entries per second, because with
-/// larger payloads this figure depends on the disk.
+/// The entries-per-second targets apply only up to this payload size. With larger payloads,
+/// throughput depends on the disk.
 const PACE_PAYLOAD_BYTES_MAX: usize = 128;
 
 /// What was measured for one job.
@@ -111,12 +111,12 @@ struct Times {
     seconds: Vec<f64>,
     /// Time of its limit in each round.
     limit_seconds: Vec<f64>,
-    /// Peak memory of all rounds.
+    /// Peak memory across all rounds.
     rss_bytes: Option<u64>,
 }
 
-/// Makes each log, and measures every job and its limit once in each round. The figures are
-/// returned even if the measurement ends early. Everything made in the directory is removed.
+/// Creates each log, and measures every job and its limit once per round. Returns the figures
+/// collected so far even if the run ends early. Removes everything it created.
 pub fn run_jobs(
     fs: &Arc<dyn Fs>,
     clock: &dyn Clock,
@@ -135,7 +135,7 @@ pub fn run_jobs(
         return Measured { result, ended: Err(Error::NoJob { words: options.words.clone() }) };
     }
     let mut measure = |shape: &LogShape| {
-        // Index and term of an entry take 16 bytes. All logs exist at the same time, and a job may
+        // An entry's index and term take 16 bytes. All logs exist at the same time, and a job may
         // write one more.
         let log_bytes = shape.entries.saturating_mul(shape.payload_bytes as u64 + 16);
         let log_count = log_names(&jobs).len() as u64 + 1;
@@ -191,7 +191,7 @@ impl Run<'_, '_> {
         ended
     }
 
-    /// Makes the logs and the archive that the jobs read.
+    /// Creates the logs and the archive that the jobs read.
     fn make_logs(&mut self, shape: &LogShape, jobs: &[Job]) -> Result<(), Error> {
         for name in log_names(jobs) {
             let (fs, path) = (self.fs, self.dir.join(name));
@@ -223,7 +223,7 @@ impl Run<'_, '_> {
         let (fs, log) = (self.fs.as_ref(), self.dir.join(job.log));
         let limit_output = self.dir.join("limit");
         let job_output = job.output(self.dir);
-        let writing_bytes = if job_output.is_some() { files_bytes(fs, &log)? } else { 0 };
+        let writing_bytes = if job_output.is_some() { total_file_bytes(fs, &log)? } else { 0 };
         let prepare = || -> Result<(), Error> {
             prepare_machine(fs, &limit_output, writing_bytes)?;
             if job.limit == Limit::ReadAndCrc {
@@ -277,7 +277,7 @@ impl Run<'_, '_> {
             job: job.name.to_owned(),
             log: shape.words(),
             entries: shape.entries,
-            source_bytes: files_bytes(self.fs.as_ref(), &self.dir.join(job.log))?,
+            source_bytes: total_file_bytes(self.fs.as_ref(), &self.dir.join(job.log))?,
             seconds: Spread::of(&times.seconds),
             limit: job.limit_words(),
             limit_seconds: Spread::of(&times.limit_seconds),
@@ -296,12 +296,12 @@ fn log_names(jobs: &[Job]) -> BTreeSet<&'static str> {
     jobs.iter().map(|job| job.log).collect()
 }
 
-/// The size of all files at `path` or below it.
-fn files_bytes(fs: &dyn Fs, path: &Path) -> Result<u64, Error> {
+/// The total size of the files at or below `path`.
+fn total_file_bytes(fs: &dyn Fs, path: &Path) -> Result<u64, Error> {
     Ok(files_at(fs, path)?.iter().map(|(_, size_bytes)| size_bytes).sum())
 }
 
-/// Compares a job with the same job of another program. `None` if the other job was not measured.
+/// Compares a job with another program's equivalent. `None` if the equivalent was not measured.
 fn compare_with_peer(
     target: PeerTarget,
     shape: &LogShape,

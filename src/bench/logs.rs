@@ -1,5 +1,5 @@
-//! Makes the logs that `bench` reads: those for commands such as `verify`, and those for measuring
-//! how long an engine takes to open a log.
+//! Generates the logs that `bench` uses to time commands such as `verify`, and to measure how long
+//! an engine takes to open a log.
 
 use std::path::Path;
 use std::str::FromStr;
@@ -22,12 +22,12 @@ use crate::vfs::sim::{Dice, Seed};
 
 /// Entries in each append.
 const BATCH_ENTRIES: u64 = 2_048;
-/// Size of the largest payload that a log can be made with.
+/// Maximum payload size in a generated log.
 const PAYLOAD_BYTES_MAX: usize = 1 << 20;
-/// Length of the noise, which is a sequence of random bytes. Every payload is a piece of it.
+/// Length of the random buffer ([`noise`]) that every payload is sliced from.
 const NOISE_BYTES: usize = 1 << 21;
 
-/// Size of a log, in which all payloads have the same length.
+/// The dimensions of a generated log. All its payloads have the same length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogShape {
     /// Number of entries.
@@ -59,10 +59,10 @@ impl LogShape {
     }
 
     /// Writes a log of this size into a redb file. `schema` names the project whose tables and
-    /// encoding the file has.
+    /// encoding to use.
     ///
     /// # Errors
-    /// When the log cannot be written, or no entries can be made for the schema.
+    /// When the log cannot be written, or entries cannot be generated for the schema.
     pub fn write_in(&self, fs: &Arc<dyn Fs>, schema: &str, path: &Path) -> Result<(), Error> {
         let unsupported = || Error::Engine {
             engine: "redb",
@@ -94,7 +94,7 @@ impl LogShape {
         self.write_with(create(fs, Format::Redb, path, &options)?, &state, encoded_entry)
     }
 
-    /// Writes the entries that `entry` returns for the indexes from 1 on.
+    /// Writes the entries that `entry` returns for indexes `1..=self.entries`.
     fn write_with(
         &self,
         mut sink: Box<dyn LogSink>,
@@ -113,8 +113,7 @@ impl LogShape {
         Ok(())
     }
 
-    /// Writes a log of this size in the format of etcd, in segments below `dir`. `migrate` cannot
-    /// write this format.
+    /// Writes an etcd WAL of this size into `dir`. `migrate` cannot write this format.
     ///
     /// # Errors
     /// When the log cannot be written.
@@ -208,7 +207,8 @@ fn letters() -> SharedBytes {
     SharedBytes::from(noise().iter().map(letter).collect::<Vec<u8>>())
 }
 
-/// Random bytes for payloads. They are the same in every run, and can be compressed to about half.
+/// Random bytes for payloads. They are the same in every run, and compress to about half their
+/// size.
 pub(super) fn noise() -> SharedBytes {
     let mut dice = Dice::new(Seed(0));
     let mut bytes = Vec::with_capacity(NOISE_BYTES);
@@ -224,7 +224,7 @@ mod tests {
     use super::LogShape;
 
     #[test]
-    fn a_shape_is_read_from_a_number_of_entries_and_their_size() {
+    fn a_shape_parses_from_an_entry_count_and_a_payload_size() {
         let shape = "4096x64KiB".parse::<LogShape>();
         assert_eq!(shape, Ok(LogShape { entries: 4_096, payload_bytes: 65_536 }));
         assert_eq!("3x0".parse::<LogShape>(), Ok(LogShape { entries: 3, payload_bytes: 0 }));

@@ -1,16 +1,16 @@
-//! Measures log engines and the commands of raftlog, and compares them with baselines, called
-//! limits, that show what the machine can do.
+//! Benchmarks log engines and raftlog's commands against baselines ("limits") that show what the
+//! machine can do.
 //!
 //! Engines: a cell is one measurement of one engine, for example appends of 1 KiB to FastLog.
 //! [`choice`] lists the cells. [`rounds`] measures each cell once in every round, in a new process
 //! with an empty directory. [`measure`] runs in that process.
 //!
-//! Jobs: a job is a command of raftlog, such as `migrate`, on a log that was made for it. Each job
-//! is compared with its limit, which is the least work that the job needs: a copy with a sync, a
-//! read with CRC-32, or `tar | pigz`.
+//! Jobs: a job is a raftlog command, such as `migrate`, run on a generated log. Each job is
+//! compared with its limit, the minimum work that the job needs: a copy with a sync, a read with
+//! CRC-32, or `tar | pigz`.
 //!
-//! Figures that are compared come from the same rounds, so that a machine that becomes slower
-//! affects both.
+//! Only figures from the same round are compared, so if the machine slows down, both sides are
+//! affected.
 
 mod batches;
 pub mod cell;
@@ -38,7 +38,7 @@ pub use row::{FlushNote, Latency, Row};
 pub struct Machine {
     /// Number of usable processors.
     pub cpus: u64,
-    /// Model of the processor, if the system reports it.
+    /// Processor model, if the system reports it.
     pub cpu_model: Option<String>,
     /// Memory in bytes, if the system reports it.
     pub memory_bytes: Option<u64>,
@@ -64,13 +64,13 @@ pub struct JobRow {
     pub limit: String,
     /// How many seconds the limit took.
     pub limit_seconds: Spread,
-    /// Time of the job divided by that of the limit, round by round.
+    /// The job's time divided by the limit's time, per round.
     pub times_limit: Spread,
-    /// The target: the median of `times_limit` should not be larger.
+    /// The target: an upper bound for the median of `times_limit`.
     pub target_times_limit: Option<f64>,
     /// Whether the target is met.
     pub met: Option<bool>,
-    /// Entries per second; null if the job has no target for them.
+    /// Entries per second; null if the job has no throughput target.
     pub pace: Option<Pace>,
     /// Comparison with another program that did the same job in the same rounds.
     pub peer: Option<Peer>,
@@ -78,25 +78,25 @@ pub struct JobRow {
     pub rss_bytes: Option<u64>,
 }
 
-/// How many entries a job handles in a second.
+/// A job's throughput, compared with its target.
 #[derive(Clone, Debug, Serialize, schemars::JsonSchema)]
 pub struct Pace {
-    /// Entries per second, round by round.
+    /// Entries per second, across the rounds.
     pub entries_per_s: Spread,
-    /// The target: the median should not be smaller.
+    /// The target: a lower bound for the median of `entries_per_s`.
     pub target: f64,
     /// Whether the target is met.
     pub met: bool,
 }
 
-/// Comparison of a job with another program that does the same.
+/// Comparison of a job with another program's equivalent.
 #[derive(Clone, Debug, Serialize, schemars::JsonSchema)]
 pub struct Peer {
-    /// The job of the other program, which has its own row.
+    /// The other program's job, which has its own row.
     pub job: String,
-    /// Time of the other program divided by the time of raftlog, round by round.
+    /// The other program's time divided by raftlog's time, per round.
     pub times_faster: Spread,
-    /// The target: the median should not be smaller.
+    /// The target: a lower bound for the median of `times_faster`.
     pub target: f64,
     /// Whether the target is met.
     pub met: bool,
@@ -137,7 +137,7 @@ impl Spread {
             return Spread::default();
         };
         let at = |index: usize| sorted.get(index).copied().unwrap_or_default();
-        // With an odd number of values, both are the one in the middle.
+        // With an odd number of values, `lower` and `upper` are both the middle value.
         let (lower, upper) = (at((sorted.len() - 1) / 2), at(sorted.len() / 2));
         Spread { min: *min, median: (lower + upper) / 2.0, max: *max }
     }
@@ -155,7 +155,7 @@ mod tests {
     use super::Spread;
 
     #[test]
-    fn the_median_of_an_even_number_lies_between_the_middle_two() {
+    fn the_median_of_an_even_count_is_the_mean_of_the_middle_two() {
         assert_eq!(Spread::of(&[4.0, 1.0, 3.0]), Spread { min: 1.0, median: 3.0, max: 4.0 });
         assert_eq!(Spread::of(&[4.0, 1.0]), Spread { min: 1.0, median: 2.5, max: 4.0 });
         assert_eq!(Spread::of(&[]), Spread::default());

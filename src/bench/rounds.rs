@@ -19,11 +19,11 @@ use crate::store::Format;
 use crate::store::target::remove_tree;
 use crate::vfs::Fs;
 
-/// Estimated time for starting the process of a cell and removing its files.
+/// Estimated time to start a cell's process and remove its files.
 const OVERHEAD_SECONDS: f64 = 0.3;
 /// An estimate of how fast engines fill a log before the measurement.
 const FILLED_BYTES_PER_SECOND: f64 = 300e6;
-/// Memory that is used and freed before each cell. Otherwise a virtual machine might have to get
+/// Memory that is touched and freed before each cell. Otherwise a virtual machine might have to get
 /// this memory from its host during the measurement.
 const FREED_MEMORY_BYTES: u64 = 32 << 20;
 
@@ -34,9 +34,9 @@ pub struct Plan {
     pub cells: u64,
     /// How many seconds each cell is measured.
     pub seconds_per_cell: f64,
-    /// An estimate of the time for everything.
+    /// Estimated total duration.
     pub seconds: f64,
-    /// The most disk space that is needed at one time.
+    /// Peak disk space needed.
     pub space_needed_bytes: u64,
     /// Free disk space.
     pub space_free_bytes: Option<u64>,
@@ -45,13 +45,13 @@ pub struct Plan {
 /// What to measure, and where.
 #[derive(Clone, Debug)]
 pub struct CellsOptions {
-    /// An existing directory to work in. Everything made there is removed at the end.
+    /// An existing directory to work in. Everything created there is removed at the end.
     pub dir: PathBuf,
     /// Number of rounds.
     pub rounds: u64,
     /// The cells.
     pub cells: Vec<Cell>,
-    /// The machine, as far as the caller knows it.
+    /// Whatever machine details the caller could determine.
     pub machine: Machine,
 }
 
@@ -74,12 +74,12 @@ pub fn plan(fs: &dyn Fs, options: &CellsOptions) -> Result<Plan, Error> {
     let cells = options.cells.len() as u64;
     let (opening, others): (Vec<&Cell>, Vec<&Cell>) =
         options.cells.iter().partition(|cell| cell.opened().is_some());
-    // Logs that are opened stay until the end. Several cells open logs of the same size, and
-    // `room_bytes` counts the logs of all engines, so each size counts only once.
+    // Logs generated for cells to open are kept until the end. Count each log size only once:
+    // several cells share it, and `room_bytes` already covers every engine's log.
     let logs: BTreeMap<(u64, usize), u64> =
         opening.into_iter().map(|cell| ((cell.extent, cell.value.0), cell.room_bytes())).collect();
     let logs_bytes = logs.into_values().fold(0, u64::saturating_add);
-    // The files of every other cell are removed after its measurement, so only the largest counts.
+    // The remaining cells' files are removed after each measurement, so only the largest counts.
     let largest_cell_bytes = others.into_iter().map(Cell::room_bytes).max().unwrap_or(0);
     let needed_bytes = largest_cell_bytes.saturating_add(logs_bytes);
     Ok(Plan {
@@ -91,7 +91,8 @@ pub fn plan(fs: &dyn Fs, options: &CellsOptions) -> Result<Plan, Error> {
     })
 }
 
-/// The free bytes in `dir`, if the system reports them. It is an error if more are needed.
+/// Returns the free bytes in `dir`, if the system reports them. Fails if that is less than
+/// `needed_bytes`.
 pub(super) fn check_free_space(
     fs: &dyn Fs,
     dir: &Path,
@@ -106,7 +107,7 @@ pub(super) fn check_free_space(
 
 /// Estimates how long a round of these cells takes.
 pub(super) fn estimate_seconds(cells: &[Cell]) -> f64 {
-    // Logs that are opened are made once for all rounds, so they do not count here.
+    // Logs that cells open are generated once for all rounds, so they do not count here.
     let filled_bytes = |cell: &Cell| if cell.opened().is_some() { 0 } else { cell.filled_bytes() };
     let filling_seconds = |cell: &Cell| filled_bytes(cell) as f64 / FILLED_BYTES_PER_SECOND;
     // Warming up takes a tenth of the time of the measurement.
@@ -116,7 +117,7 @@ pub(super) fn estimate_seconds(cells: &[Cell]) -> f64 {
 }
 
 /// Measures every cell once in each round. Every second round measures the cells in reverse order.
-/// Everything made in the directory is removed, even after an error.
+/// Everything created in the directory is removed, even after an error.
 pub fn run_cells(
     fs: &Arc<dyn Fs>,
     options: &CellsOptions,
@@ -160,9 +161,9 @@ fn create(fs: &dyn Fs, dir: &Path) -> Result<(), Error> {
 
 struct Run<'a, 'l> {
     fs: &'a Arc<dyn Fs>,
-    /// Everything is made in this directory.
+    /// The working directory.
     dir: &'a Path,
-    /// The paths that exist already: logs that cells open, and the directories of these logs.
+    /// The logs generated so far for cells to open, and their directories.
     existing: BTreeSet<PathBuf>,
     launch: &'a mut LaunchCell<'l>,
 }
@@ -192,8 +193,8 @@ impl Run<'_, '_> {
         Ok(())
     }
 
-    /// Makes the log that the cell opens, unless it exists. Returns its directory, which contains
-    /// the logs of this shape for all engines.
+    /// Generates the log that the cell opens, unless it already exists. Returns its directory,
+    /// which contains the logs of this shape for all engines.
     fn ensure_log(&mut self, cell: &Cell, shape: LogShape) -> Result<PathBuf, Error> {
         let fs = self.fs;
         let dir = self.dir.join(format!("{}x{}", shape.entries, shape.payload_bytes));
@@ -211,8 +212,8 @@ impl Run<'_, '_> {
     }
 }
 
-/// Measures one cell or job. Its arguments are the round, from 1, and the position of the cell or
-/// job in the round, from 0.
+/// Measures one cell or job. The two numbers are the round (1-based) and the position within the
+/// round (0-based).
 type Measure<'a> = dyn FnMut(&mut dyn Observer, u64, usize) -> Result<(), Error> + 'a;
 
 /// Calls `measure` in each round for `count` cells or jobs.
@@ -223,7 +224,7 @@ pub(super) fn repeat(
     measure: &mut Measure<'_>,
 ) -> Result<(), Error> {
     let phase = Phase::Measuring;
-    // The progress counts each measurement as an entry.
+    // Progress events count each measurement as one entry.
     let total_entries = Some(rounds.saturating_mul(count as u64));
     tell(observer, &Event::Started { phase, total_bytes: None, total_entries })?;
     let mut entries = 0;
@@ -231,8 +232,8 @@ pub(super) fn repeat(
         for number in 0..count {
             let ended = measure(observer, round, number);
             entries += 1;
-            // Ask the observer before returning the error. If the operator stopped `bench`, the
-            // measured process was stopped too, and this is not an error of that process.
+            // Check for cancellation before returning the error. Stopping `bench` also stops the
+            // measured process, and that should not be reported as a failure.
             tell(observer, &Event::Advanced { phase, bytes: 0, entries })?;
             ended?;
         }
@@ -271,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn too_little_disk_space_is_refused_with_the_figures() {
+    fn a_lack_of_space_is_reported_with_the_needed_and_free_bytes() {
         let dir = tempfile::tempdir().expect("a directory");
         let options = options(dir.path());
         let needed = plan(&OsFs, &options).expect("room here").space_needed_bytes;
@@ -285,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn logs_of_different_sizes_need_disk_space_at_the_same_time() {
+    fn the_space_for_logs_of_different_sizes_adds_up() {
         let dir = tempfile::tempdir().expect("a directory");
         let needed_bytes = |opened: &[LogShape]| {
             let workloads = vec![Workload::G];
@@ -318,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_that_is_opened_is_made_once_and_stays_until_the_end() {
+    fn a_log_for_cells_to_open_is_generated_once_and_kept_until_the_end() {
         let dir = tempfile::tempdir().expect("a directory");
         let fs = Arc::new(OsFs) as Arc<dyn Fs>;
         let opened = vec![LogShape { entries: 9, payload_bytes: 8 }];

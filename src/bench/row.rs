@@ -1,6 +1,6 @@
-//! Turns the outcomes of a cell into a row of the result, and compares the row with its target. A
-//! cell is one measurement of one engine, and has one outcome for each round. Its limit is the
-//! baseline cell, in which plain system calls write or read the same data.
+//! Turns a cell's outcomes into a result row, and compares the row with its target. A cell is one
+//! measurement of one engine, and has one outcome for each round. Its limit is the baseline cell,
+//! in which plain system calls write or read the same data.
 
 use serde::{Deserialize, Serialize};
 
@@ -16,9 +16,9 @@ use crate::model::Durability;
 pub struct FlushNote {
     /// `immediate` or `batch`.
     pub policy: &'static str,
-    /// Number of pending entries that triggers a flush; null if it is immediate.
+    /// Number of pending entries that triggers a flush; null for `immediate`.
     pub threshold: Option<u32>,
-    /// Age of a pending entry that triggers a flush; null if it is immediate.
+    /// Age at which a pending entry triggers a flush; null for `immediate`.
     pub interval_ms: Option<u64>,
 }
 
@@ -63,7 +63,7 @@ impl Latency {
 pub struct Row {
     /// The engine.
     pub engine: &'static str,
-    /// Letter of the workload.
+    /// The workload's letter.
     pub workload: &'static str,
     /// What each call did.
     pub operation: &'static str,
@@ -73,7 +73,7 @@ pub struct Row {
     pub strategy: Option<&'static str>,
     /// Flush policy of FastLog; null for other engines.
     pub flush: Option<FlushNote>,
-    /// Size of a value.
+    /// Payload size of each entry.
     pub value_bytes: u64,
     /// Entries in each call.
     pub batch: u32,
@@ -82,23 +82,23 @@ pub struct Row {
     /// Size of the log before the measurement: entries, groups or segments, depending on the
     /// operation.
     pub extent: u64,
-    /// Entries per second, or calls per second if they handle no entries; null if the engine could
-    /// not be measured.
+    /// Entries per second, or calls per second for operations without entries; null if the engine
+    /// could not be measured.
     pub ops_per_s: Option<Spread>,
     /// How many seconds it took to open the log; null for other operations.
     pub seconds: Option<Spread>,
-    /// `ops_per_s` divided by `ops_per_s` of the limit, round by round.
+    /// `ops_per_s` relative to the limit, per round.
     pub ratio_to_limit: Option<Spread>,
-    /// `ops_per_s` divided by `ops_per_s` with the smallest log, round by round; null for workloads
-    /// that do not compare sizes.
+    /// `ops_per_s` relative to the cell with the smallest log, per round; null for workloads that
+    /// do not compare sizes.
     pub ratio_to_smallest: Option<Spread>,
-    /// The target: the median of `ratio_to_limit` should not be smaller; null if there is none.
+    /// The target: a lower bound for the median of `ratio_to_limit`; null if there is none.
     pub target_ratio: Option<f64>,
-    /// The target: a call should not take more microseconds; null if there is none.
+    /// The target: an upper bound for the microseconds per call; null if there is none.
     pub target_us: Option<f64>,
     /// Whether the target is met.
     pub met: Option<bool>,
-    /// How long calls took: medians of the rounds, and the longest of all.
+    /// Call latency. Percentiles are medians across the rounds, and `max` is the overall maximum.
     pub latency_us: Option<Latency>,
     /// Peak memory of the process, if the system reports it.
     pub rss_bytes: Option<u64>,
@@ -143,7 +143,7 @@ impl MeasuredCell {
         let (target_ratio, target_us) = (target_ratio(cell), target_us(cell));
         let met = match (ratio.zip(target_ratio), rate.zip(target_us)) {
             (Some((ratio, target)), _) => Some(ratio.median >= target),
-            // The target is in microseconds for each call, the rate in calls per second.
+            // The target is in microseconds per call, and the rate is in calls per second.
             (None, Some((rate, target))) => Some(rate.median * target >= 1e6),
             (None, None) => None,
         };
@@ -187,10 +187,10 @@ impl MeasuredCell {
     }
 }
 
-/// For each size of a value in bytes, the ratio to the limit that FastLog should reach.
+/// Pairs of a payload size in bytes and the ratio to the limit that FastLog should reach.
 type Targets = [(usize, f64)];
 
-// The targets of the workloads A to D.
+// Targets for workloads A to D.
 const A: &Targets = &[(128, 0.95), (1_024, 0.97), (4_096, 0.95), (65_536, 0.90), (1 << 20, 0.80)];
 const B: &Targets = &[(128, 2.5), (1_024, 2.0), (4_096, 2.0), (65_536, 0.90)];
 const C: &Targets = &[(128, 0.95), (1_024, 0.95), (4_096, 0.90), (65_536, 0.80)];
@@ -199,10 +199,10 @@ const D_DISK: &Targets = &[(128, 0.60), (1_024, 0.70), (4_096, 0.75), (65_536, 0
 /// Workload D with the strategy `mem-first`.
 const D_MEM: &Targets = &[(128, 1.0), (1_024, 1.5), (4_096, 1.5), (65_536, 0.80)];
 
-/// How many microseconds reading one entry of 1 KiB may take.
+/// Target time for reading one 1 KiB entry, in microseconds.
 const READ_US: f64 = 0.5;
 
-/// How many microseconds a call of this cell may take.
+/// The cell's target time per call, in microseconds.
 fn target_us(cell: &Cell) -> Option<f64> {
     let is_read = cell.engine == Engine::FastLog && cell.operation == Operation::RandomRead;
     (is_read && cell.value.0 == 1_024).then_some(READ_US)
@@ -222,8 +222,8 @@ fn target_ratio(cell: &Cell) -> Option<f64> {
             match (mode.strategy, mode.flush) {
                 (Strategy::MemFirst, _) => D_MEM,
                 (Strategy::DiskFirst, Flush::Immediate) => D_DISK,
-                // The only writer waits for the whole flush interval in each call, so this mode is
-                // slow, and has no target.
+                // The single writer waits out the flush interval on every call, so this mode is
+                // slow and has no target.
                 (Strategy::DiskFirst, Flush::Batch { .. }) => return None,
             }
         }

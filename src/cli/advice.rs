@@ -32,8 +32,8 @@ pub fn for_io(error: &IoError, context: &Context) -> Box<Failure> {
     /// The Linux errno for a failed disk read or write.
     const EIO: i32 = 5;
     let path = error.path.as_path();
-    // An unfinished target has the suffix `.partial` and has already been removed. Only its parent
-    // directory still exists.
+    // An unfinished target (suffix `.partial`) has already been removed by now, so hints name its
+    // parent directory.
     let is_partial =
         |ancestor: &&Path| ancestor.extension().is_some_and(|ending| ending == "partial");
     let unfinished = path.ancestors().find(is_partial);
@@ -65,8 +65,8 @@ pub fn for_io(error: &IoError, context: &Context) -> Box<Failure> {
     }
 }
 
-/// The `repair` command for a store with `findings`. There is none if `repair` would save no more
-/// than a plain read.
+/// The `repair` command for a store with `findings`. `None` if `repair` would recover no more than
+/// a plain read.
 pub fn salvage_command(
     context: &Context,
     format: Option<&str>,
@@ -75,7 +75,7 @@ pub fn salvage_command(
     let format = Format::ALL.into_iter().find(|one| Some(one.as_str()) == format)?;
     let is_repairable = |fault: &Fault| match fault.code {
         // The last write is incomplete, the log does not match the state machine, or the server's
-        // own library refuses the log. The message of such a finding names `repair` if that helps.
+        // own library refuses the log. The finding's message mentions `repair` if it would help.
         Code::R114 | Code::R118 | Code::R121 => fault.kind.to_string().contains("`raftlog repair`"),
         // The newest commit of a database is damaged, so an older commit was read. The newest one
         // may still have readable entries.
@@ -100,8 +100,8 @@ fn for_fault(fault: Fault, context: &Context) -> Box<Failure> {
     failure.facts.push(("meaning", explain::risk(fault.code).to_owned()));
     let message = fault.kind.to_string();
     let hint = if message.contains("`raftlog backup`") {
-        // The message says that nothing may be deleted, because the other files of the data
-        // directory may be the only copy of the data.
+        // The message warns against deleting anything, because the other files in the data
+        // directory may hold the only copy of the data.
         match context.path.is_dir() {
             true => format!("{} NEW.tar.gz", context.on_path("backup")),
             false => "raftlog backup DATA_DIR NEW.tar.gz".to_owned(),
@@ -118,8 +118,8 @@ fn for_fault(fault: Fault, context: &Context) -> Box<Failure> {
     failure.hint(hint).docs(code)
 }
 
-/// Tells the operator to stop the server. If somebody deleted files of `path` that the server still
-/// has open, they would be lost when it stops, so the hint tells how to save them.
+/// Tells the operator to stop the server. If the server still has deleted files under `path` open,
+/// stopping it would lose them, so the hint explains how to save them instead.
 fn hint_to_stop_server(path: &Path) -> String {
     match OsFs.deleted_file(path).and_then(|(holder, _)| holder.pid) {
         Some(pid) => format!(
@@ -177,7 +177,7 @@ fn recognise(path: &Path) -> Result<Detected, StoreError> {
     detect(&fs, path, &OpenOptions::default())
 }
 
-/// Hints for an etcd member that lost its log. There are none if `path` is not such a member.
+/// Hints for an etcd member that lost its log. Empty if `path` is not such a member.
 fn hints_for_etcd_without_log(path: &Path) -> Vec<String> {
     let Ok(Some(outrun)) = store_without_log(&OsFs, path) else { return Vec::new() };
     if let Some(commands) = restore_commands(path, &outrun) {
@@ -198,9 +198,9 @@ fn hints_for_etcd_without_log(path: &Path) -> Vec<String> {
     hints
 }
 
-/// The commands that make a new etcd member from the key-value store of the old one, which has
-/// applied more entries than the log holds. The new member begins a new cluster, so there are no
-/// commands if the old cluster has other voters.
+/// The commands that rebuild an etcd member from its key-value store when that store is ahead of
+/// the log (`outrun`). The rebuilt member starts a new cluster, so this returns `None` if the old
+/// cluster has other voters.
 pub fn restore_commands(path: &Path, outrun: &Outrun) -> Option<Vec<String>> {
     let mut voters = outrun.members.iter().filter(|one| one.suffrage == Suffrage::Voter);
     let (Some(member), None) = (voters.next(), voters.next()) else { return None };
@@ -213,7 +213,7 @@ pub fn restore_commands(path: &Path, outrun: &Outrun) -> Option<Vec<String>> {
             " --initial-cluster default={peer} --initial-advertise-peer-urls {peer}"
         ));
     }
-    // The store does not say which member it belongs to.
+    // The store does not record which member it belongs to.
     let warning = (outrun.members.len() > 1).then(|| {
         "# only if this member is the voter; if it is a learner, remove it from the cluster and \
          add it again"
@@ -241,7 +241,7 @@ pub fn for_store(error: StoreError, context: &Context) -> Box<Failure> {
             .hints(hints_while_in_use(&context.path, holder)),
         StoreError::NotFound { path, reason, seen } => {
             let mut failure = Failure::new(Kind::NotFound, message(&path, &reason));
-            // etcd needs every segment under its name.
+            // List renamed etcd segments in full, because every one must get its name back.
             failure.seen = if reason == RENAMED { seen } else { at_most_twenty(seen) };
             let without_log = hints_for_etcd_without_log(&context.path);
             if !without_log.is_empty() {
@@ -394,7 +394,7 @@ pub fn for_repair(error: repair::Error, context: &Context) -> Box<Failure> {
     }
 }
 
-/// The failure for an error of `migrate`, and the outcome with the plan if planning got that far.
+/// Converts a `migrate` error. Also returns the outcome, which holds the plan, if there is one.
 pub fn for_migrate(
     error: migrate::Error,
     context: &Context,
@@ -472,8 +472,8 @@ fn no_space(message: String, target: &Path) -> Box<Failure> {
     Failure::new(Kind::NoSpace, message).hint(format!("df -h {parent}"))
 }
 
-/// The value for `--accept` that lets `migrate` copy a log with these findings. `None` if there is
-/// no error, or one that `--accept` cannot override.
+/// The value for `--accept` that lets `migrate` copy a log with these findings. `None` if there are
+/// no errors, or if any error cannot be overridden.
 fn acceptable_codes(findings: &Findings) -> Option<String> {
     let mut codes: Vec<&str> = Vec::new();
     for fault in findings.kept().filter(|fault| fault.severity == Severity::Error) {
@@ -508,7 +508,7 @@ pub fn for_bench(error: bench::Error, context: &Context) -> Box<Failure> {
     }
 }
 
-/// The failure for an error of `backup` or `restore`, or of the check of an archive.
+/// Converts an error from `backup`, `restore` or archive verification.
 pub fn for_backup(error: backup::Error, context: &Context) -> Box<Failure> {
     let message = error.to_string();
     match error {
@@ -605,7 +605,7 @@ mod tests {
     use crate::model::Server;
 
     #[test]
-    fn commands_restore_the_only_voter_but_not_one_of_two() {
+    fn restore_commands_are_offered_only_for_a_single_voter() {
         let member = |id: &str, suffrage| {
             let (id, address) = (id.to_owned(), format!("http://{id}:2380"));
             Server { id, address, suffrage }

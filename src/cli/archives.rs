@@ -98,7 +98,7 @@ fn make_backup(
                 false => Destination::File(dest.clone()),
             };
             let (fs, clock, watch) = (&session.fs, &session.clock, &mut session.watch());
-            backup::backup(fs, clock, path, destination, &options, &mut judge, watch)
+            backup::backup(fs, clock, path, destination, &options, &mut verify_for_manifest, watch)
         })
     };
     let mut done = pack(arguments.target_args.yes);
@@ -110,7 +110,7 @@ fn make_backup(
     let done = done.map_err(|error| failure_of(session, error, path, dest))?;
     let verdict = &done.verdict;
     let is_too_damaged_to_open = verdict.sound == Some(false) && verdict.not_judged.is_some();
-    // The backup of a damaged store is complete, so damage is only a warning.
+    // A damaged store is still backed up in full, so damage is only a warning.
     if verdict.errors > 0 || is_too_damaged_to_open {
         answer.exit = Exit::Warnings;
     }
@@ -144,8 +144,8 @@ fn is_locked_backup(error: &backup::Error) -> bool {
     matches!(error, backup::Error::Store(error) if is_locked(error))
 }
 
-/// Verifies the store, because the manifest of the archive records whether it was sound.
-fn judge(opened: &Opened, observer: &mut dyn Observer) -> ControlFlow<(), Verdict> {
+/// Verifies the store, because the archive's manifest records whether it was sound.
+fn verify_for_manifest(opened: &Opened, observer: &mut dyn Observer) -> ControlFlow<(), Verdict> {
     ControlFlow::Continue(match verify::verify(opened.into(), &Default::default(), observer) {
         Ok(outcome) => Verdict::of(Level::Full, &outcome.findings),
         Err(verify::Error::Cancelled) => return ControlFlow::Break(()),
@@ -153,8 +153,8 @@ fn judge(opened: &Opened, observer: &mut dyn Observer) -> ControlFlow<(), Verdic
     })
 }
 
-/// The failure for an error of `backup` or `restore`. Its hints are about the target if the error
-/// concerns the target, and otherwise about the source.
+/// Converts a `backup` or `restore` error. The hints refer to the source, unless the error concerns
+/// the target.
 fn failure_of(
     session: &Session,
     error: backup::Error,
@@ -210,8 +210,8 @@ fn restore_archive(
         backup::restore(&session.fs, archive, dest, options, &mut session.watch())
     };
     let mut done = restore(yes);
-    // If the operator agrees to replace an unfinished target, try again. Standard input can be read
-    // only once.
+    // If the operator agrees to replace an unfinished target, try again. There is no retry for
+    // standard input, which can be read only once.
     if let (Err(backup::Error::Store(error)), false) = (&done, is_stream(path) || dry_run)
         && session.may_replace(error, dest)
     {
@@ -237,8 +237,7 @@ fn restore_archive(
     Ok(())
 }
 
-/// The commands that show what was restored to `dest`. If `dest` has several logs, each of them
-/// needs its own command.
+/// The commands that show what was restored to `dest`. There is one command per log.
 fn inspect_commands(session: &Session, dest: &Path) -> Vec<String> {
     const LOGS_MAX: usize = 20;
     let mut logs: Vec<PathBuf> = match detect(&session.fs, dest, &session.open_options()) {

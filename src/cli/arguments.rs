@@ -1,5 +1,5 @@
-//! The commands with their flags, as `clap` parses them. Nothing here opens a file. The comments on
-//! commands and flags are the texts of `--help`, of the manual pages and of the completions.
+//! The commands and their flags, as `clap` parses them. Nothing here opens a file. The doc comments
+//! on commands and flags become the text of `--help`, the man pages and the completions.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -26,7 +26,7 @@ use crate::vfs::sim::{Profile, Seed, Torn};
 /// Shows, verifies, backs up and converts Raft logs.
 ///
 /// raftlog recognises a store by its content, not by its name. It never writes to a source. A
-/// target gets its name only when it is complete and was compared with its source.
+/// target gets its name only when it is complete and has been compared with its source.
 #[derive(Debug, Parser)]
 #[command(name = "raftlog", version, disable_help_subcommand = true)]
 #[command(arg_required_else_help = true, subcommand_required = true)]
@@ -56,13 +56,13 @@ pub enum Command {
     Restore(Restore),
     /// Compare two stores of any formats, entry by entry
     Diff(Diff),
-    /// Show what a power cut may take at each durability level
+    /// Show what a power cut may destroy at each durability level
     Simulate(Simulate),
     /// Compare the stopped nodes of a cluster, and say which may lead
     Compare(Compare),
     /// Bring back a cluster that lost most of its voters for good
     Recover(Recover),
-    /// Copy everything that is still readable of a damaged store into a new one
+    /// Copy whatever is still readable from a damaged store into a new one
     Repair(Repair),
     /// Print a script that moves a whole cluster to another log format, and back
     Runbook(Runbook),
@@ -117,7 +117,7 @@ pub struct Inspect {
     /// Show term, vote, commit index and all other state keys
     #[arg(long)]
     pub state: bool,
-    /// List the records as they are in the files, also damaged and replaced ones
+    /// List the records as stored in the files, including damaged and replaced ones
     #[arg(long, hide_short_help = true)]
     pub records: bool,
     /// Show what fills the log: entries by request, size and term
@@ -127,10 +127,10 @@ pub struct Inspect {
     pub group: GroupArgs,
     /// Only these indexes: 100..200, 42, ~50 (the last 50)
     ///
-    /// A range includes both ends, and each may be left out: ..200, 100..
+    /// Ranges are inclusive, and either end may be omitted: ..200, 100..
     #[arg(long, value_name = "RANGE", requires = "entries", conflicts_with_all = OTHER_VIEWS)]
     pub index: Option<Selection>,
-    /// Only these terms, as ranges like those of --index
+    /// Only these terms, in the same range syntax as --index
     #[arg(long, value_name = "RANGE", requires = "entries", conflicts_with_all = OTHER_VIEWS)]
     #[arg(hide_short_help = true)]
     pub term: Option<Selection>,
@@ -141,13 +141,12 @@ pub struct Inspect {
     pub kind: Vec<EntryKind>,
     /// Only entries that contain this text
     ///
-    /// The text is not a pattern, and `Web` does not match `web`. Entries are shown whole and
-    /// readable.
+    /// The match is literal and case-sensitive. Entries are shown in full, in readable form.
     #[arg(long, value_name = "TEXT", requires = "entries", conflicts_with_all = OTHER_VIEWS)]
     pub grep: Option<String>,
     /// Only entries that write or delete this key, job or variable
     ///
-    /// Give the whole name.
+    /// The full name must match.
     #[arg(long, value_name = "KEY", requires = "entries", conflicts_with_all = OTHER_VIEWS)]
     pub key: Option<String>,
     /// Only entries since this time: 2h, yesterday, 14:00
@@ -160,7 +159,7 @@ pub struct Inspect {
     pub since: Option<When>,
     /// Only entries until this time, written as for --since
     ///
-    /// A day without a time includes the whole day.
+    /// A date without a time includes the whole day.
     #[arg(long, value_name = "TIME", requires = "entries", conflicts_with_all = OTHER_VIEWS)]
     #[arg(value_parser = When::of, allow_hyphen_values = true)]
     pub until: Option<When>,
@@ -170,8 +169,7 @@ pub struct Inspect {
     pub limit: Option<u64>,
     /// Keep printing new entries while the server writes them
     ///
-    /// This works with fastlog, raft-wal and etcd-wal. An entry appears when it is written
-    /// completely.
+    /// This works with fastlog, raft-wal and etcd-wal. An entry appears once it is fully written.
     #[arg(long, requires = "entries", conflicts_with_all = OTHER_VIEWS)]
     pub follow: bool,
     /// How to show payloads [default: none, or readable when you search]
@@ -197,7 +195,7 @@ pub struct Verify {
     #[arg(long, value_name = "LEVEL", default_value = "full", hide_default_value = true)]
     #[arg(value_parser = one_of(&[Level::Quick, Level::Full], Level::as_str))]
     pub level: Level,
-    /// End with 1 instead of 3 if there are warnings
+    /// Exit with 1 instead of 3 on warnings
     #[arg(long)]
     pub strict: bool,
     #[command(flatten)]
@@ -218,7 +216,7 @@ pub struct Migrate {
     #[arg(long, value_name = "NAME=PATH", num_args = 1.., hide_short_help = true)]
     #[arg(conflicts_with_all = ["from", "group", "unnamed"])]
     pub group_of: Vec<OsString>,
-    /// Format of SRC, instead of the one that raftlog recognises
+    /// Override the detected format of SRC
     #[arg(long, value_name = "FORMAT", hide_short_help = true)]
     #[arg(value_parser = one_of(&Format::ALL, Format::as_str))]
     pub from: Option<Format>,
@@ -235,8 +233,8 @@ pub struct Migrate {
     pub durability: Option<Durability>,
     /// Schema of a redb target [default: the schema of the source, else raft-boltdb]
     ///
-    /// --redb-format also describes the target. The other --redb-* flags describe SRC if it is a
-    /// redb file. Otherwise --redb-schema describes the target.
+    /// --redb-format also applies to the target. The other --redb-* flags apply to SRC if it is a
+    /// redb file. If SRC is not a redb file, --redb-schema applies to the target.
     #[arg(long, value_name = "NAME", help_heading = ADVANCED)]
     #[arg(value_parser = PossibleValuesParser::new(schemas::all().map(schemas::Schema::name)))]
     pub to_redb_schema: Option<String>,
@@ -245,8 +243,8 @@ pub struct Migrate {
     #[arg(long, value_name = "VERSION", help_heading = ADVANCED)]
     #[arg(value_parser = one_of(&[RedbFormat::V2, RedbFormat::V3], redb_format_word))]
     pub redb_format: Option<RedbFormat>,
-    /// Form of append times in a boltdb target: old for Dkron and Consul, new for Vault and OpenBao
-    /// [default: as in the source]
+    /// Encoding of append times in a boltdb target: old for Dkron and Consul, new for Vault and
+    /// OpenBao [default: as in the source]
     #[arg(long, value_name = "FORM", hide_short_help = true)]
     #[arg(value_parser = one_of(&[TimeForm::Old, TimeForm::New], time_form_word))]
     pub time_form: Option<TimeForm>,
@@ -267,9 +265,9 @@ pub struct Compact {
     /// Store to write; it must not exist yet
     #[arg(long, value_name = "NEW")]
     pub out: Option<PathBuf>,
-    /// Replace the old file, and keep it beside the new one
+    /// Replace the file, and keep the old one next to it
     ///
-    /// The old file gets the ending .old, and the new file gets its name in the same step.
+    /// In one atomic step, the old file gets the suffix .old and the new file takes its name.
     #[arg(long)]
     pub in_place: bool,
     #[command(flatten)]
@@ -310,7 +308,7 @@ pub struct Backup {
     pub compression: u8,
     /// Do not pack the old segments that a fastlog keeps in its archive
     ///
-    /// The check of the log then also ignores snapshots and other files beside the log.
+    /// Verification then also ignores snapshots and other files next to the log.
     #[arg(long, hide_short_help = true)]
     pub alone: bool,
     #[command(flatten)]
@@ -367,10 +365,10 @@ pub struct Compare {
 
 #[derive(Debug, Args)]
 pub struct Recover {
-    /// Write peers.json beside the log of the node to keep
+    /// Write peers.json next to the log of the node to keep
     #[arg(long)]
     pub write: bool,
-    /// Id of the node to keep, if its files do not say it
+    /// Id of the node to keep, if its files do not record it
     #[arg(long, value_name = "ID")]
     pub member: Option<String>,
     #[command(flatten)]
@@ -391,8 +389,7 @@ pub struct Runbook {
     #[arg(long, value_name = "SHAPE")]
     #[arg(value_parser = one_of(&runbook::Render::ALL, runbook::Render::as_str))]
     pub render: Option<runbook::Render>,
-    /// For the printed scripts: list files that lie where a node keeps its log, but do not belong
-    /// to the node
+    /// For the printed scripts: list files in a node's log location that do not belong to the node
     #[arg(long, hide = true, num_args = 3, value_names = ["LOG", "NEW_LOG", "OLD_LOG"])]
     pub strays: Vec<PathBuf>,
     /// For --strays: the name of the log to keep
@@ -401,7 +398,7 @@ pub struct Runbook {
     /// For --strays: how long to wait for a log that is in use
     #[arg(long, hide = true, value_name = "TIME", requires = "strays", value_parser = duration)]
     pub patience: Option<Duration>,
-    /// For the printed scripts: end with 11 if a server has this log open
+    /// For the printed scripts: exit with 11 if a server has this log open
     #[arg(long, hide = true, value_name = "LOG")]
     pub in_use: Option<PathBuf>,
 }
@@ -426,7 +423,7 @@ pub struct Simulate {
     #[arg(long, value_name = "POLICY", help_heading = ADVANCED)]
     #[arg(value_parser = policies(Flushing::from_str))]
     pub flush: Option<Policies<Flushing>>,
-    /// Seed of the workload, in hexadecimal digits
+    /// Workload seed, in hexadecimal
     #[arg(long, value_name = "HEX", default_value = "7f3a", value_parser = seed)]
     #[arg(conflicts_with = "replay", help_heading = ADVANCED)]
     pub seed: Seed,
@@ -440,37 +437,37 @@ pub struct Simulate {
     pub torn: Torn,
     /// Speed of the simulated disk: nvme, ssd, hdd, WRITE_US,SYNC_US or measured
     ///
-    /// WRITE_US,SYNC_US are the microseconds that a write and a sync take. measured takes the speed
-    /// of the disk under --dir, or else under the current directory.
+    /// WRITE_US,SYNC_US are the write and sync latencies in microseconds. `measured` times the disk
+    /// that holds --dir, or the current directory if there is no --dir.
     #[arg(long, value_name = "DISK", default_value = "nvme", value_parser = disk)]
     pub disk: Disk,
-    /// Steps of the workload
+    /// Number of workload steps
     #[arg(long, value_name = "N", default_value_t = 60)]
     #[arg(value_parser = value_parser!(u16).range(2..=10_000), help_heading = ADVANCED)]
     pub steps: u16,
-    /// How many moments of each run to test, spread evenly: a number, or all
+    /// How many crash points to test in each run, spread evenly: a number, or all
     #[arg(long, value_name = "N", default_value = "all", value_parser = points)]
     #[arg(help_heading = ADVANCED)]
     pub points: Points,
-    /// Test N states of the disk at each moment
+    /// Test N disk states at each crash point
     ///
-    /// If at most 8 times N states are possible at a moment, all of them are tested.
+    /// If a crash point has at most 8 times N possible states, all of them are tested.
     #[arg(long, value_name = "N", default_value_t = crate::simulate::IMAGES)]
     #[arg(value_parser = value_parser!(u64).range(1..=100_000), help_heading = ADVANCED)]
     pub images: u64,
     /// Do not assume power-safe overwrite: an interrupted write may damage bytes outside its range
     ///
-    /// A broken promise then changes the exit code only with --strict.
+    /// A violated guarantee then changes the exit code only with --strict.
     #[arg(long, help_heading = ADVANCED)]
     pub no_psow: bool,
     /// Also cut the power of N nodes with the same log at the same moment (3 if N is left out)
     #[arg(long, value_name = "N", num_args = 0..=1, default_missing_value = "3")]
     #[arg(value_parser = node_count)]
     pub cluster: Option<u32>,
-    /// Leave out these steps of the workload, counted from 0: 3,7-9
+    /// Skip these workload steps, counted from 0: 3,7-9
     #[arg(long, value_name = "LIST", help_heading = ADVANCED)]
     pub without: Option<StepList>,
-    /// Cut longer payloads to this many bytes
+    /// Truncate longer payloads to this many bytes
     #[arg(long, value_name = "BYTES", help_heading = ADVANCED)]
     pub payload_max: Option<u32>,
     /// Imitate the store that a case came from; SHAPE is printed with the case
@@ -489,7 +486,7 @@ pub struct Simulate {
     #[arg(long, value_name = "DIR", help_heading = ADVANCED)]
     pub dir: Option<PathBuf>,
     // `simulate --process` starts itself with this flag, and kills the new process.
-    /// Do the work of one process of --process, beginning with this operation
+    /// Run as a child process of --process, starting at this operation
     #[arg(long, value_name = "N", hide = true, requires = "dir")]
     pub child: Option<usize>,
     /// Test power cuts only, without failing devices and damaged files
@@ -503,8 +500,8 @@ pub struct Simulate {
     /// Also write the result as an HTML page into a new file
     #[arg(long, value_name = "FILE.html", conflicts_with = "replay")]
     pub report: Option<PathBuf>,
-    /// Run one case again, such as 7f3a:118:37 or 7f3a+sync-eio@42:9, with the flags printed beside
-    /// it
+    /// Run one case again, such as 7f3a:118:37 or 7f3a+sync-eio@42:9, with the flags printed next
+    /// to it
     #[arg(long, value_name = "CASE", help_heading = ADVANCED)]
     pub replay: Option<Case>,
     /// With --replay: write what the crash left into a new directory, as real files
@@ -513,7 +510,7 @@ pub struct Simulate {
     /// Print every mode, fault and job before the summary
     #[arg(long)]
     pub details: bool,
-    /// Also end with 1 for losses that a level allows, but that are dangerous, such as a lost vote
+    /// Also exit with 1 on dangerous losses that the level allows, such as a lost vote
     #[arg(long)]
     pub strict: bool,
     #[command(flatten)]
@@ -522,16 +519,16 @@ pub struct Simulate {
 
 #[derive(Debug, Args)]
 pub struct Bench {
-    /// Workloads to measure completely [default: a part of every workload, in two minutes]
+    /// Workloads to measure in full [default: a two-minute sample of every workload]
     #[arg(long, value_name = "W", value_delimiter = ',', conflicts_with = "jobs")]
     #[arg(value_parser = one_of(Workload::ALL, Workload::as_str))]
     pub workload: Vec<Workload>,
-    /// Engines to measure; those called limit are plain system calls, for comparison [default: all
-    /// that are built in]
+    /// Engines to measure; the `limit` engines are baselines that use plain system calls [default:
+    /// all that are built in]
     #[arg(long, value_name = "E", value_delimiter = ',', conflicts_with = "jobs")]
     #[arg(value_parser = one_of(BenchEngine::ALL, BenchEngine::as_str), hide_short_help = true)]
     pub engine: Vec<BenchEngine>,
-    /// Sizes of a value: 128, 4KiB, 1MiB [default: depends on the workload]
+    /// Value sizes: 128, 4KiB, 1MiB [default: depends on the workload]
     #[arg(long, value_name = "SIZE", value_delimiter = ',', conflicts_with = "jobs")]
     #[arg(hide_short_help = true)]
     pub value_size: Vec<ValueBytes>,
@@ -539,11 +536,11 @@ pub struct Bench {
     #[arg(long, value_name = "LEVEL", value_delimiter = ',', conflicts_with = "jobs")]
     #[arg(allow_hyphen_values = true, value_parser = durability())]
     pub durability: Vec<Durability>,
-    /// Strategies of FastLog: disk-first, mem-first
+    /// FastLog strategies: disk-first, mem-first
     #[arg(long, value_name = "S", value_delimiter = ',', conflicts_with = "jobs")]
     #[arg(value_parser = one_of(&Strategy::ALL, Strategy::as_str), hide_short_help = true)]
     pub strategy: Vec<Strategy>,
-    /// Flush policies of FastLog: immediate, batch, batch:ENTRIES,MS
+    /// FastLog flush policies: immediate, batch, batch:ENTRIES,MS
     #[arg(long, value_name = "P", conflicts_with = "jobs", hide_short_help = true)]
     #[arg(value_parser = policies(parse_flush))]
     pub flush: Option<Policies<Flush>>,
@@ -554,7 +551,7 @@ pub struct Bench {
     #[arg(long, value_name = "WORD", value_delimiter = ',', requires = "jobs")]
     #[arg(hide_short_help = true)]
     pub job: Vec<String>,
-    /// Rounds; in each round everything is measured once
+    /// Number of rounds; each measures everything once
     #[arg(long, value_name = "N", default_value_t = 3)]
     #[arg(value_parser = value_parser!(u64).range(1..=100))]
     pub rounds: u64,

@@ -1,5 +1,5 @@
-//! `bench`: measures log engines, and commands of raftlog. A cell is one measurement of one engine,
-//! and a job is a command on a log that `bench` makes. Each of them runs in a new process.
+//! `bench`: benchmarks log engines and raftlog's commands. A cell is one measurement of one engine,
+//! and a job is a command run on a generated log. Every cell and job runs in a new process.
 
 use std::ffi::OsString;
 use std::io;
@@ -22,7 +22,7 @@ use crate::report::{Exit, measured, words};
 use crate::vfs::os::{OsClock, OsFs, memory_bytes, peak_memory_bytes, processor};
 use crate::vfs::{Clock, Fs};
 
-/// Time between two checks whether a process is still running.
+/// How often to poll a child process.
 const CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
 pub fn run(session: &Session, arguments: &Bench) -> Result<Exit> {
@@ -35,7 +35,7 @@ pub fn run(session: &Session, arguments: &Bench) -> Result<Exit> {
     })
 }
 
-/// Measures one cell in this process, and prints the result for the process that started it.
+/// Measures one cell in this process, and prints the result for the parent process.
 fn measure_here(session: &Session, dir: &Path, cell: &Cell) -> Result<Exit> {
     let clock: Arc<dyn Clock> = Arc::new(OsClock);
     let outcome = measure(&session.fs, &clock, dir, cell)
@@ -163,8 +163,7 @@ fn launch_cell(session: &Session, cell: &Cell, dir: &Path) -> Result<Outcome, St
                 .spawn()
         })
         .map_err(error_text)?;
-    // A single call of an engine may take minutes. Stop the process then, so that the other cells
-    // are measured.
+    // A single engine call can take minutes. A timeout lets the remaining cells run.
     let seconds = PREPARING_SECONDS_MAX + DELAY_FACTOR_MAX * cell.seconds;
     let timeout = Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX);
     let is_stopped = || session.interruption.exit().is_some();
@@ -240,7 +239,7 @@ fn launch_command(
     let elapsed = session.clock.monotonic().saturating_sub(start);
     let output = child.wait_with_output().map_err(error_text)?;
     match output.status.code() {
-        // With code 3 the command completed, and printed a warning.
+        // Exit code 3 means that the command completed with warnings.
         Some(0 | 3) => Ok(Launched { elapsed, rss_bytes }),
         _ => Err(String::from_utf8_lossy(&output.stderr).into_owned()),
     }

@@ -43,7 +43,7 @@ fn compact(session: &Session, arguments: &Compact, answer: &mut Answer<Migration
     Ok(())
 }
 
-/// `compact` copies a log as `migrate` does, with these arguments.
+/// The equivalent `migrate` arguments. `compact` is a migration to the same format.
 fn as_migrate(arguments: &Compact, format: Format) -> Migrate {
     Migrate {
         source: Some(arguments.source.clone()),
@@ -100,8 +100,8 @@ fn refuse_unfit(opened: &Opened) -> Result<()> {
         .hint(format!("{migrate} 3    for a program on redb 3 or newer")))
 }
 
-/// Writes the new log beside the old one, under the name that the old log will get (`.old`). Then
-/// swaps the two names atomically, so that a server always finds a log.
+/// Writes the new log next to the old one with the suffix `.old`, then swaps the two names
+/// atomically. The old log ends up as `.old`, and a server always finds a log.
 fn replace_in_place(
     session: &Session,
     migrate: &Migrate,
@@ -152,9 +152,8 @@ fn exchange(session: &Session, store: &Path, copy: &Path, source: &Path) -> Resu
         failure.hints = vec![format!("raftlog compact {} --out NEW", quoted_path(source))];
         return Err(failure);
     }
-    // Now `copy` names the old log, which raftlog still locks. A server that waits for this lock
-    // has already opened the old log, and would write to it instead of the new one, so undo the
-    // swap.
+    // Now `copy` names the old log, which raftlog still locks. A server waiting for that lock has
+    // already opened the old log and would write to it, so undo the swap if there is such a server.
     if let Ok(Writers::Seen(holder)) = fs.writers(copy) {
         fs.exchange(store, copy).map_err(session.failed("restore", store))?;
         let _nothing_else_can_be_done = remove_tree(fs, copy);
@@ -167,16 +166,16 @@ fn exchange(session: &Session, store: &Path, copy: &Path, source: &Path) -> Resu
     fs.sync_dir(parent).map_err(session.failed("sync", parent))
 }
 
-/// Resolves `store` if it is a symbolic link. Callers replace the link's target and keep the link,
-/// through which the server finds the log and which may be on another disk.
+/// Resolves `store` if it is a symbolic link. Callers replace the link's target, which may be on
+/// another disk, and keep the link, because the server finds the log through it.
 pub fn behind_link(fs: &dyn Fs, store: &Path) -> io::Result<PathBuf> {
-    // With a slash at the end of the path, the system would follow the link.
+    // Strip any trailing slash, which would make the OS follow the link.
     let store = store.components().as_path();
     let is_link = fs.symlink_metadata(store).is_ok_and(|found| found.kind == FileKind::Link);
     if is_link { fs.canonicalize(store) } else { Ok(store.to_owned()) }
 }
 
-/// The steps with which the operator replaces the log by its copy `out`.
+/// Instructions for replacing the log with its copy `out`.
 pub fn steps_to_replace(fs: &dyn Fs, opened: &Opened, out: &Path) -> Vec<String> {
     let description = &opened.description;
     if is_in_server_place(fs, description, out) || is_old_copy(description) {
@@ -195,7 +194,7 @@ pub fn is_in_server_place(fs: &dyn Fs, description: &Description, new: &Path) ->
     place.is_some() && place == fs.canonicalize(new).ok()
 }
 
-/// Whether the log is only a copy from an earlier time, which no server should use.
+/// Whether the log is a stale copy, which no server should use.
 pub fn is_old_copy(description: &Description) -> bool {
     description.server_place.is_some() && description.move_back.is_none()
 }
@@ -208,16 +207,15 @@ pub fn steps_to_move_back(description: &Description) -> Vec<String> {
 }
 
 /// The commands that replace the log `store` (not a symbolic link) with `new`. The old log is kept
-/// with `suffix` at the end of its name.
+/// with `suffix` appended to its name.
 ///
 /// If both logs are on one disk, the commands rename them with `mv`, and keep the old log in the
 /// directory `old_dir`.
 ///
-/// Between two disks, `mv` would copy without a sync and then delete, so a power cut could destroy
-/// both logs. Therefore the commands copy and sync. If the log is a file, its disk may have no room
-/// for a second file. So the commands first copy the old log to the disk of the new one, and then
-/// overwrite the file. A mount point cannot be renamed, so its contents are replaced in this way
-/// too.
+/// Across disks, `mv` would copy without a sync and then delete, so a power cut could destroy both
+/// logs. The commands copy and sync instead. If the log is a file, its disk may have no room for a
+/// second one, so the old log is first saved to the new log's disk and then overwritten. A mount
+/// point cannot be renamed, so its contents are replaced in the same way.
 pub fn replacement_commands(
     fs: &dyn Fs,
     (store, new): (&Path, &Path),
@@ -230,7 +228,7 @@ pub fn replacement_commands(
     let kept_in = |dir: &Path| new_path(&dir.join(store.file_name().unwrap_or_default()), suffix);
     let [log, copy] = [store, new].map(quoted_path);
     let is_mount_point = disk(store) != disk(parent_of(store));
-    // With `&&`, no command runs after one that failed.
+    // `&&` stops the sequence at the first failure.
     if disk(store) == disk(new) && !is_mount_point {
         return format!("mv {log} {} && mv {copy} {log}", kept_in(old_dir));
     }
@@ -248,11 +246,12 @@ pub fn replacement_commands(
     format!("cp -p {log} {old} && sync {old} && cp {copy} {log} && sync {log}")
 }
 
-/// The `compact` command, if it is worth running because more than half of the file is free. There
-/// is none if the server does not start with this log, for example because the log is at the wrong
-/// path: the operator has to solve that problem first.
+/// Suggests a `compact` command if more than half of the file is free space. `None` if the server
+/// cannot start with this log (it is at the wrong path, for example), because the operator has to
+/// fix that first.
 pub fn suggestion(fs: &dyn Fs, opened: &Opened) -> Option<String> {
-    /// It is not worth stopping a server to free less. redb reserves this much in every new file.
+    /// The smallest saving that justifies stopping a server. redb reserves this much in every new
+    /// file.
     const FREE_BYTES_MIN: u64 = 4 << 20;
     let is_unusable =
         opened.description.faults.iter().any(|fault| fault.severity == Severity::Error);
@@ -263,7 +262,7 @@ pub fn suggestion(fs: &dyn Fs, opened: &Opened) -> Option<String> {
     let free_bytes = space.file_bytes.saturating_sub(space.live_bytes);
     let store = &opened.description.store;
     (free_bytes > space.file_bytes / 2 && free_bytes > FREE_BYTES_MIN).then(|| {
-        // A copy can take more space than the live pages, but hardly twice as much.
+        // A copy can take more space than the live pages, but rarely twice as much.
         let needed_bytes = space.live_bytes.saturating_mul(2).saturating_add(FREE_BYTES_MIN);
         let room_bytes = fs.free_bytes(parent_of(store)).ok().flatten();
         let new = match room_bytes.is_none_or(|room| room >= needed_bytes) {

@@ -70,8 +70,8 @@ pub fn open_and_compare(
     let mut nodes: Vec<Given<'_>> = Vec::new();
     for (opened, (path, reason)) in stores.iter().zip(names.iter().zip(&reasons)) {
         let mut earlier = stores.iter().take(nodes.len()).enumerate();
-        // An earlier node whose store has the same bytes: its position, and whether one of the two
-        // must be a copy of the other.
+        // Look for an earlier node with a byte-identical store. `twin` holds that node's position,
+        // and whether one store must be a copy of the other.
         let twin = opened.as_ref().ok().and_then(|this| {
             earlier.find_map(|(at, other)| {
                 let other = other.as_ref().ok()?;
@@ -124,26 +124,29 @@ fn why_not_opened(opened: &OpenedNode) -> String {
     }
 }
 
-/// Whether the operator must resolve the conflict. If the logs differ only in entries that an old
-/// leader never committed, the next leader removes them.
+/// Whether the operator must resolve the conflict. Uncommitted entries from an old leader need no
+/// action, because the next leader removes them.
 fn needs_operator(conflict: &Conflict) -> bool {
     conflict.kind != ConflictKind::Diverged
 }
 
-/// Exit code 1 if committed entries may differ or something is damaged. 4 if a node is unreadable
-/// or from another cluster. 3 if no leader can be elected, or if a node is a copy of another one,
-/// is not a member, cannot be identified, cannot start or lost its vote.
+/// Chooses the exit code:
+///
+/// - 1 if committed entries may differ or something is damaged.
+/// - 4 if a node is unreadable or from another cluster.
+/// - 3 if no leader can be elected, or if a node is a copy of another, is not a member, cannot be
+///   identified, cannot start or lost its vote.
 fn exit_code(outcome: &Outcome) -> Exit {
     use WhyNotKind::{Fault, LostVote, OtherMembers, UnknownMember};
     let cluster = &outcome.cluster;
     let is_strict = false;
-    let of_findings =
+    let findings_exit =
         match outcome.unreadable || cluster.conflict.as_ref().is_some_and(needs_operator) {
             true => Exit::Findings,
             false => exit_of(outcome.findings.worst(), is_strict),
         };
     let left_out = cluster.nodes.iter().filter_map(|node| node.left_out.as_ref());
-    let of_left_out = left_out.map(|left_out| match left_out.kind {
+    let left_out_exits = left_out.map(|left_out| match left_out.kind {
         LeftOutKind::Unreadable | LeftOutKind::OtherCluster => Exit::Partial,
         LeftOutKind::Copy => Exit::Warnings,
     });
@@ -151,16 +154,16 @@ fn exit_code(outcome: &Outcome) -> Exit {
     let mut obstacles = cluster.nodes.iter().filter_map(|node| node.why_not.as_ref());
     let has_obstacle =
         obstacles.any(|why| matches!(why.kind, Fault | OtherMembers | LostVote | UnknownMember));
-    // A group without a possible leader is normal in two cases: if the logs do not record terms,
-    // nobody knows who can lead, and if all logs are empty, any node can lead.
+    // An empty `may_lead` is normal in two cases: the logs record no terms, so eligibility is
+    // unknown, or all logs are empty, so any node can lead.
     let has_no_leader = cluster.groups.iter().any(|group| {
         let nodes = || cluster.nodes.iter().filter(|node| node.group == group.group);
         group.may_lead.is_empty()
             && nodes().any(|node| node.last_index.is_some())
             && nodes().all(|node| node.may_lead.is_some() || node.left_out.is_some())
     });
-    let is_warned = lacks_majority(cluster) || has_nonmember || has_obstacle || has_no_leader;
-    of_left_out.chain(is_warned.then_some(Exit::Warnings)).fold(of_findings, Exit::or_graver)
+    let has_warning = lacks_majority(cluster) || has_nonmember || has_obstacle || has_no_leader;
+    left_out_exits.chain(has_warning.then_some(Exit::Warnings)).fold(findings_exit, Exit::or_graver)
 }
 
 /// Whether too few voters were given to elect a leader.
@@ -168,8 +171,7 @@ fn lacks_majority(cluster: &Cluster) -> bool {
     cluster.groups.iter().any(|group| group.given < group.majority)
 }
 
-/// The command that verifies the nodes that were compared. If no node could be compared, the
-/// command verifies all nodes that were `given`.
+/// A `verify` command for the compared nodes, or for all `given` nodes if none was compared.
 fn verify_command(cluster: &Cluster, given: &[PathBuf], flags: &str) -> String {
     let judged = cluster.nodes.iter().filter(|node| node.left_out.is_none());
     let mut judged: Vec<&Path> = judged.map(|node| node.path.as_ref()).collect();
@@ -220,10 +222,9 @@ fn inspect_commands(conflict: &Conflict, flags: &str) -> Vec<String> {
 
 /// Whether one of two stores with the same bytes must be a copy of the other.
 ///
-/// A raft-wal contains the times at which its files were created, so the logs of two nodes always
-/// differ. In other formats, the logs of two nodes may be equal until their servers write to them.
-/// Such a log counts as a copy only if a server has written to it and the two data directories are
-/// identical.
+/// raft-wal records file creation times, so two nodes' logs always differ. In other formats, two
+/// nodes can have identical logs until their servers write to them. Those logs count as copies only
+/// if a server has written to them and the two data directories are identical.
 fn is_clone(fs: &dyn Fs, a: &Opened, b: &Opened) -> bool {
     let dirs = a.description.data_dir.as_ref().zip(b.description.data_dir.as_ref());
     let depth = 0;

@@ -56,7 +56,7 @@ impl Kind {
     }
 }
 
-/// The result of a step of a command.
+/// The result type for command code.
 pub type Result<T, E = Box<Failure>> = std::result::Result<T, E>;
 
 #[derive(Debug)]
@@ -76,8 +76,8 @@ pub struct Failure {
     /// The topic for `raftlog explain`.
     pub docs: Option<String>,
     pub findings: Findings,
-    /// The fault that `message` is about. The text does not repeat it, but JSON also lists it among
-    /// the findings.
+    /// The fault that `message` is about. JSON output also lists it among the findings; text output
+    /// does not repeat it.
     pub fault: Option<Fault>,
 }
 
@@ -101,7 +101,7 @@ impl Failure {
         })
     }
 
-    /// The failure of a job that was stopped by a signal. `exit` is the exit code for this signal.
+    /// The failure for a command stopped by a signal. `exit` is that signal's exit code.
     pub fn cancelled(exit: Option<Exit>) -> Box<Failure> {
         let kind = match exit {
             Some(Exit::Terminated) => Kind::Terminated,
@@ -130,7 +130,7 @@ impl Failure {
         self
     }
 
-    /// The failure in the form of the JSON output.
+    /// The failure as it appears in JSON output.
     pub fn note(&self) -> ErrorNote {
         ErrorNote {
             kind: self.kind.name_and_exit().0.to_owned(),
@@ -229,8 +229,7 @@ impl Context {
         format!("raftlog {command} {}{}", quoted_path(&self.path), self.redb_flags())
     }
 
-    /// The flags of the command line that locate the log in a redb file, each with a space before
-    /// it.
+    /// The `--redb-*` flags from the command line, each with a leading space.
     pub fn redb_flags(&self) -> String {
         let mut flags = String::new();
         let mut arguments = self.arguments.iter();
@@ -255,7 +254,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_kind_has_its_own_word_and_a_fixed_exit_code() {
+    fn every_kind_has_a_fixed_name_and_exit_code() {
         let wanted = [
             (Kind::Usage, "usage", 2),
             (Kind::NotFound, "not-found", 10),

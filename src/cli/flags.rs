@@ -18,8 +18,8 @@ use crate::store::redb::schemas::{self, Schema};
 use crate::store::{Format, Reading, RedbFormat, RedbSchema, SinkOptions};
 use crate::vfs::sim::Seed;
 
-/// Heading in `--help` for flags that few people need: for redb files that no schema fits, for odd
-/// logs, and for running a simulated crash again.
+/// The `--help` heading for rarely needed flags, such as those for unknown redb schemas, unusual
+/// logs and replaying a simulated crash.
 pub const ADVANCED: &str = "Advanced";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -56,7 +56,7 @@ pub struct MessageArgs {
     /// Print only errors and what you asked for
     #[arg(short, long, conflicts_with_all = ["verbose", "progress"])]
     pub quiet: bool,
-    /// Also say how the format was recognised and how long the command took
+    /// Also print how the format was recognised and how long the command took
     #[arg(short, long, hide_short_help = true)]
     pub verbose: bool,
 }
@@ -78,13 +78,13 @@ pub struct StoreArgs {
 
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct ReadingArgs {
-    /// Ignore snapshots and other files beside the store
+    /// Ignore snapshots and other files next to the store
     ///
-    /// The other files are leftovers, the log of a second backend and the archive of a fastlog.
+    /// The other files are leftovers, a second backend's log and a fastlog's archive.
     #[arg(long, hide_short_help = true)]
     pub alone: bool,
-    /// How to read a raft-fastlog file: meant leaves deleted entries out, loader shows those that
-    /// the server restores when it starts
+    /// How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that
+    /// the server restores at startup
     #[arg(long, value_name = "READING", default_value = "meant", help_heading = ADVANCED)]
     #[arg(value_parser = one_of(&Reading::ALL, Reading::as_str))]
     pub reading: Reading,
@@ -96,7 +96,7 @@ pub struct TargetArgs {
     /// Check everything and print the plan, but write nothing
     #[arg(long)]
     pub dry_run: bool,
-    /// Replace what an interrupted run left
+    /// Replace an interrupted run's output
     #[arg(long)]
     pub yes: bool,
 }
@@ -108,7 +108,7 @@ pub struct ConsentArgs {
     #[arg(long, value_name = "NAME", value_delimiter = ',', hide_short_help = true)]
     #[arg(value_parser = one_of(LossName::ALL, LossName::as_str))]
     pub allow_loss: Vec<LossName>,
-    /// Copy the log although it breaks these rules
+    /// Copy the log even if it breaks these rules
     #[arg(long, value_name = "CODE", value_delimiter = ',', hide_short_help = true)]
     #[arg(value_parser = one_of(&ACCEPTABLE, Code::as_str))]
     pub accept: Vec<Code>,
@@ -119,7 +119,7 @@ pub struct GroupArgs {
     /// Only the group with this name
     #[arg(long, value_name = "NAME", conflicts_with = "unnamed")]
     pub group: Option<String>,
-    /// Only the group without a name, if there are also groups with names
+    /// Only the unnamed group, in a store that also has named groups
     #[arg(long, help_heading = ADVANCED)]
     pub unnamed: bool,
 }
@@ -133,10 +133,10 @@ impl GroupArgs {
     }
 }
 
-/// Where the log is in a redb file, if raftlog does not find it by itself.
+/// Where the log is in a redb file, if raftlog cannot detect it.
 #[derive(Clone, Debug, Default, Args)]
 pub struct RedbArgs {
-    /// Schema of a redb file, instead of the one that raftlog finds; `raftlog formats` lists them
+    /// Override the detected redb schema; `raftlog formats` lists the schemas
     #[arg(long, value_name = "NAME", help_heading = ADVANCED)]
     #[arg(value_parser = PossibleValuesParser::new(schemas::all().map(Schema::name)))]
     pub redb_schema: Option<String>,
@@ -151,10 +151,10 @@ pub struct RedbArgs {
     #[arg(long, value_name = "CODEC", help_heading = ADVANCED)]
     #[arg(value_parser = one_of(&ValueCodec::ALL, ValueCodec::as_str))]
     pub redb_codec: Option<ValueCodec>,
-    /// Names of the tables with the entries of each group; {} stands for the group: log-{}
+    /// Name pattern for per-group entry tables; {} stands for the group: log-{}
     #[arg(long, value_name = "PATTERN", help_heading = ADVANCED)]
     pub redb_group_pattern: Option<String>,
-    /// Names of the files of each group in a directory; {} stands for the group: group-{}.redb
+    /// Name pattern for per-group files in a directory; {} stands for the group: group-{}.redb
     #[arg(long, value_name = "PATTERN", value_parser = file_pattern, help_heading = ADVANCED)]
     pub redb_file_pattern: Option<String>,
 }
@@ -202,8 +202,8 @@ where
     })
 }
 
-/// Parses the format of a target. The help lists only formats that raftlog writes. Other formats
-/// are accepted here, so that the command can say why it does not write them.
+/// Parses a target format. The help lists only formats that raftlog writes. Other formats are
+/// accepted here, so that the command can say why it does not write them.
 pub fn target_format() -> impl TypedValueParser<Value = Format> {
     one_of_described(&Format::ALL, Format::as_str, |format, value| {
         value.hide(target_profile(format, &SinkOptions::default(), Path::new("")).is_err())
@@ -269,9 +269,9 @@ fn file_pattern(text: &str) -> Result<String, String> {
     }
 }
 
-// In a struct of arguments, clap reads the type `Option` as a flag that may be left out, and `Vec`
-// as a flag that may be repeated. The aliases below hide these types from clap, because here the
-// value of a single flag is an `Option` or a `Vec`.
+// clap's derive treats an `Option` field as an optional flag, and a `Vec` field as a repeatable
+// one. The aliases below hide those types from clap, for flags whose single value is itself an
+// `Option` or a `Vec`.
 
 /// A list of flush policies.
 pub type Policies<T> = Vec<T>;
@@ -279,7 +279,7 @@ pub type Policies<T> = Vec<T>;
 /// Speed of the simulated disk. `None` means that the speed of the real disk is measured and used.
 pub type Disk = Option<DiskModel>;
 
-/// At how many moments `simulate` cuts the power; `None` means at all that matter.
+/// The number of points at which `simulate` cuts the power. `None` means every relevant point.
 pub type Points = Option<usize>;
 
 /// Parses a list of flush policies, each with `read`. Commas separate the policies, except for the
@@ -362,7 +362,7 @@ mod tests {
     use crate::simulate::Flushing;
 
     #[test]
-    fn redb_arguments_become_flags_again() {
+    fn redb_arguments_are_formatted_as_flags() {
         let given = RedbArgs {
             redb_logs_table: Some("my log".to_owned()),
             redb_codec: Some(ValueCodec::Raw),
@@ -400,7 +400,7 @@ mod tests {
     }
 
     #[test]
-    fn durations_need_a_unit_and_fit() {
+    fn durations_need_a_unit_and_must_not_overflow() {
         assert_eq!(duration("500ms"), Ok(Duration::from_millis(500)));
         assert_eq!(duration("5s"), Ok(Duration::from_secs(5)));
         assert_eq!(duration("2m"), Ok(Duration::from_secs(120)));

@@ -7,8 +7,8 @@ use clap::CommandFactory;
 use crate::cli::arguments::Arguments;
 use crate::cli::flags::ADVANCED;
 
-/// The examples with which `--help` begins, in one section for each command. The first example of a
-/// section is the one that is needed most often.
+/// The examples at the top of `--help`, one section per command. Each section starts with the most
+/// common use.
 const EXAMPLES: &str = include_str!("examples.txt");
 
 const EXIT_CODES_SHORT: &str = "\
@@ -22,7 +22,7 @@ Exit codes:
   raftlog explain NAME says more.
 ";
 
-/// The command tree, from which help, completions and manual pages are made.
+/// The command tree from which help, completions and man pages are generated.
 pub fn command() -> clap::Command {
     let command = Arguments::command();
     let names: Vec<String> =
@@ -32,8 +32,8 @@ pub fn command() -> clap::Command {
     with_help(command)
 }
 
-/// Puts examples before the flags, and exit codes after them. Only the long help shows the flags
-/// that few people need.
+/// Puts examples before the flags, and exit codes after them. Advanced flags appear only in the
+/// long help.
 fn with_help(command: clap::Command) -> clap::Command {
     // `{before-help}` holds the examples.
     const TEMPLATE: &str =

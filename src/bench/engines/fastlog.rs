@@ -1,4 +1,4 @@
-//! Measures FastLog through its public interface. A cell is one measurement of the benchmark.
+//! Benchmarks FastLog through its public API. A cell is one measurement of one engine.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -25,11 +25,11 @@ pub(super) struct Log {
     needs_reused_segments: bool,
 }
 
-/// Writes of this size or more take different times in new and in reused segments.
+/// Writes of at least this size run at different speeds in new and reused segments.
 const REUSE_FROM_BYTES: u64 = 64 << 10;
 
-/// Entries are kept in memory only for cells that read them, as in a node that reads its log. For
-/// writes this makes no difference.
+/// Keeps entries in memory only for cells that read them, as a node that reads its log would. The
+/// setting does not affect writes.
 fn memory_of(setup: &Setup<'_>) -> Memory {
     match setup.cell.operation {
         Operation::RandomRead | Operation::RangeRead | Operation::GetLog => Memory::EAGER,
@@ -42,13 +42,14 @@ fn failed(error: impl std::fmt::Display) -> Error {
 }
 
 impl Log {
-    /// Creates a log with the level, strategy and flush policy of the cell.
+    /// Creates a log with the cell's durability level, strategy and flush policy.
     pub(super) fn create(setup: &Setup<'_>) -> Result<Log, Error> {
         let has_small_segments = setup.cell.operation == Operation::AfterSegments;
         Log::create_with(setup, setup.cell.durability, has_small_segments.then_some(SEGMENT_BYTES))
     }
 
-    /// Creates a log with this level and segment size. `None` is the default size.
+    /// Creates a log with the given durability level and segment size (`None` for the default
+    /// size).
     pub(super) fn create_with(
         setup: &Setup<'_>,
         level: Durability,
@@ -84,7 +85,7 @@ impl Log {
         })
     }
 
-    /// Fills a segment with entries of a group and removes that group, so that FastLog can reuse
+    /// Fills a segment from a temporary group and then removes the group, so that FastLog can reuse
     /// the segment.
     fn fill_and_purge_segment(&self) -> Result<(), Error> {
         let group = self.log.create_group(&GroupId::named("before")).map_err(failed)?;
@@ -132,8 +133,8 @@ impl super::Log for Log {
     }
 
     fn age_files(&self) -> Result<(), Error> {
-        // When a segment is purged, the next two already exist. The log writes into a reused
-        // segment only after three segments were filled.
+        // By the time a segment is purged, the next two already exist, so three segments must be
+        // filled before the log writes to a reused one.
         let filled_segments = if self.needs_reused_segments { 3 } else { 0 };
         (0..filled_segments).try_for_each(|_| self.fill_and_purge_segment())
     }
@@ -147,7 +148,7 @@ impl super::Log for Log {
         if !self.acks_from_memory {
             return Ok(());
         }
-        // FastLog flushes batches in order. When this empty batch is flushed, all others are.
+        // FastLog flushes batches in order, so waiting for an empty batch covers all earlier ones.
         let ticket = self.log.submit(Batch::new()).map_err(failed)?;
         ticket.wait_for(self.log.promise().flush_to.max(Ack::Written)).map_err(failed)
     }
@@ -194,12 +195,12 @@ impl super::Log for Log {
     }
 }
 
-/// Opens an existing log with its index in memory, and with every entry if `reads_entries`. Returns
+/// Opens an existing log and loads its index, plus every entry if `reads_entries` is set. Returns
 /// the number of entries, and an object that keeps the log open.
 pub(super) fn reopen(setup: &Setup<'_>, reads_entries: bool) -> Result<(u64, Box<dyn Any>), Error> {
     let dir = log_path(Engine::FastLog, setup.dir);
     let (vfs, clock) = (Arc::clone(setup.fs), Arc::clone(setup.clock));
-    // In memory, the frame of an entry needs less than 256 bytes in addition to the value.
+    // In memory, an entry's frame adds less than 256 bytes to its payload.
     let budget_bytes = setup.cell.extent.saturating_mul(setup.cell.value.0 as u64 + 256);
     let memory = if reads_entries { Memory::Eager { budget_bytes } } else { Memory::Index };
     let options = Options { memory, ..Options::default() };

@@ -13,21 +13,20 @@ use crate::bench::job_limits::read_and_crc;
 use crate::model::{Durability, Entry, IndexRange, IoError, LogIndex};
 use crate::vfs::{Clock, OpenMode, VfsFile};
 
-/// Total size of the files of all writers, if writes are synced. Such writes overwrite existing
-/// files again and again, because a file that grows is slower to sync.
+/// Combined size of all writers' files when writes are synced. Synced writes cycle through
+/// preallocated files, because a growing file is slower to sync.
 const REWRITTEN_BYTES: u64 = 64 << 20;
 /// Length of each write that fills a new file.
 const CHUNK_BYTES: usize = 1 << 20;
 /// Direct I/O writes whole blocks of this size.
 const BLOCK_BYTES: usize = 4_096;
-/// How often the thread that syncs at level 0 checks whether to sync or to end.
+/// How often the background sync thread (level 0) checks whether to sync or exit.
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
-/// What a truncation, a compaction or a new value of a stable key writes: about the smallest record
-/// that a log can have.
+/// The record written for a truncation, a compaction or a metadata update. It is about as small as
+/// a log record can be.
 const SMALL_RECORD: [u8; 32] = [0x5a; 32];
 
-/// The file of one writer. Each writer has its own file, so that writers wait for each other only
-/// at the disk.
+/// One writer's file. Writers do not share files, so they contend only for the disk.
 struct TargetFile {
     path: PathBuf,
     file: Arc<dyn VfsFile>,
@@ -37,7 +36,7 @@ struct TargetFile {
 }
 
 impl TargetFile {
-    /// Creates a file. If it has an `end`, the file is filled with zeros up to there.
+    /// Creates a file. If `end` is given, the file is zero-filled up to that offset.
     fn create(setup: &Setup<'_>, name: &str, end: Option<u64>) -> Result<TargetFile, Error> {
         let path = setup.dir.join(name);
         let failed = |action, source| Error::Io(IoError::new(action, &path, source));
@@ -54,7 +53,7 @@ impl TargetFile {
     }
 
     /// Reserves the next `len` bytes, and returns their offset. Only one thread writes to the file,
-    /// so nothing changes `next_offset` between the two steps.
+    /// so nothing changes `next_offset` between the load and the store.
     fn reserve(&self, len: u64) -> u64 {
         let next = self.next_offset.load(Ordering::Relaxed);
         let is_full = self.end.is_some_and(|end| next.saturating_add(len) > end);
@@ -71,8 +70,8 @@ impl TargetFile {
 /// How writes reach the disk.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Syncing {
-    /// The writer does not sync. At level 0 another thread syncs once a second, and at level -1
-    /// nobody does.
+    /// The writer does not sync. At durability level 0, a background thread syncs once a second. At
+    /// level -1, the file is never synced.
     Later,
     /// The writer syncs after each write.
     AfterEachWrite,
@@ -84,15 +83,14 @@ enum Syncing {
 pub(super) struct BareWrites {
     targets: Vec<TargetFile>,
     syncing: Syncing,
-    /// What each append writes: the values of its entries, which are the same in all appends of a
-    /// cell.
+    /// The entry payloads that each append writes. They are the same for every append in a run.
     append_bytes: OnceLock<Aligned>,
     value_bytes: usize,
     read_buffer: Mutex<Vec<u8>>,
 }
 
 impl BareWrites {
-    /// Creates a file for each writer. Their names begin with `name`.
+    /// Creates a file for each writer. The file names start with `name`.
     pub(super) fn create(
         setup: &Setup<'_>,
         name: &str,
@@ -197,7 +195,7 @@ impl super::Log for BareWrites {
         self.write(0, &SMALL_RECORD)
     }
 
-    /// Reads as many bytes as the values have, from the offset at which a log would store them.
+    /// Reads as many bytes as the range's payloads occupy, at the offset a log would use.
     fn read(&self, range: IndexRange) -> Result<u64, Error> {
         let value_bytes = self.value_bytes as u64;
         let len = usize::try_from(range.count().saturating_mul(value_bytes)).unwrap_or(0);
@@ -246,8 +244,8 @@ impl Aligned {
     }
 }
 
-/// Reads the whole log of FastLog and computes its CRC-32, which is the least work that opening it
-/// can take. Returns the number of entries.
+/// Reads FastLog's entire log and computes its CRC-32, which is the minimum work needed to open it.
+/// Returns the number of entries.
 pub(super) fn read_whole_log(setup: &Setup<'_>) -> Result<u64, Error> {
     let path = log_path(Engine::Limit, setup.dir);
     std::hint::black_box(read_and_crc(setup.fs.as_ref(), &path)?);

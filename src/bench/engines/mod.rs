@@ -28,17 +28,17 @@ pub(super) use pair::open_pair;
 /// [`Choice::cells`](crate::bench::choice::Choice::cells) never asks an engine for an operation
 /// that it does not implement.
 pub(super) trait Log: Send + Sync {
-    /// Appends to a group, and waits for the acknowledgement that the level of the cell promises.
+    /// Appends to a group, and waits for the acknowledgement that the cell's durability level
+    /// promises.
     fn append(&self, group: u32, entries: &[Entry]) -> Result<(), Error>;
 
-    /// Appends before the measurement begins. It need not wait, because waiting for a later append
-    /// covers this one.
+    /// Appends during setup, before timing starts. Need not wait for the acknowledgement, because
+    /// waiting for a later append covers this one.
     fn append_unmeasured(&self, group: u32, entries: &[Entry]) -> Result<(), Error> {
         self.append(group, entries)
     }
 
-    /// Brings the files into the state of a log that has been in use for a while, if that makes a
-    /// difference.
+    /// Puts the files in the state they would have after prolonged use, if that affects speed.
     fn age_files(&self) -> Result<(), Error> {
         Ok(())
     }
@@ -55,7 +55,7 @@ pub(super) trait Log: Send + Sync {
         Ok(())
     }
 
-    /// Removes the entries of group 0 from an index on.
+    /// Removes group 0's entries, starting at the given index.
     fn truncate(&self, _first_removed: LogIndex) -> Result<(), Error> {
         Err(not_implemented())
     }
@@ -100,11 +100,11 @@ fn not_implemented() -> Error {
 /// Time between two syncs at durability level 0.
 const SYNC_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Decides which writes are synced, for engines whose callers choose that for each write.
+/// Decides which writes are synced, for engines that leave the choice to the caller.
 struct SyncSchedule {
     durability: Durability,
     clock: Arc<dyn Clock>,
-    /// When the previous synced write was made. Only level 0 uses this time.
+    /// Time of the last synced write. Used only at level 0.
     synced_at: Mutex<Duration>,
 }
 
@@ -136,7 +136,7 @@ impl SyncSchedule {
 pub(super) struct Setup<'a> {
     pub(super) fs: &'a Arc<dyn Fs>,
     pub(super) clock: &'a Arc<dyn Clock>,
-    /// An empty directory; for cells that open an existing log, the directory with the logs.
+    /// The working directory. It is empty unless the cell opens an existing log.
     pub(super) dir: &'a Path,
     pub(super) cell: &'a Cell,
 }

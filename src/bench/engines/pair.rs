@@ -12,8 +12,8 @@ use crate::model::{Durability, Entry};
 /// Number of keys in the state machine. Each key is written again and again.
 const KEYS: u64 = 10_000;
 
-/// The group of the log in a redb database, and that of the state machine. A database has both,
-/// even if only one is used.
+/// The group numbers of the log and the state machine in a redb database. Every database has both
+/// groups, even if it uses only one.
 const LOG_GROUP: u32 = 0;
 const STATE_MACHINE_GROUP: u32 = 1;
 
@@ -43,8 +43,8 @@ fn apply_to(state: Arc<redb::Log>) -> Write {
     })
 }
 
-/// Opens the engines of a cell in an empty directory. The inner error says why the engine cannot be
-/// measured here.
+/// Opens the log and the state machine in an empty directory. The inner error says why the engine
+/// cannot be measured here.
 pub(in crate::bench) fn open_pair(setup: &Setup<'_>) -> Result<Result<Pair, String>, Error> {
     let database = |name, durability| redb::Log::create(setup, &setup.dir.join(name), durability);
     let apply_to_redb = || database("state.redb", Durability::Low).map(Arc::new).map(apply_to);

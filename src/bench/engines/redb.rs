@@ -1,5 +1,5 @@
-//! Measures redb, with a transaction for each call. redb can sync a transaction or leave it
-//! unsynced, so at level 0 one transaction in each second is synced.
+//! Benchmarks redb, with one transaction per call. redb leaves syncing to the caller, so durability
+//! level 0 is implemented by syncing one transaction per second.
 
 use std::any::Any;
 use std::path::Path;
@@ -16,7 +16,7 @@ use crate::model::{Durability, Entry, IndexRange, LogIndex};
 
 /// The table with the stable keys, which hold metadata such as the current term.
 const CONF: TableDefinition<'_, &'static [u8], &'static [u8]> = TableDefinition::new("conf");
-/// The table with the entries of a log that `bench` opens. `LogShape::write` made that log.
+/// The entry table in the logs that `LogShape::write` creates for [`reopen`].
 const LOGS: TableDefinition<'_, u64, &'static [u8]> = TableDefinition::new("logs");
 
 /// A database with one table for each group.
@@ -71,7 +71,7 @@ impl Log {
         transaction.commit().map_err(failed)
     }
 
-    /// Stores a value under a number in the table of a group.
+    /// Stores `value` under `key` in the group's table.
     pub(super) fn put(
         &self,
         is_synced: bool,
@@ -157,9 +157,9 @@ impl super::Log for Log {
     }
 }
 
-/// Opens an existing database. FastLog checks every checksum when it opens a log. redb does not do
-/// that if the database was closed properly, so a separate call checks its checksums here. Returns
-/// the number of entries, and an object that keeps the database open.
+/// Opens an existing database. FastLog verifies every checksum on open, but redb skips that after a
+/// clean shutdown, so this function runs redb's integrity check explicitly. Returns the number of
+/// entries, and an object that keeps the database open.
 pub(super) fn reopen(setup: &Setup<'_>, reads_entries: bool) -> Result<(u64, Box<dyn Any>), Error> {
     let mut database = Database::open(log_path(Engine::Redb, setup.dir)).map_err(failed)?;
     database.check_integrity().map_err(failed)?;

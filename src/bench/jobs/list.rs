@@ -1,12 +1,12 @@
-//! The table of the jobs that `bench --jobs` measures. A job is a command on a log, with its limit
-//! (the baseline that it is compared with) and the speed that it should reach.
+//! The jobs that `bench --jobs` measures. Each job has a command to run on a log, a baseline to
+//! compare against (its "limit"), and optional speed targets.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use crate::bench::job_limits::compressor;
 
-/// The least work that a job needs, which its time is compared with.
+/// A job's baseline: the minimum work that the job needs.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Limit {
     CopyAndSync,
@@ -20,14 +20,14 @@ pub(super) struct Job {
     pub(super) name: &'static str,
     /// The name of the log that the job reads. For `restore`, the log that the archive contains.
     pub(super) log: &'static str,
-    /// The words of the command. `LOG`, `ARCHIVE` and `OUT` stand for paths.
+    /// The space-separated arguments. `LOG`, `ARCHIVE` and `OUT` stand for paths.
     command: &'static str,
     /// Whether the Go program in `tests/interop` runs the command, instead of raftlog.
     pub(super) is_go: bool,
     pub(super) limit: Limit,
     /// The job should take at most this many times as long as its limit.
     pub(super) target_times_limit: Option<f64>,
-    /// How many entries the job should handle in a second.
+    /// Target throughput, in entries per second.
     pub(super) target_entries_per_s: Option<f64>,
     pub(super) peer: Option<PeerTarget>,
 }
@@ -35,11 +35,11 @@ pub(super) struct Job {
 /// The target speedup over another program that does the same job.
 #[derive(Clone, Copy)]
 pub(super) struct PeerTarget {
-    /// The name of the job of the other program.
+    /// The name of the other program's job.
     pub(super) job: &'static str,
-    /// How many times as fast raftlog should be with entries of 1 KiB or more.
+    /// Target speedup for entries of 1 KiB or more.
     pub(super) large: f64,
-    /// How many times as fast raftlog should be with smaller entries.
+    /// Target speedup for smaller entries.
     pub(super) small: f64,
 }
 
@@ -47,14 +47,14 @@ const VERIFY: &str = "verify LOG";
 const ENTRIES: &str = "inspect --entries --format jsonl LOG";
 const TO_FASTLOG: &str = "migrate LOG OUT --to fastlog";
 
-/// A job that reads should reach 70 % of the speed of its limit.
+/// A read-only job should reach 70% of its baseline's speed.
 const READ_TIMES_LIMIT: f64 = 1.0 / 0.7;
 
 const GO_READ: &str = "Go: read boltdb";
 const GO_FAST: &str = "Go: boltdb to raft-fastlog";
 const GO_WAL: &str = "Go: boltdb to raft-wal";
 
-/// In `faster_than`, the first number is for large entries, and the second one for small entries.
+/// The two numbers passed to `faster_than` are the target speedups for large and small entries.
 const JOBS: &[Job] = &[
     writes("migrate redb to fastlog", "log.redb", TO_FASTLOG).within(4.0),
     writes("migrate fastlog to redb", "log.fastlog", "migrate LOG OUT --to redb"),
@@ -85,8 +85,8 @@ const JOBS: &[Job] = &[
     .faster_than(GO_FAST, 1.2, 2.5),
     writes("migrate boltdb to redb", "log.boltdb", "migrate LOG OUT --to redb"),
     writes("migrate redb to boltdb", "log.redb", "migrate LOG OUT --to boltdb"),
-    // In the commands of the Go program, `v2` is raft-boltdb 2, and `fast-low` is raft-fastlog with
-    // one sync at the end.
+    // In the Go program's arguments, `v2` is raft-boltdb 2, and `fast-low` is raft-fastlog with one
+    // sync at the end.
     Job { is_go: true, ..reads(GO_READ, "log.boltdb", "read v2 LOG") },
     Job { is_go: true, ..writes(GO_FAST, "log.boltdb", "route v2 LOG fast-low OUT") },
     reads("verify raft-wal", "log.wal", VERIFY).within(READ_TIMES_LIMIT),
@@ -122,17 +122,17 @@ const fn writes(name: &'static str, log: &'static str, command: &'static str) ->
 }
 
 impl Job {
-    /// Sets the target for the time of the job, as a multiple of the time of its limit.
+    /// Sets the target time, as a multiple of the baseline's time.
     const fn within(self, times_limit: f64) -> Job {
         Job { target_times_limit: Some(times_limit), ..self }
     }
 
-    /// Sets the target for the number of entries in a second.
+    /// Sets the target throughput.
     const fn at_pace(self, entries_per_s: f64) -> Job {
         Job { target_entries_per_s: Some(entries_per_s), ..self }
     }
 
-    /// Sets another program's job, and how many times as fast this job should be.
+    /// Sets the target speedups over another program's `job`, for large and for small entries.
     const fn faster_than(self, job: &'static str, large: f64, small: f64) -> Job {
         Job { peer: Some(PeerTarget { job, large, small }), ..self }
     }
@@ -173,9 +173,9 @@ pub(super) fn archive_path(dir: &Path) -> PathBuf {
     dir.join("archive.tar.gz")
 }
 
-/// The jobs to measure, with those of the Go program if `has_go`. If `words` are given, only the
-/// jobs with one of these words in their names, and the jobs of other programs that they are
-/// compared with.
+/// Selects the jobs to measure. Go jobs are included only if `has_go` is set. A non-empty `words`
+/// selects only the jobs whose names contain one of the words, plus the jobs they are compared
+/// with.
 pub(super) fn choose_jobs(has_go: bool, words: &[String]) -> Vec<Job> {
     let is_named = |job: &&Job| words.iter().any(|word| job.name.contains(word.as_str()));
     let peers: Vec<&str> =

@@ -1,4 +1,4 @@
-//! Measures the workloads A to E, which write.
+//! Measures the write workloads: A to D only append, and E also truncates and compacts.
 
 use std::sync::Barrier;
 use std::thread::ScopedJoinHandle;
@@ -19,8 +19,8 @@ const TRUNCATED_ENTRIES: u64 = 4;
 const CALLS_PER_COMPACTION: u64 = 1_024;
 const KEPT_ENTRIES: u64 = 256;
 
-/// In workloads A to D at level 1, the log is compacted after every 16 MiB of appends, as on a node
-/// that takes snapshots. Engines that reuse their files can then do so.
+/// In workloads A to D at durability level 1, the log is compacted after every 16 MiB of appends,
+/// as on a node that takes snapshots. This lets engines recycle their files.
 const BYTES_PER_SNAPSHOT: u64 = 16 << 20;
 
 /// Workloads A to D. All writers begin at the same time. The measurement ends when everything that
@@ -28,7 +28,7 @@ const BYTES_PER_SNAPSHOT: u64 = 16 << 20;
 pub(super) fn measure_appends(log: &dyn Log, setup: &Setup<'_>) -> Result<Outcome, Error> {
     let cell = setup.cell;
     let (writers, batch) = match cell.engine {
-        // Here a single thread writes what all writers would write.
+        // In this baseline, a single thread writes all the writers' data.
         Engine::LimitJoined => (1, cell.batch.saturating_mul(cell.writers)),
         _ => (cell.writers, cell.batch),
     };
@@ -60,8 +60,8 @@ fn join(thread: ScopedJoinHandle<'_, Result<Tally, Error>>) -> Result<Tally, Err
     thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
-/// The work of one writer, which appends to its own group. It takes no snapshots if
-/// `bytes_per_snapshot` is `None`.
+/// Runs one writer, which appends to its own group. It never compacts if `bytes_per_snapshot` is
+/// `None`.
 fn write(
     log: &dyn Log,
     group: u32,

@@ -23,10 +23,10 @@ use crate::vfs::{Clock, Fs};
 const FILL_BATCH: u32 = 256;
 /// Entries in each call of the operation `range-read`.
 const RANGE_ENTRIES: u64 = 64;
-/// A stable key (a metadata key) for text, and the text that is stored under it.
+/// A stable (metadata) key with a text value, and that value.
 const TEXT_KEY: &[u8] = b"LastVoteCand";
 const TEXT: [u8; 16] = *b"node-1:7000.....";
-/// A stable key for numbers.
+/// A stable key with a numeric value.
 const NUMBER_KEY: &[u8] = b"CurrentTerm";
 /// Entries that each call of the operation `delete-range` drops.
 const DROPPED_ENTRIES: u64 = 3;
@@ -36,9 +36,9 @@ const DROPPED_ENTRIES: u64 = 3;
 pub struct Outcome {
     /// Number of entries that the calls handled, or number of calls if they handle no entries.
     pub operations: u64,
-    /// How long all calls took together.
+    /// Total duration of the calls.
     pub seconds: f64,
-    /// How long single calls took.
+    /// Latency of individual calls.
     pub latency_us: Latency,
     /// Peak memory of the process, if the system reports it.
     pub rss_bytes: Option<u64>,
@@ -53,8 +53,8 @@ impl Outcome {
     }
 }
 
-/// Measures a cell. `dir` is an empty directory; for cells that open an existing log, it is the
-/// directory with the logs that [`crate::bench::rounds`] made.
+/// Measures a cell. `dir` must be empty, unless the cell opens an existing log. In that case it
+/// holds the logs that [`crate::bench::rounds`] created.
 ///
 /// # Errors
 /// When the engine or the system fails.
@@ -71,7 +71,7 @@ pub fn measure(
         Workload::F => measure_reads,
         Workload::G => return measure_opening(&setup),
         Workload::H => return measure_pair(&setup),
-        Workload::I => measure_operations_of_raft_fastlog,
+        Workload::I => measure_raft_fastlog_operation,
         Workload::S => measure_growth,
     };
     match engines::open(&setup)? {
@@ -86,16 +86,16 @@ fn wrong_answer(setup: &Setup<'_>, message: String) -> Error {
 
 /// Appends at least `entries` entries to group 0, in whole batches, and returns the next index.
 ///
-/// FastLog gets one entry in each call, as from a node, because it stores the entries of a call in
-/// one frame, which affects how fast it reads them. Other engines store each entry by itself.
-/// Workload S does not read, and is filled faster with batches.
+/// FastLog gets one entry per call, as it would from a node. This affects read speed, because
+/// FastLog stores each call's entries in one frame, while other engines store entries separately.
+/// Workload S never reads, so it uses batches to fill the log faster.
 fn fill(log: &dyn Log, setup: &Setup<'_>, entries: u64) -> Result<u64, Error> {
     let has_single_entries =
         setup.cell.engine == Engine::FastLog && setup.cell.workload != Workload::S;
     let batch = if has_single_entries { 1 } else { FILL_BATCH };
     let mut batches = BatchSource::new(setup.cell.value, batch);
-    // After appends that do not wait for their acknowledgement, the engine may still be preparing
-    // the next segment. That would disturb the measurement of `delete-range`, which writes.
+    // After `append_unmeasured`, which does not wait, the engine may still be preparing the next
+    // segment. That would disturb the measurement of `delete-range`, which writes.
     let must_wait = setup.cell.operation == Operation::DeleteRange;
     while !must_wait && batches.next_index().0 + u64::from(batch) <= entries {
         log.append_unmeasured(0, batches.next_batch())?;
@@ -184,12 +184,12 @@ fn measure_pair(setup: &Setup<'_>) -> Result<Outcome, Error> {
     Ok(Tally { time: tally.time.start..setup.clock.monotonic(), ..tally }.outcome())
 }
 
-/// Workload I: one of the operations in the benchmark of tidwall/raft-fastlog, on a log of
-/// [`Cell::extent`] entries.
-fn measure_operations_of_raft_fastlog(log: &dyn Log, setup: &Setup<'_>) -> Result<Outcome, Error> {
+/// Workload I: one operation from the tidwall/raft-fastlog benchmark, on a log of [`Cell::extent`]
+/// entries.
+fn measure_raft_fastlog_operation(log: &dyn Log, setup: &Setup<'_>) -> Result<Outcome, Error> {
     let cell = setup.cell;
     let next = fill(log, setup, cell.extent)?;
-    // In this workload, only the operations that write are compared with the limit of the disk.
+    // In this workload, only the operations that write are compared with a disk baseline.
     let is_write = cell.limit().is_some();
     let waits_for_disk = cell.durability == Durability::High && is_write;
     log.set(TEXT_KEY, &TEXT)?;
@@ -250,7 +250,7 @@ fn measure_growth(log: &dyn Log, setup: &Setup<'_>) -> Result<Outcome, Error> {
     };
     let next = fill(log, setup, entries)?;
     let mut entry: Vec<Entry> = BatchSource::new(cell.value, 1).next_batch().to_vec();
-    // The first entry of a group allocates memory for the group, which is not measured here.
+    // A group's first entry allocates memory for the group, so append it before timing starts.
     for group in 1..groups {
         entry.iter_mut().for_each(|entry| entry.index = LogIndex(1));
         log.append(group, &entry)?;

@@ -1,5 +1,5 @@
-//! Repeats a call for as long as a cell (one measurement of one engine) lasts, and records how long
-//! the calls took.
+//! Repeats a call for the duration of a cell (one measurement of one engine), and records the call
+//! latencies.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use crate::bench::{Error, Latency};
 use crate::histogram::Histogram;
 use crate::vfs::Clock;
 
-/// Duration of the warm-up before the measurement, as a share of the measurement's duration.
+/// Warm-up time, as a fraction of the measurement time.
 const WARM_UP_SHARE: f64 = 0.1;
 /// Minimum number of calls in the warm-up. In its first calls, FastLog compares buffered with
 /// direct writes.
@@ -23,13 +23,13 @@ const CALLS_PER_SAMPLE: u32 = 8;
 pub(super) struct Step {
     /// Number of entries that the call handled; 1 for calls that do not handle entries.
     pub(super) operations: u64,
-    /// Bytes of values that the call wrote.
+    /// Payload bytes that the call wrote.
     pub(super) bytes: u64,
 }
 
 /// The totals of a series of calls.
 pub(super) struct Tally {
-    /// How many nanoseconds the timed calls took.
+    /// Latencies of the timed calls, in nanoseconds.
     pub(super) histogram: Histogram,
     /// The sum of [`Step::operations`].
     pub(super) operations: u64,
@@ -52,12 +52,12 @@ pub(super) fn nanoseconds(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }
 
-/// Repeats a call until the time is over or enough was written.
+/// Repeats a call until time runs out or the byte budget is spent.
 #[derive(Clone, Copy)]
 pub(super) struct Repeater<'a> {
     clock: &'a dyn Clock,
     seconds: f64,
-    /// Number of written bytes after which the calls end early.
+    /// The byte budget: the calls stop early once they have written this much.
     bytes_max: u64,
     calls_per_sample: u32,
 }
@@ -70,7 +70,7 @@ impl<'a> Repeater<'a> {
         Repeater { clock, seconds: cell.seconds, bytes_max: cell.bytes_max(), calls_per_sample }
     }
 
-    /// Divides the maximum number of bytes among writers, each of which repeats its own call.
+    /// Divides the byte budget among writers, each of which repeats its own call.
     pub(super) fn shared_by(self, writers: u32) -> Repeater<'a> {
         Repeater { bytes_max: self.bytes_max / u64::from(writers.max(1)), ..self }
     }
@@ -101,8 +101,8 @@ impl<'a> Repeater<'a> {
         Ok(())
     }
 
-    /// Repeats `call` until the time is over, enough was written, or it returns `None` because
-    /// nothing is left to do.
+    /// Repeats `call` until time runs out, the byte budget is spent, or `call` returns `None`
+    /// because nothing is left to do.
     pub(super) fn run(
         &self,
         call: &mut dyn FnMut() -> Result<Option<Step>, Error>,
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn calls_end_when_enough_was_written_or_nothing_is_left() {
+    fn calls_stop_when_the_byte_budget_or_the_work_runs_out() {
         let mut large = || Ok(Some(Step { operations: 2, bytes: 1 << 17 }));
         let tally = repeater(3600.0).run(&mut large).expect("no error");
         assert_eq!(tally.operations, 16);
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn calls_end_with_the_time_and_with_the_first_error() {
+    fn calls_stop_at_the_deadline_or_the_first_error() {
         let mut forever = || Ok(Some(Step { operations: 1, bytes: 0 }));
         let tally = repeater(0.01).run(&mut forever).expect("no error");
         let outcome = tally.outcome();

@@ -1,5 +1,5 @@
-//! Measures fjall, with a keyspace for each group and a batch for each call. The journal of fjall
-//! is synced as the durability level demands.
+//! Benchmarks fjall, with one keyspace per group and one batch per call. Its journal is synced as
+//! the durability level requires.
 
 use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode};
 

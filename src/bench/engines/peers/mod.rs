@@ -1,6 +1,6 @@
-//! Measures log engines of other projects, which are called peers. They are compiled in only with
-//! the feature `bench-peers`. They are measured with appends, and with reads if they find entries
-//! by index.
+//! Benchmarks other projects' log engines ("peers"), which are compiled in only with the
+//! `bench-peers` feature. Appends are measured for every peer, and reads for those that can look up
+//! entries by index.
 
 mod fjall;
 mod okaywal;

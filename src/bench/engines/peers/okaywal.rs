@@ -1,5 +1,5 @@
-//! Measures okaywal. Each call writes one entry of okaywal, with a chunk for each Raft entry.
-//! okaywal always syncs, and cannot find entries by index.
+//! Benchmarks okaywal. Each call writes one okaywal entry, with one chunk per Raft entry. okaywal
+//! always syncs, and cannot look up entries by index.
 
 use okaywal::{LogVoid, WriteAheadLog};
 

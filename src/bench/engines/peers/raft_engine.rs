@@ -1,5 +1,5 @@
-//! Measures raft-engine. Compression is off, so that it writes as many bytes as the other engines.
-//! Its files are prefilled, like those of FastLog.
+//! Benchmarks raft-engine. Compression is off, so that it writes as many bytes as the other
+//! engines. Its files are prefilled, like FastLog's.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -21,7 +21,7 @@ pub(super) struct Log {
     sync_schedule: SyncSchedule,
 }
 
-/// The encoding of an entry: its index in eight bytes, then its value.
+/// The encoding of an entry: an 8-byte index followed by the payload.
 struct IndexAndValue;
 
 impl MessageExt for IndexAndValue {
@@ -54,7 +54,7 @@ impl Log {
     }
 }
 
-/// The number of a group in raft-engine, which calls groups regions. TiKV numbers them from 1.
+/// The region id for a group. raft-engine calls groups regions, and TiKV numbers them from 1.
 fn region(group: u32) -> u64 {
     u64::from(group) + 1
 }
@@ -69,9 +69,9 @@ fn encode(entry: &Entry) -> BytesValue {
 
 impl super::super::Log for Log {
     fn append(&self, group: u32, entries: &[Entry]) -> Result<(), Error> {
-        // A node of TiKV has its entries in this encoding already, so encoding must not be timed.
-        // All calls append the same values, so only the first call encodes them, and the others
-        // change the indexes.
+        // TiKV already has its entries in this encoding, so encoding must not be timed. Every call
+        // appends the same payloads: the first call encodes them, and later calls only patch the
+        // indexes.
         let values = find_by_group(&self.groups, group, cell::Engine::RaftEngine)?;
         let mut values = values.lock().unwrap_or_else(PoisonError::into_inner);
         if values.len() != entries.len() {

@@ -1,5 +1,4 @@
-//! Measures raft-log, the log engine of Databend, with a log for each group and a flush for each
-//! call.
+//! Benchmarks raft-log, Databend's log engine, with one log per group and one flush per call.
 
 use std::io;
 use std::path::Path;
@@ -20,7 +19,7 @@ pub(super) struct Log {
     sync_schedule: SyncSchedule,
 }
 
-/// The types for raft-log: entries are bytes, with term and index as their key.
+/// The raft-log type configuration: entries are byte strings, keyed by term and index.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Bytes;
 
