@@ -1,10 +1,10 @@
-//! Recovers from a damaged store everything that can still be proven.
+//! Recovers everything from a damaged store that can still be proven correct.
 //!
-//! The reader of a format stops at damage and reports it. A salvager also reads the previous
-//! commit, and pages to which nothing refers any more. (Here, a commit is a transaction of a
-//! database file, not the commit of a Raft entry.) Everything that a salvager returns is proven: it
-//! uses an entry from outside the newest commit only if Raft allows no other entry at that index.
-//! It reports what is missing, so that nobody mistakes the result for the complete log.
+//! A format's normal reader stops at damage and reports it. A salvager also reads the previous
+//! commit and unreachable pages. (Here, a commit is a database transaction, not the commit of a
+//! Raft entry.) A salvager uses an entry from outside the newest commit only if the entry is
+//! proven, meaning that Raft allows no other entry at that index. It also reports what is missing,
+//! so that nobody mistakes the result for the complete log.
 
 mod known;
 mod mended;
@@ -30,10 +30,10 @@ pub const DROPPED_MAX: usize = 1_000;
 pub struct Salvaged {
     /// Damaged parts with their locations; at most [`DROPPED_MAX`] of them.
     pub dropped: Vec<Fault>,
-    /// Number of all damaged parts.
+    /// Total number of damaged parts, including those that are not listed.
     pub dropped_total: u64,
-    /// Readable data that cannot be right and is copied unchanged, for example a log that ends
-    /// before the last applied entry.
+    /// Data that is readable but inconsistent, and is copied unchanged. An example is a log that
+    /// ends before the last applied entry.
     pub odd: Vec<Fault>,
     /// Indexes that are missing because of damage, ascending.
     pub missing: Vec<IndexRange>,
@@ -42,30 +42,30 @@ pub struct Salvaged {
     pub open_end: Option<Option<LogIndex>>,
     /// Whether entries before the first readable one may be lost.
     pub open_begin: bool,
-    /// Number of entries that come from the commit before the newest one.
+    /// Number of entries recovered from the previous commit.
     pub from_commit_before: u64,
-    /// Number of entries that come from pages that no sound page of the newest commit refers to.
+    /// Number of entries recovered from pages that are unreachable from the newest commit.
     pub from_orphans: u64,
-    /// Number of copies of missing entries that were not used, because nothing proves them.
+    /// Number of copies of missing entries that were found but rejected as unproven.
     pub unproven: u64,
-    /// Number of entries that were used although the checksum of their page is lost.
+    /// Number of entries that were used although their page checksum is lost.
     pub unchecked: u64,
-    /// The source of the stable keys: the term, the vote and other values beside the entries.
+    /// Where the stable keys (the term, the vote and other non-entry values) came from.
     pub state: StateTaken,
 }
 
-/// The source of the stable keys, from the best case to the worst.
+/// Where the stable keys came from, ordered from best to worst.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum StateTaken {
     /// From the newest commit.
     #[default]
     Newest,
-    /// From the newest commit, but the checksum of their page is lost. Or from the newest commit
-    /// that can be read, and it is not known whether there was a newer one.
+    /// From the newest readable commit, but either their page checksum is lost or there may have
+    /// been a newer commit.
     Unproven,
     /// From an older commit, so the newest vote may be missing.
     CommitBefore,
-    /// They could not be read.
+    /// The stable keys could not be read.
     Lost,
 }
 
@@ -91,24 +91,24 @@ impl Salvaged {
 pub struct Outrun {
     /// The database.
     pub database: PathBuf,
-    /// The members in the database; empty if they cannot be read.
+    /// The members recorded in the database; empty if they cannot be read.
     pub members: Vec<Server>,
     /// The beginning of a command that creates a new member from the database; `None` if the
     /// database is damaged.
     pub restore: Option<&'static str>,
 }
 
-/// A damaged store, opened to recover everything that can still be proven.
+/// A damaged store, opened to recover everything that can still be proven correct.
 pub trait Salvage {
     /// The format of the store and of the result.
     fn format(&self) -> Format;
     /// The files that were opened.
     fn files(&self) -> &[StoreFile];
-    /// The page size, in formats where the creator of a file chooses it.
+    /// The page size, for formats where it is chosen when the file is created.
     fn page_bytes(&self) -> Option<u64> {
         None
     }
-    /// The segment size, in formats where the creator of a log chooses it.
+    /// The segment size, for formats where it is chosen when the log is created.
     fn segment_bytes(&self) -> Option<u64> {
         None
     }
@@ -120,31 +120,30 @@ pub trait Salvage {
     fn redb(&self) -> Option<RedbOrigin> {
         None
     }
-    /// Data of the source that is not part of a Raft log: names and row counts. The result does not
-    /// contain it.
+    /// Names and row counts of source data that is not part of a Raft log. The result omits this
+    /// data.
     fn other_contents(&self) -> Vec<(String, u64)> {
         Vec::new()
     }
-    /// Wrong bytes that were corrected. A checksum proves what was written there.
+    /// The locations of corrupt bytes that were corrected. A checksum confirms each correction.
     fn mended(&self) -> &[Place] {
         &[]
     }
-    /// Damaged parts that held nothing of the log, for example a header. The result has new ones.
+    /// Damaged parts that held no log data, such as a header. They are recreated in the result.
     fn renewed(&self) -> &[Fault] {
         &[]
     }
-    /// Findings about the source that [`Salvage::salvaged`] does not contain: files that are
-    /// missing, do not belong to the store or are not needed, and entries that are copied although
-    /// they may be damaged.
+    /// Findings about the source that [`Salvage::salvaged`] does not cover: missing, foreign or
+    /// unneeded files, and entries that are copied although they may be damaged.
     fn left_out(&self) -> &[Fault] {
         &[]
     }
-    /// Names of snapshots beside the source that do not fit the result. The operator must move them
-    /// away.
+    /// Names of snapshots next to the source that do not match the result. The operator must move
+    /// them away.
     fn set_aside(&self) -> &[String] {
         &[]
     }
-    /// A database beside the source that has applied more entries than the result holds.
+    /// A database next to the source that has applied more entries than the result holds.
     fn outrun(&self) -> Option<&Outrun> {
         None
     }
@@ -154,13 +153,12 @@ pub trait Salvage {
     fn state(&self, group: &GroupId) -> LogState;
     /// What is missing, and where the recovered data comes from.
     fn salvaged(&self, group: &GroupId) -> &Salvaged;
-    /// The proven entries in the order of their indexes.
+    /// The proven entries in index order.
     ///
     /// # Errors
     /// When the files cannot be read.
     fn entries(&self, group: &GroupId) -> Result<Entries<'_>, StoreError>;
-    /// Whether [`Salvage::copy`] creates the result. Otherwise the result is written from the
-    /// entries.
+    /// `true` if [`Salvage::copy`] creates the result, `false` if it is written from the entries.
     fn is_copied(&self) -> bool {
         false
     }
@@ -168,18 +166,18 @@ pub trait Salvage {
     /// result is written from the entries.
     ///
     /// # Errors
-    /// When the files cannot be read or written. Nothing of the target remains then.
+    /// When the files cannot be read or written. No partial target is left behind.
     fn copy(&self, _target: &Target) -> Result<Option<Sealed>, StoreError> {
         Ok(None)
     }
 }
 
-/// Whether the index inside the entry matches its key, that is, whether it lacks the fault R120.
+/// Whether the index inside the entry matches its key (a mismatch is fault R120).
 pub fn is_sound(located: &Located) -> bool {
     located.faults.iter().all(|fault| fault.code != Code::R120)
 }
 
-/// Adds the entries `next` to the previous run if they continue it. Otherwise they begin a new run.
+/// Extends the last run with `next` if the two are adjacent, and otherwise starts a new run.
 pub(crate) fn add_run(runs: &mut Vec<IndexRange>, next: IndexRange) {
     match runs.last_mut().filter(|run| run.last().next() == Some(next.first())) {
         Some(run) => *run = IndexRange::new(run.first(), next.last()).unwrap_or(*run),
@@ -201,8 +199,8 @@ pub(crate) fn indexes_not_kept(
     before.into_iter().chain(after)
 }
 
-/// Chooses one of the `runs` of entries for a server, which cannot use a log with holes. Prefers
-/// the run that continues the newest snapshot, which ends at `last_covered`. `None` if that
+/// Chooses one of the `runs` to keep, because a server cannot use a log with holes. Prefers the run
+/// that continues the newest snapshot. `last_covered` is that snapshot's last index. `None` if the
 /// snapshot ends in a hole or after all runs.
 pub(crate) fn usable_run(
     runs: &[IndexRange],
@@ -210,7 +208,7 @@ pub(crate) fn usable_run(
 ) -> Option<IndexRange> {
     let first = runs.first().copied()?;
     let covered = last_covered.unwrap_or_default();
-    // Use the first run if there is no snapshot, or if entries are missing between it and the log.
+    // Use the first run if there is no snapshot, or if there is a gap between snapshot and log.
     if covered == LogIndex(0) || covered.next().is_some_and(|next| next < first.first()) {
         return Some(first);
     }
@@ -220,9 +218,8 @@ pub(crate) fn usable_run(
     runs.iter().find(continues_snapshot).copied()
 }
 
-/// Merges the sound entries of the newest commit with entries that were recovered elsewhere, and
-/// leaves out the damaged ones of the newest commit. No index may occur in both, and both must be
-/// in ascending order.
+/// Merges the sound entries of the newest commit with entries recovered elsewhere. Damaged entries
+/// in `newest` are dropped. Both inputs must be in ascending order and must not share an index.
 pub fn merged<'s>(
     newest: impl Iterator<Item = Result<Located, StoreError>> + Send + 's,
     others: impl Iterator<Item = Result<Located, StoreError>> + Send + 's,

@@ -7,13 +7,13 @@ use std::path::{Path, PathBuf};
 use raftlog_vfs::Fs;
 use raftlog_vfs::os::OsFs;
 
-/// `word`, with quotes for bash, zsh and ksh if it needs them.
+/// Quotes `word` for bash, zsh and ksh, if necessary.
 pub fn quoted(word: &OsStr) -> String {
     let bytes = word.as_bytes();
     let is_plain = |byte: &u8| byte.is_ascii_alphanumeric() || b"_-./:,=+@%".contains(byte);
-    // zsh replaces a word that begins with `=` by the path of a program.
+    // zsh expands a word that begins with `=` to the path of a program.
     let needs_quotes = bytes.is_empty() || bytes.starts_with(b"=") || !bytes.iter().all(is_plain);
-    // Whether a terminal shows a character as it is.
+    // Whether a terminal displays the character literally.
     let is_visible = |c: char| match c.is_ascii() {
         true => c == ' ' || c.is_ascii_graphic(),
         false => c.escape_debug().count() == 1,
@@ -25,8 +25,7 @@ pub fn quoted(word: &OsStr) -> String {
     }
 }
 
-/// `bytes` as `$'...'`, in which every byte that is not printable ASCII is an escape such as
-/// `\x1b`.
+/// Quotes `bytes` as `$'...'`. Bytes other than printable ASCII become escapes such as `\x1b`.
 fn quoted_with_escapes(bytes: &[u8]) -> String {
     let mut text = String::from("$'");
     for byte in bytes {
@@ -41,8 +40,8 @@ fn quoted_with_escapes(bytes: &[u8]) -> String {
     text
 }
 
-/// A path quoted for a shell. If the path begins with `-`, it gets `./` in front, so that no
-/// command takes it for a flag. A single `-` stays as it is.
+/// Quotes a path for a shell. A path that begins with `-` is prefixed with `./`, so that no command
+/// mistakes it for a flag. A lone `-` is left unchanged.
 pub fn quoted_path(path: &Path) -> String {
     let text = path.as_os_str();
     if text.as_bytes().first() == Some(&b'-') && text.len() > 1 {
@@ -64,8 +63,8 @@ pub fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     text.into()
 }
 
-/// As [`with_suffix`], but if a file has that name already, a number follows the suffix. Without
-/// the number, a suggested `mv` would replace that file, which may be the only good log.
+/// Like [`with_suffix`], but appends a number if the name is taken. Without the number, a suggested
+/// `mv` would overwrite the existing file, which may be the only good log.
 pub fn unused_name(fs: &dyn Fs, path: &Path, suffix: &str) -> PathBuf {
     let numbered = (2u64..).map(|number| with_suffix(path, &format!("{suffix}{number}")));
     let mut names = [with_suffix(path, suffix)].into_iter().chain(numbered);
@@ -77,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_come_back_from_a_shell_as_they_were() {
+    fn quoted_words_round_trip_through_a_shell() {
         let words: [&[u8]; 11] = [
             b"raft.redb",
             b"",
@@ -104,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_is_never_taken_for_a_flag() {
+    fn a_path_is_never_mistaken_for_a_flag() {
         assert_eq!(quoted_path(Path::new("-rf")), "./-rf");
         assert_eq!(quoted_path(Path::new("-")), "-");
         assert_eq!(quoted_path(Path::new("a b")), "'a b'");

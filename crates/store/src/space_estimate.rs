@@ -3,22 +3,21 @@
 use crate::{Format, RedbFormat, SinkOptions};
 use raftlog_model::LogState;
 
-/// Bytes of a page in a redb file, and by default in a BoltDB file.
+/// The page size of redb, and the default page size of BoltDB.
 const PAGE_BYTES: u64 = 4 << 10;
-/// Maximum number of bytes that a row of a redb or BoltDB file needs for an entry besides its
-/// contents: key, offsets, field names, index, term, type and time.
-const ROW_BYTES: u64 = 128;
-/// Maximum number of bytes at the beginning of a page that cannot hold rows.
+/// Maximum overhead per entry in a redb or BoltDB row: key, offsets, field names, index, term, type
+/// and time.
+const ROW_OVERHEAD_BYTES: u64 = 128;
+/// Maximum size of a page header.
 const PAGE_HEADER_BYTES: u64 = 64;
 /// A redb file consists of regions. It doubles in size until the first region has this size, and
 /// then grows by at most two regions at once.
 const REGION_BYTES: u64 = 4 << 30;
-/// Maximum number of bytes that a FastLog segment needs for an entry besides its contents: header,
-/// index, term, kind, times and checksum.
-const RECORD_BYTES: u64 = 96;
+/// Maximum overhead per entry in a FastLog segment: header, index, term, kind, times and checksum.
+const RECORD_OVERHEAD_BYTES: u64 = 96;
 
-/// Estimates the disk space for a target in one format, erring on the high side. It accounts for
-/// the bytes that the format adds to the contents, and for the steps in which its file grows.
+/// Estimates the disk space for a target in one format, erring on the high side. The estimate
+/// includes the format's overhead and the steps in which its files grow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Room {
     kind: Kind,
@@ -32,7 +31,7 @@ enum Kind {
     Records,
     /// A BoltDB file.
     Bolt,
-    /// A redb file, or one file for each group.
+    /// A single redb file, or one per group.
     Redb { format: RedbFormat, file_per_group: bool },
 }
 
@@ -53,10 +52,10 @@ impl Room {
         Room { kind: Kind::Bolt, page_bytes }
     }
 
-    /// The estimate for a redb file, or for one file for each group.
+    /// The estimate for a single redb file, or one per group.
     pub(crate) fn of_redb(requested: Option<RedbFormat>, file_per_group: bool) -> Room {
-        // With one file for each group, the files may have different formats. Format 2 is assumed,
-        // because it needs more space.
+        // With one file per group, the files may have different formats. Assume format 2, which
+        // needs more space.
         let format = match (requested, file_per_group) {
             (None, true) => RedbFormat::V2,
             (requested, _) => requested.unwrap_or_default(),
@@ -64,30 +63,30 @@ impl Room {
         Room { kind: Kind::Redb { format, file_per_group }, page_bytes: PAGE_BYTES }
     }
 
-    /// Bytes for an entry whose payload and extensions have this size.
+    /// The space for an entry whose payload and extensions total `contents_bytes`.
     pub fn entry_bytes(&self, contents_bytes: u64) -> u64 {
         match self.kind {
-            Kind::Records => contents_bytes.saturating_add(RECORD_BYTES),
-            _ => self.occupied_bytes(contents_bytes.saturating_add(ROW_BYTES)),
+            Kind::Records => contents_bytes.saturating_add(RECORD_OVERHEAD_BYTES),
+            _ => self.occupied_bytes(contents_bytes.saturating_add(ROW_OVERHEAD_BYTES)),
         }
     }
 
-    /// Bytes for a group without its entries.
+    /// The space for a group, excluding its entries.
     pub fn group_bytes(&self, state: &LogState) -> u64 {
         let stable_keys = state.stable.iter().map(|(key, value)| key.len() + value.bytes.len());
         let snapshot_note = state.snapshot.as_ref().map_or(0, |snapshot| snapshot.note.len());
         let state_bytes = (stable_keys.sum::<usize>() + snapshot_note + state.note.len()) as u64;
         // `state_bytes` is multiplied to leave a margin.
         if self.kind == Kind::Records {
-            return state_bytes.saturating_mul(2).saturating_add(4 * RECORD_BYTES);
+            return state_bytes.saturating_mul(2).saturating_add(4 * RECORD_OVERHEAD_BYTES);
         }
-        // Two tables of at least one page each. Their rows in the table that lists all tables can
-        // need two more pages.
+        // Two tables of at least one page each, plus up to two pages for their rows in the table
+        // list.
         state_bytes.saturating_mul(4).saturating_add(4 * self.page_bytes)
     }
 
-    /// Size of the target's files. `groups_bytes` has the sum of [`Room::group_bytes`] and
-    /// [`Room::entry_bytes`] for each group.
+    /// Total size of the target's files. `groups_bytes` yields one item per group: its
+    /// [`Room::group_bytes`] plus the [`Room::entry_bytes`] of its entries.
     pub fn target_bytes(&self, groups_bytes: impl Iterator<Item = u64>) -> u64 {
         match self.kind {
             // Each file grows in its own steps.
@@ -98,10 +97,10 @@ impl Room {
         }
     }
 
-    /// Size of a target's only file. `used_bytes` is the sum of [`Room::group_bytes`] and
+    /// Size of a single-file target. `used_bytes` is the sum of [`Room::group_bytes`] and
     /// [`Room::entry_bytes`] for all groups and entries.
     pub fn file_bytes(&self, used_bytes: u64) -> u64 {
-        // A tenth more, for example for branch pages.
+        // Add 10% for branch pages and similar overhead.
         let used_bytes = used_bytes.saturating_add(used_bytes / 10);
         match self.kind {
             // In the worst case, the file was one byte too small, and has grown by a whole step.
@@ -113,10 +112,11 @@ impl Room {
         }
     }
 
-    /// Upper limit for the size of the target's files if `entry_count` entries have contents of
-    /// `contents_bytes` together, whatever the size of each entry is.
+    /// An upper bound on the size of the target's files for `entry_count` entries that total
+    /// `contents_bytes`, however those bytes are distributed among the entries.
     pub fn at_most_bytes(&self, entry_count: u64, contents_bytes: u64) -> u64 {
-        let rows_bytes = entry_count.saturating_mul(ROW_BYTES).saturating_add(contents_bytes);
+        let rows_bytes =
+            entry_count.saturating_mul(ROW_OVERHEAD_BYTES).saturating_add(contents_bytes);
         self.file_bytes(match self.kind {
             Kind::Records => rows_bytes,
             // A row of a little more than half a page occupies a whole page, twice its size. In
@@ -127,15 +127,16 @@ impl Room {
         })
     }
 
-    /// The space that a row occupies: its size, and its share of the free space in its page. A row
-    /// of more than half a page has its own pages; in redb their number is a power of two.
+    /// The space that a row occupies: its size plus its share of the free space in its page. A row
+    /// larger than half a page gets its own pages, and redb rounds their number up to a power of
+    /// two.
     fn occupied_bytes(&self, row_bytes: u64) -> u64 {
         let usable_bytes = self.page_bytes.saturating_sub(PAGE_HEADER_BYTES);
         let rows_per_page = usable_bytes.checked_div(row_bytes).filter(|rows| *rows >= 2);
         let share = rows_per_page.map(|rows| self.page_bytes.div_ceil(rows));
         match (share, self.kind) {
-            // redb 2 splits a full page in the middle. Later keys are higher, so the first half
-            // stays half empty.
+            // redb 2 splits a full page in the middle. Keys only increase, so the lower page stays
+            // half empty.
             (Some(share), Kind::Redb { format: RedbFormat::V2, .. }) => share.saturating_mul(2),
             (Some(share), _) => share,
             (None, Kind::Redb { .. }) => {
@@ -146,8 +147,8 @@ impl Room {
     }
 }
 
-/// At least half the size of an empty redb file, because [`Room::file_bytes`] doubles it. An empty
-/// file has 1 MiB, or 3.5 MiB in format 2.
+/// At least half the size of an empty redb file, which is 1 MiB, or 3.5 MiB in format 2. Half is
+/// enough because [`Room::file_bytes`] doubles it.
 fn half_of_empty_file(format: RedbFormat) -> u64 {
     match format {
         RedbFormat::V2 => 2 << 20,

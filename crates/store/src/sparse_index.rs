@@ -2,8 +2,8 @@
 //! without storing an offset for each.
 //!
 //! In an append-only log, entries with consecutive indexes mostly follow one another in the file.
-//! Up to 1,024 of them form a piece. The index only stores the offset of the first one; a reader
-//! finds the others by reading the file from there. An entry that is written again replaces the old
+//! Up to 1,024 such entries form a piece. The index stores only the offset of a piece's first
+//! entry, and a reader scans forward from there. An entry that is written again replaces the old
 //! one, which shortens or splits a piece.
 //!
 //! To use this index, a format passes its entries to a [`Builder`] in file order, puts the finished
@@ -27,7 +27,7 @@ const PIECE_ENTRIES: u16 = 1024;
 /// A byte position in the files of a log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FilePosition {
-    /// Position of the file in the list of files.
+    /// Index into the log's list of files.
     pub file: usize,
     /// Offset in the file.
     pub offset_bytes: u64,
@@ -36,7 +36,7 @@ pub struct FilePosition {
 /// Entries with consecutive indexes, in the order in which they were written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Piece<A = ()> {
-    /// Position of the file in the list of files.
+    /// Index into the log's list of files.
     file: u32,
     /// Offset of the entry at which a reader starts.
     offset_bytes: u64,
@@ -44,9 +44,9 @@ pub struct Piece<A = ()> {
     skipped: u16,
     /// How many live entries follow the skipped ones.
     count: u16,
-    /// For formats with many entries in one record: how many entries of that record begin at or
-    /// after `offset_bytes`. Values of 1,024 and more are equivalent, because a piece has no more
-    /// entries.
+    /// For formats with many entries per record: how many entries of the first record begin at or
+    /// after `offset_bytes`. All values from 1,024 up are equivalent, because that is the maximum
+    /// length of a piece.
     pub left_in_record: u16,
     /// Format-specific data about the piece.
     pub facts: A,
@@ -54,14 +54,13 @@ pub struct Piece<A = ()> {
 
 /// Data that a format caches for each piece, so that it need not read the piece again.
 pub trait PieceFacts: Copy {
-    /// The facts that also hold for a part of the piece.
+    /// The facts that still hold after the piece is shortened or split.
     fn of_part(self) -> Self;
-    /// Adds the facts about the next entry.
+    /// Merges in the facts about the next entry.
     fn add(&mut self, next: Self);
     /// All entries of the piece as one run, if they differ only in their lengths.
     fn run(&self) -> Option<HeadRun>;
-    /// If data directly before the piece is unreadable: position of its fault in the list of
-    /// faults.
+    /// If the data just before the piece is unreadable, the index of its fault in the fault list.
     fn damage_before(&self) -> Option<usize>;
 }
 
@@ -83,12 +82,12 @@ impl<A: PieceFacts> Piece<A> {
         FilePosition { file: self.file as usize, offset_bytes: self.offset_bytes }
     }
 
-    /// Index of the last entry, if the first one has the index `first`.
+    /// The index of the last entry, given the index of the first.
     pub fn last(&self, first: u64) -> u64 {
         first.saturating_add(u64::from(self.count.saturating_sub(1)))
     }
 
-    /// The piece without its first `entries`.
+    /// The piece with its first `entries` entries removed.
     fn without_first(&self, entries: u64) -> Piece<A> {
         let entries = u16::try_from(entries).unwrap_or(u16::MAX);
         Piece {
@@ -104,12 +103,12 @@ impl<A: PieceFacts> Piece<A> {
         Piece { count, facts, ..self }
     }
 
-    /// The last entry of the piece alone.
+    /// The piece reduced to its last entry.
     pub fn only_last(&self) -> Piece<A> {
         self.without_first(u64::from(self.count.saturating_sub(1)))
     }
 
-    /// The first `entries` of the piece.
+    /// The piece reduced to its first `entries` entries.
     fn only_first(&self, entries: u64) -> Piece<A> {
         let count = u16::try_from(entries).unwrap_or(u16::MAX).min(self.count);
         Piece { count, facts: self.facts.of_part(), ..*self }
@@ -131,8 +130,7 @@ impl<A> Default for Builder<A> {
 
 impl<A: PieceFacts> Builder<A> {
     /// Adds the next entry. `left_in_record` counts this entry and those that follow in the same
-    /// record. If the entry begins a new piece, returns the finished one with the index of its
-    /// first entry.
+    /// record. If the entry begins a new piece, returns the previous piece and its first index.
     #[inline]
     pub fn add(
         &mut self,
@@ -163,7 +161,7 @@ impl<A: PieceFacts> Builder<A> {
         ))
     }
 
-    /// Ends the current piece and returns it, with the index of its first entry.
+    /// Ends the current piece, and returns it with its first index.
     pub fn end(&mut self) -> Option<(u64, Piece<A>)> {
         self.piece.take()
     }
@@ -174,7 +172,7 @@ impl<A: PieceFacts> Builder<A> {
     }
 }
 
-/// Indexes that are missing in a log.
+/// An inclusive range of indexes that are missing from a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Hole {
     pub first: u64,
@@ -183,7 +181,7 @@ pub struct Hole {
     pub next: FilePosition,
 }
 
-/// The live entries, as pieces by the index of their first entry.
+/// The live entries, as pieces keyed by their first index.
 #[derive(Clone, Debug)]
 pub struct Pieces<A = ()> {
     map: BTreeMap<u64, Piece<A>>,
@@ -236,13 +234,13 @@ impl<A: PieceFacts> Pieces<A> {
         self.map.insert(high.saturating_add(1), piece.without_first(count));
     }
 
-    /// The piece with the entry `index`, and the index of its first entry.
+    /// The piece that contains `index`, and the piece's first index.
     pub fn get(&self, index: u64) -> Option<(u64, Piece<A>)> {
         let (first, piece) = self.map.range(..=index).next_back()?;
         (piece.last(*first) >= index).then_some((*first, *piece))
     }
 
-    /// Every piece with an index in `range`, in ascending order. The first and the last piece may
+    /// Every piece that overlaps `range`, in ascending order. The first and the last piece may
     /// extend beyond the range.
     pub fn within(&self, range: IndexRange) -> impl Iterator<Item = (u64, Piece<A>)> + use<'_, A> {
         let (low, high) = (range.first().0, range.last().0);
@@ -297,10 +295,9 @@ pub struct StoredEntry {
     pub index: u64,
     pub term: u64,
     pub kind: EntryKind,
-    /// The number of the entry's kind in the format, if the format has such numbers.
+    /// The format's numeric code for the entry kind, if it has such codes.
     pub code: Option<u32>,
-    /// File offsets of the payload; `None` if the entry has no payload, which differs from an empty
-    /// one.
+    /// File offsets of the payload; `None` if the entry has no payload, as opposed to an empty one.
     pub payload: Option<Range<u64>>,
 }
 
@@ -347,20 +344,20 @@ impl StoredEntry {
 pub trait EntryReader<A> {
     /// Moves to the first entry of a piece.
     fn jump(&mut self, piece: &Piece<A>);
-    /// Reads the next entry and skips all other data before it; `None` if there is no further
-    /// entry.
+    /// Reads the next entry, skipping any other data before it; `None` if there are no more
+    /// entries.
     fn next_entry(&mut self) -> Result<Option<StoredEntry>, StoreError>;
-    /// The file that is being read, after a jump.
+    /// The file being read; may be `None` before the first jump.
     fn source(&self) -> Option<&Source>;
-    /// Bytes of the most recently read entry. `range` consists of offsets in the file.
+    /// Reads part of the most recent entry. `range` is in file offsets.
     fn bytes(&mut self, range: Range<u64>) -> Result<SharedBytes, StoreError>;
 }
 
-/// Reads the entries in a range of indexes. As an iterator, it returns them without their payloads.
+/// Reads the entries in an index range. Its `Iterator` implementation omits the payloads.
 pub struct Walk<'s, A, R> {
     reader: R,
     pieces: Peekable<Box<dyn Iterator<Item = (u64, Piece<A>)> + Send + 's>>,
-    /// The faults to which pieces refer by position.
+    /// The fault list that [`PieceFacts::damage_before`] indexes into.
     faults: &'s [Fault],
     range: IndexRange,
     /// The indexes of the current piece that are still to be read.
@@ -418,8 +415,8 @@ impl<'s, A: PieceFacts + Send + Sync, R: EntryReader<A>> Walk<'s, A, R> {
         let begin = first.max(self.range.first().0);
         let last = piece.last(first).min(self.range.last().0);
         let skipped = u64::from(piece.skipped).saturating_add(begin - first);
-        // The parts of a split piece start at the same position. If the reader has just read
-        // another part, it continues there and does not jump back.
+        // The parts of a split piece share a start position. If the reader has just read an earlier
+        // part, continue from there instead of jumping back.
         let already_read = match self.latest_jump {
             Some((spot, count)) if spot == piece.spot() && count <= skipped => count,
             _ => {
@@ -545,7 +542,7 @@ mod tests {
     enum Operation {
         /// Adds a piece with this first index and this number of entries.
         Put(u64, u16),
-        /// Removes the indexes from the first number to the second one.
+        /// Removes an inclusive index range.
         Remove(u64, u64),
     }
 
@@ -560,10 +557,10 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig { failure_persistence: None, ..Default::default() })]
 
-        /// `Pieces` gives the same answers as a plain map. That map contains for each index the
-        /// offset of its piece, and the position of the entry in the piece.
+        /// Compares `Pieces` with a plain map from each index to its piece's offset and its
+        /// position within that piece.
         #[test]
-        fn pieces_give_the_same_answers_as_a_plain_map(operations in operations()) {
+        fn pieces_behave_like_a_plain_map(operations in operations()) {
             let (mut pieces, mut plain) = (Pieces::<()>::default(), BTreeMap::new());
             for (number, operation) in operations.into_iter().enumerate() {
                 let offset_bytes = number as u64 * 1000;

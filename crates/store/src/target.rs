@@ -1,8 +1,8 @@
 //! Creates targets atomically. A target is the file or directory that raftlog writes, for example
 //! in a migration. It appears under its name either complete or not at all.
 //!
-//! The writer of a format creates the target as `<name>.partial` and syncs it. The caller then
-//! compares it with its source. If they are equal, [`Sealed::publish`] gives the target its final
+//! A format's writer creates the target as `<name>.partial` and syncs it. The caller then compares
+//! the target with the source. If they are equal, [`Sealed::publish`] gives the target its final
 //! name. Otherwise the target is kept as `<name>.failed`.
 
 use std::ffi::OsString;
@@ -16,14 +16,14 @@ use raftlog_vfs::{FileKind, Fs, Metadata, OpenMode, VfsFile, parent_of};
 
 pub use crate::ownership::left_to_give;
 
-/// A directory with more files than this is not removed. raftlog writes fewer files into a target,
-/// so another program made such a directory.
+/// [`remove_tree`] refuses a directory with more files than this. raftlog never writes that many,
+/// so the directory must belong to another program.
 const REMOVED_FILES_MAX: usize = 1_000_000;
 
-/// Suffix of a target's name while it is written.
+/// Suffix of a target's name while it is being written.
 const PARTIAL_SUFFIX: &str = ".partial";
 
-/// A checked path for a target. Nothing was created yet.
+/// A validated path for a target. Nothing has been created yet.
 #[derive(Clone)]
 pub struct Target {
     fs: Arc<dyn Fs>,
@@ -70,8 +70,8 @@ impl Target {
         Ok(target)
     }
 
-    /// Makes this the target that replaces the store `source`. Before it gets its final name, it
-    /// gets the owner, group and mode of that store, as far as this process may set them.
+    /// Marks the target as a replacement for the store at `source`. Before the final rename, the
+    /// target gets that store's owner, group and mode, as far as this process may set them.
     ///
     /// # Errors
     /// When the metadata of the source cannot be read.
@@ -80,7 +80,7 @@ impl Target {
         Ok(self)
     }
 
-    /// Refuses a target that lies inside its source or contains it.
+    /// Refuses a target that is inside its source or contains it.
     ///
     /// # Errors
     /// `Refused` on overlap, `Io` when the paths cannot be resolved.
@@ -130,7 +130,7 @@ impl Target {
         &self.path
     }
 
-    /// Its file system.
+    /// The file system that holds the target.
     pub fn fs(&self) -> &Arc<dyn Fs> {
         &self.fs
     }
@@ -167,7 +167,7 @@ impl Target {
         }
     }
 
-    /// Refuses a path at which something exists, except for an empty file or directory.
+    /// Refuses to overwrite anything other than an empty file or directory.
     fn refuse_content(&self) -> Result<(), StoreError> {
         let found = match self.fs.symlink_metadata(&self.path) {
             Ok(found) => found,
@@ -207,7 +207,7 @@ impl Target {
         Ok(device(&parent_metadata) != device(found))
     }
 
-    /// Removes the empty file or directory at the final path, so that the target can get this name.
+    /// Removes the empty file or directory at the final path to make way for the rename.
     fn remove_empty(&self) -> Result<(), StoreError> {
         let removed = match self.fs.symlink_metadata(&self.path) {
             Ok(found) if found.kind == FileKind::Dir => self.fs.remove_dir(&self.path),
@@ -234,7 +234,7 @@ pub(crate) struct Partial {
     target: Target,
     path: PathBuf,
     is_directory: bool,
-    /// Whether the files stay when this value is dropped.
+    /// Whether the files are kept when this value is dropped.
     keeps_files: bool,
 }
 
@@ -252,7 +252,7 @@ impl Partial {
         Partial::file_at(target, path)
     }
 
-    /// Creates an empty file at `path`: the temporary name, or a path in a directory of that name.
+    /// Creates an empty file at `path`, which is the target's temporary path or a path below it.
     pub(crate) fn file_at(
         target: Target,
         path: PathBuf,
@@ -261,7 +261,6 @@ impl Partial {
         Ok((Partial { target, path, is_directory: false, keeps_files: false }, file))
     }
 
-    /// Its current path.
     pub(crate) fn path(&self) -> &Path {
         &self.path
     }
@@ -280,8 +279,7 @@ impl Partial {
         }
     }
 
-    /// Keeps the files when this value is dropped. A caller uses this for a file that is a part of
-    /// a larger target.
+    /// Keeps the files when this value is dropped. Used for a file that is part of a larger target.
     pub(crate) fn keep(&mut self) {
         self.keeps_files = true;
     }
@@ -301,7 +299,7 @@ impl Partial {
 impl Drop for Partial {
     fn drop(&mut self) {
         if !self.keeps_files {
-            // `drop` cannot report errors, so a file that cannot be removed stays.
+            // `drop` cannot report errors, so a file that cannot be removed is left behind.
             let _result = remove_tree(self.target.fs.as_ref(), &self.path);
         }
     }
@@ -318,7 +316,7 @@ pub struct Sealed {
 }
 
 impl Sealed {
-    /// Its current path.
+    /// The temporary path at which the target currently exists.
     pub fn partial(&self) -> PathBuf {
         self.target.partial()
     }
@@ -347,7 +345,7 @@ impl Sealed {
             let suffix =
                 if number == 1 { ".failed".to_owned() } else { format!(".failed.{number}") };
             let path = self.target.with_suffix(&suffix);
-            // After 1,000 names this stops searching, and the rename fails if the name is taken.
+            // Give up after 1,000 names. The rename then fails if the name is taken.
             if !self.target.exists(&path)? || number > 1_000 {
                 self.target.rename_partial(&path)?;
                 return Ok(path);
@@ -359,8 +357,8 @@ impl Sealed {
 
 impl Drop for Sealed {
     fn drop(&mut self) {
-        // If the target was published or set aside, no file has the temporary name any more, and
-        // this does nothing.
+        // If the target was published or set aside, the temporary path no longer exists and this
+        // does nothing.
         let _result = remove_tree(self.target.fs.as_ref(), &self.target.partial());
     }
 }
@@ -368,7 +366,7 @@ impl Drop for Sealed {
 /// Removes a file, or a directory with everything in it. A missing file is not an error.
 ///
 /// # Errors
-/// On an I/O error. Some files may already have been removed then.
+/// On an I/O error, in which case some files may already have been removed.
 pub fn remove_tree(fs: &dyn Fs, path: &Path) -> Result<(), StoreError> {
     let found = match fs.symlink_metadata(path) {
         Ok(found) => found,

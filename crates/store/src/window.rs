@@ -16,13 +16,13 @@ use raftlog_vfs::{Fs, OpenMode, VfsFile};
 
 /// Size of the first read after a jump.
 const JUMP_BYTES: usize = 4 << 10;
-/// Size limit of a read, unless the caller needs more bytes at once. A piece of this size stays in
-/// the processor's cache until the caller has computed its checksum.
+/// Maximum size of a read, unless the caller needs more bytes at once. A chunk of this size stays
+/// in the CPU cache until the caller has computed its checksum.
 const READ_BYTES_MAX: usize = 256 << 10;
-/// After this many sequential bytes, another thread reads ahead. For fewer bytes, it would cost
-/// more than it saves.
+/// A read-ahead thread starts after this many sequential bytes. Before that, it would cost more
+/// than it saves.
 const AHEAD_AFTER_BYTES: u64 = 8 << 20;
-/// Maximum number of bytes that [`Window::at_keeping`] keeps in memory before the requested ones.
+/// Maximum number of bytes before the requested offset that [`Window::at_keeping`] keeps in memory.
 pub const KEPT_BYTES_MAX: u64 = 2 << 20;
 
 /// How many bytes [`Source::nonzero_from`] searches at once.
@@ -30,12 +30,12 @@ const SEARCH_BYTES: usize = 64 << 10;
 /// Maximum length of [`Window::lent`].
 const LENT_MAX: usize = 8;
 
-/// The size of a disk sector. A disk writes a sector as a whole.
+/// The size of a disk sector, the unit that a disk writes atomically.
 const SECTOR_BYTES: u64 = 512;
 
 /// Reads bytes of a file at any offset.
 pub trait ReadAt: Send + Sync {
-    /// As [`VfsFile::read_at`].
+    /// Like [`VfsFile::read_at`].
     fn read_at(&self, offset: u64, buf: &mut [u8]) -> io::Result<usize>;
     /// The first offset at or after `offset` that is not in a hole. A hole is a part of the file
     /// that takes no space on the disk and reads as zeros. `None` if only a hole follows.
@@ -79,8 +79,8 @@ impl Source {
         self.place(offset_bytes, self.size_bytes.saturating_sub(offset_bytes))
     }
 
-    /// Offset of the first byte at or after `at` that is not zero. `progress` is called with the
-    /// offset that the search has reached, and can stop it.
+    /// The offset of the first non-zero byte at or after `at`. `progress` is called with the
+    /// current offset, and can stop the search.
     pub fn nonzero_from(
         &self,
         mut at: u64,
@@ -96,16 +96,16 @@ impl Source {
                 return Ok(Some(at.saturating_add(skip as u64)));
             }
             at = at.saturating_add(bytes.len().max(1) as u64);
-            // Holes are skipped, except for the last byte of the file. Reading it shows whether the
-            // file became shorter, which is an error.
+            // Skip holes, but always read the last byte of the file. That read fails if the file
+            // has been truncated since it was opened.
             let data = self.file.data_from(at).map_err(io_error("access", &self.path))?;
             at = at.max(data.unwrap_or(self.size_bytes - 1));
         }
         Ok(None)
     }
 
-    /// Whether one of the sectors from byte `at` to byte `end` contains only zeros. An interrupted
-    /// write can leave such sectors.
+    /// Whether any sector in the byte range `at..end` contains only zeros. A torn write can leave
+    /// such sectors.
     pub fn has_zero_sector(&self, mut at: u64, end: u64) -> Result<bool, StoreError> {
         let end = end.min(self.size_bytes);
         let mut window = Window::new(self);
@@ -122,23 +122,22 @@ impl Source {
     }
 }
 
-/// A read buffer that slides over a file. While the caller reads sequentially, the reads grow, up
-/// to a limit. After a jump, reads are small again.
+/// A read buffer that slides over a file. The read size grows up to a limit while the caller reads
+/// sequentially, and resets after a jump.
 pub struct Window<'s> {
     source: &'s Source,
-    /// Offset in the file of the first byte in memory.
+    /// The file offset of the first buffered byte.
     start: u64,
-    /// The bytes in memory.
     bytes: Arc<Vec<u8>>,
-    /// Minimum size of the latest read. The next read is larger if it continues this one.
+    /// The current minimum read size. It grows with each sequential read.
     read_bytes: usize,
-    /// Earlier buffers that [`Window::shared`] gave to callers. They are reused once all callers
-    /// have dropped them, because fresh memory costs more time than the read itself.
+    /// Earlier buffers that [`Window::shared`] lent to callers. They are reused once all callers
+    /// have dropped them, because allocating fresh memory takes longer than the read itself.
     lent: VecDeque<Arc<Vec<u8>>>,
     /// Whether another thread may read ahead.
     can_read_ahead: bool,
     /// Number of bytes that were read sequentially since the last jump.
-    in_order_bytes: u64,
+    sequential_bytes: u64,
     ahead: Option<ReadAhead>,
 }
 
@@ -152,35 +151,34 @@ impl<'s> Window<'s> {
             read_bytes: JUMP_BYTES,
             lent: VecDeque::new(),
             can_read_ahead: false,
-            in_order_bytes: 0,
+            sequential_bytes: 0,
             ahead: None,
         }
     }
 
-    /// A window for a caller that reads most of the file in order. In a large file, another thread
-    /// reads the next bytes meanwhile.
+    /// A window for a caller that reads most of the file sequentially. In a large file, a
+    /// background thread reads ahead.
     pub fn reading_ahead(source: &'s Source) -> Window<'s> {
         Window { can_read_ahead: true, ..Window::new(source) }
     }
 
-    /// The file.
     pub fn source(&self) -> &'s Source {
         self.source
     }
 
-    /// The bytes from `offset` on that are in memory: at least `need`, unless the file ends before.
-    /// This reads the file at most once.
+    /// The buffered bytes from `offset` on. Returns at least `need` bytes unless the file ends
+    /// first. Issues at most one read.
     ///
     /// # Errors
-    /// When the file cannot be read, or became shorter.
+    /// When the file cannot be read or has been truncated.
     #[inline]
     pub fn at(&mut self, offset: u64, need: usize) -> Result<&[u8], StoreError> {
         self.at_keeping(offset, offset, need)
     }
 
-    /// As [`Window::at`], but also keeps the bytes between `keep_from` and `offset` in memory, if
-    /// they are there and not more than [`KEPT_BYTES_MAX`]. So the caller can go back to them
-    /// without another read.
+    /// Like [`Window::at`], but also keeps the already buffered bytes in `keep_from..offset`, so
+    /// that the caller can return to them without another read. They are dropped if they exceed
+    /// [`KEPT_BYTES_MAX`].
     #[inline]
     pub fn at_keeping(
         &mut self,
@@ -199,7 +197,7 @@ impl<'s> Window<'s> {
         skip.and_then(|skip| self.bytes.get(skip..)).unwrap_or_default()
     }
 
-    /// Exactly `len` bytes from `offset` on, which must lie inside the file. The result shares the
+    /// Exactly `len` bytes at `offset`. The range must be inside the file. The result shares the
     /// window's buffer, or is a copy if sharing would keep a mostly unused buffer alive.
     pub fn shared(&mut self, offset: u64, len: usize) -> Result<SharedBytes, StoreError> {
         if len == 0 {
@@ -230,8 +228,7 @@ impl<'s> Window<'s> {
         }
     }
 
-    /// Moves the window forward or to another offset. Returns the position of `offset` in the
-    /// buffer.
+    /// Moves the window so that it covers `offset`. Returns the position of `offset` in the buffer.
     fn move_to(&mut self, keep_from: u64, offset: u64, need: usize) -> Result<usize, StoreError> {
         let end = self.start.saturating_add(self.bytes.len() as u64);
         let is_sequential = !self.bytes.is_empty()
@@ -239,7 +236,7 @@ impl<'s> Window<'s> {
         if is_sequential {
             self.read_bytes = self.read_bytes.saturating_mul(4).min(READ_BYTES_MAX);
         } else {
-            (self.read_bytes, self.in_order_bytes, self.ahead) = (JUMP_BYTES, 0, None);
+            (self.read_bytes, self.sequential_bytes, self.ahead) = (JUMP_BYTES, 0, None);
         }
         let can_keep = (self.start..=end).contains(&keep_from)
             && (keep_from..=end).contains(&offset)
@@ -289,8 +286,9 @@ impl<'s> Window<'s> {
         }
         self.start = start;
         self.read_after(kept_bytes)?;
-        self.in_order_bytes = self.in_order_bytes.saturating_add((len - kept_bytes) as u64);
-        if self.can_read_ahead && self.ahead.is_none() && self.in_order_bytes >= AHEAD_AFTER_BYTES {
+        self.sequential_bytes = self.sequential_bytes.saturating_add((len - kept_bytes) as u64);
+        if self.can_read_ahead && self.ahead.is_none() && self.sequential_bytes >= AHEAD_AFTER_BYTES
+        {
             let Source { file, size_bytes, .. } = self.source;
             let end = start.saturating_add(len as u64);
             self.ahead = ReadAhead::start(Arc::clone(file), end, *size_bytes);
@@ -298,7 +296,7 @@ impl<'s> Window<'s> {
         Ok(skip)
     }
 
-    /// Fills the buffer from the file, after its first `kept` bytes.
+    /// Fills the buffer from the file, leaving the first `kept` bytes as they are.
     fn read_after(&mut self, kept: usize) -> Result<(), StoreError> {
         let from = self.start.saturating_add(kept as u64);
         let failed = |error| IoError::new("read", &*self.source.path, error).at(from);
@@ -320,8 +318,8 @@ impl<'s> Window<'s> {
 /// Sets the length of a buffer. New bytes are zeros.
 pub fn set_len(bytes: &mut Vec<u8>, len: usize) {
     if len > bytes.capacity() {
-        // `vec!` gets zeros from the system. In builds that are not optimised, such as tests,
-        // `resize` would write them one by one.
+        // `vec!` gets zeroed memory from the system. In unoptimised builds, such as tests, `resize`
+        // would write the zeros one by one.
         let mut longer = vec![0; len];
         if let Some(front) = longer.get_mut(..bytes.len()) {
             front.copy_from_slice(bytes);
@@ -354,9 +352,9 @@ mod tests {
         (bytes, Source { file, path, size_bytes: len as u64 })
     }
 
-    /// Reads pieces of all sizes. Some lie completely in memory, some partly, some not at all.
+    /// Reads ranges of all sizes, which may be fully buffered, partly buffered or not buffered.
     #[test]
-    fn every_piece_has_the_bytes_of_the_file() {
+    fn every_read_matches_the_file_contents() {
         let (bytes, source) = source(8 << 20);
         let mut window = Window::new(&source);
         let (mut at, mut random) = (0, 7u64);
@@ -389,7 +387,7 @@ mod tests {
         let mut window = Window::reading_ahead(&source);
         let mut at = 0;
         while at < bytes.len() {
-            // The longest parts do not fit into a piece that was read ahead.
+            // The longest reads are larger than a read-ahead chunk.
             let need = if at % 97 == 0 { 1_500_000 } else { 3_000 + at % 60_000 };
             let need = need.min(bytes.len() - at);
             assert!(window.at(at as u64, need).unwrap()[..need] == bytes[at..at + need], "{at}");
@@ -431,7 +429,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_became_shorter_is_an_error() {
+    fn a_file_truncated_after_opening_is_an_error() {
         let (_, mut source) = source(1 << 20);
         source.size_bytes += 1;
         let mut window = Window::new(&source);

@@ -10,8 +10,8 @@ use crate::{Fs, Held, LockError, LockMode, LockState, Metadata, OpenMode, Owner,
 
 /// A file system on which files can only grow by a limited number of bytes.
 ///
-/// Overwriting costs nothing, and removing a file frees nothing. A write that does not fit writes
-/// the part that does, and fails with `StorageFull`. Clones share the limit.
+/// Overwriting costs nothing, and removing a file frees nothing. If a write does not fit, as much
+/// as possible is written and the call fails with `StorageFull`. Clones share the limit.
 #[derive(Clone)]
 pub struct FullDisk {
     below: Arc<dyn Fs>,
@@ -47,7 +47,7 @@ impl FullDisk {
     }
 }
 
-/// Arguments of [`FullFile::take_space`].
+/// Values for the `allow_part` argument of [`FullFile::take_space`].
 const ALLOW_PART: bool = true;
 const ALL_OR_NOTHING: bool = false;
 
@@ -57,9 +57,9 @@ struct FullFile {
 }
 
 impl FullFile {
-    /// Reserves the space that the file needs to grow to `size_bytes`. If there is not enough,
-    /// reserves all that is left with `allow_part`, and nothing without it. Returns how large the
-    /// file may become.
+    /// Reserves the space that the file needs to grow to `size_bytes`, and returns how large the
+    /// file may become. If there is not enough space, `allow_part` decides whether to reserve all
+    /// that is left or nothing.
     fn take_space(&self, size_bytes: u64, allow_part: bool) -> io::Result<u64> {
         let current_bytes = self.below.size()?;
         let needed = size_bytes.saturating_sub(current_bytes);
@@ -76,7 +76,7 @@ fn full() -> io::Error {
 }
 
 /// Implements methods by delegating to `self.below`.
-macro_rules! pass_on {
+macro_rules! delegate {
     ($($name:ident($($argument:ident: $type:ty),*) $(-> $result:ty)?;)*) => {
         $(fn $name(&self, $($argument: $type),*) $(-> $result)? {
             self.below.$name($($argument),*)
@@ -85,7 +85,7 @@ macro_rules! pass_on {
 }
 
 impl VfsFile for FullFile {
-    pass_on! {
+    delegate! {
         read_at(offset: u64, buf: &mut [u8]) -> io::Result<usize>;
         size() -> io::Result<u64>;
         stored_from(offset: u64) -> io::Result<Option<Range<u64>>>;
@@ -123,7 +123,7 @@ impl VfsFile for FullFile {
 }
 
 impl Vfs for FullDisk {
-    pass_on! {
+    delegate! {
         list(dir: &Path) -> io::Result<Vec<PathBuf>>;
         create_dir(dir: &Path) -> io::Result<()>;
         rename(from: &Path, to: &Path) -> io::Result<()>;
@@ -140,7 +140,7 @@ impl Vfs for FullDisk {
 }
 
 impl Fs for FullDisk {
-    pass_on! {
+    delegate! {
         symlink_metadata(path: &Path) -> io::Result<Metadata>;
         metadata(path: &Path) -> io::Result<Metadata>;
         canonicalize(path: &Path) -> io::Result<PathBuf>;

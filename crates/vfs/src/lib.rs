@@ -1,8 +1,8 @@
 //! Traits for the disk and the clock. raftlog reads and writes every store through them, so that
 //! tests can replace both.
 //!
-//! [`Vfs`] has the calls that the log engine FastLog needs. Callers may rely only on what is
-//! documented at each call. [`Fs`] adds calls that only tools such as `raftlog migrate` need.
+//! [`Vfs`] has the calls that the FastLog log engine needs. Callers may rely only on the documented
+//! behaviour of each call. [`Fs`] adds calls that only tools such as `raftlog migrate` need.
 //!
 //! There are three implementations: [`os`] is the real file system, [`overlay`] reads from another
 //! file system and keeps writes in memory, and [`sim`] is a simulated disk whose power can be cut
@@ -38,7 +38,7 @@ pub enum OpenMode {
     CreateNew,
 }
 
-/// Whom a lock excludes.
+/// Whether a lock is shared or exclusive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LockMode {
     /// Other readers are allowed, writers are not.
@@ -73,8 +73,8 @@ pub const PRIVATE_FILE_MODE: u32 = 0o600;
 /// Permission bits of a new directory.
 pub const PRIVATE_DIR_MODE: u32 = 0o700;
 
-/// The file system calls. Whatever is certain to survive a power cut is called durable: a name
-/// after [`Vfs::sync_dir`] of its directory, and bytes after a sync of their file.
+/// The basic file system calls. "Durable" means certain to survive a power cut. A name is durable
+/// after [`Vfs::sync_dir`] on its directory, and bytes are durable after a sync of their file.
 /// `docs/crash-model.md` lists what is durable after each call.
 pub trait Vfs: Send + Sync {
     /// Opens a file. `CreateNew` fails with `AlreadyExists` if the name exists. Only the owner of a
@@ -82,9 +82,10 @@ pub trait Vfs: Send + Sync {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Box<dyn VfsFile>>;
     /// The paths of everything in `dir`, sorted by name.
     fn list(&self, dir: &Path) -> io::Result<Vec<PathBuf>>;
-    /// Creates one directory with [`PRIVATE_DIR_MODE`]. Its parent must exist, its name must not.
+    /// Creates one directory with [`PRIVATE_DIR_MODE`]. Fails if the parent is missing or the name
+    /// is taken.
     fn create_dir(&self, dir: &Path) -> io::Result<()>;
-    /// Renames within one directory, atomically. An existing file of the new name is replaced.
+    /// Renames atomically within one directory, replacing any existing file at `to`.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
     /// Removes a file's name.
     fn remove(&self, path: &Path) -> io::Result<()>;
@@ -96,7 +97,7 @@ pub trait Vfs: Send + Sync {
     fn sync_dir(&self, dir: &Path) -> io::Result<()>;
 }
 
-/// An open file. It has no position; every call names its offset.
+/// An open file. There is no cursor: reads and writes take an explicit offset.
 pub trait VfsFile: Send + Sync {
     /// Reads into `buf` at `offset`, and returns the number of bytes read. A read is short only at
     /// the end of the file.
@@ -133,8 +134,8 @@ pub trait VfsFile: Send + Sync {
     }
     /// Like [`VfsFile::write_synced_at`] for the concatenation of `pieces`, but bypasses the page
     /// cache, so the next read of these bytes has to wait for the disk. This writes whole pages and
-    /// cannot extend the file. `Unsupported` if the file system has no direct I/O, or if the file
-    /// ends before the end of the last page; then nothing was written.
+    /// cannot extend the file. Fails with `Unsupported`, without writing anything, if the file
+    /// system has no direct I/O or the last page would extend past the end of the file.
     fn write_past_cache(&self, _offset: u64, _pieces: &[&[u8]]) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
     }
@@ -184,7 +185,7 @@ pub enum FileKind {
     Other,
 }
 
-/// The owner of a file, by number.
+/// The numeric ids of a file's owner.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Owner {
     /// The user.
@@ -193,7 +194,7 @@ pub struct Owner {
     pub gid: u32,
 }
 
-/// In the form that `chown` takes.
+/// Formats as `uid:gid`, which `chown` accepts.
 impl fmt::Display for Owner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:{}", self.uid, self.gid)
@@ -209,9 +210,9 @@ pub struct Metadata {
     pub size_bytes: u64,
     /// Permission bits, at most `0o7777`.
     pub mode: u32,
-    /// Its owner; 0 for files in memory.
+    /// The owner; `0:0` for in-memory files.
     pub owner: Owner,
-    /// Modification time in nanoseconds since 1970; negative before.
+    /// Modification time in nanoseconds since 1970; negative for earlier times.
     pub modified_unix_ns: i128,
     /// Device and inode. Two names of one file have the same identity.
     pub identity: (u64, u64),
@@ -222,7 +223,7 @@ pub struct Metadata {
 pub enum LockState {
     /// Nobody holds a lock that excludes readers.
     Free,
-    /// A process holds such a lock.
+    /// A process holds a lock that excludes readers.
     Held(Holder),
 }
 
@@ -231,12 +232,12 @@ pub enum LockState {
 pub enum Writers {
     /// The process named here, and perhaps others.
     Seen(Holder),
-    /// None of the processes that could be examined.
+    /// No writer was found among the processes that could be examined.
     NoneSeen {
         /// How many processes could not be examined.
         hidden: u64,
     },
-    /// The system does not report it.
+    /// The system does not report writers.
     Unknown,
 }
 
@@ -244,15 +245,15 @@ pub enum Writers {
 pub trait Fs: Vfs {
     /// This file system as a plain [`Vfs`].
     fn as_vfs(&self) -> &dyn Vfs;
-    /// Metadata of `path`. A link at its end is not followed.
+    /// Metadata of `path`. If the last component is a symbolic link, it is not followed.
     fn symlink_metadata(&self, path: &Path) -> io::Result<Metadata>;
     /// Metadata of `path`. Links are followed.
     fn metadata(&self, path: &Path) -> io::Result<Metadata>;
     /// The absolute path without links.
     fn canonicalize(&self, path: &Path) -> io::Result<PathBuf>;
-    /// Everything below `dir`, without `dir` itself: parents before children, sorted by name. Links
-    /// are not followed, other file systems are not entered, and the contents of a `lost+found`
-    /// that cannot be listed are left out. More than `limit` names are an error.
+    /// Lists everything below `dir` recursively, sorted by name with parents before children. Does
+    /// not follow links or enter other file systems, and skips the contents of an unreadable
+    /// `lost+found`. Fails if there are more than `limit` names.
     fn walk(&self, dir: &Path, limit: usize) -> io::Result<Vec<(PathBuf, Metadata)>> {
         let (device, _) = self.metadata(dir)?.identity;
         let mut walked = Vec::new();
@@ -282,7 +283,7 @@ pub trait Fs: Vfs {
     }
     /// Renames within one directory. `AlreadyExists` if the new name exists.
     fn rename_new(&self, from: &Path, to: &Path) -> io::Result<()>;
-    /// Exchanges two names of one directory atomically.
+    /// Atomically swaps two names in the same directory.
     ///
     /// # Errors
     /// `Unsupported` if the file system cannot do that.
@@ -295,7 +296,7 @@ pub trait Fs: Vfs {
     /// links, and files with several hard links.
     ///
     /// # Errors
-    /// `PermissionDenied` if only root may do that; then nothing was changed.
+    /// `PermissionDenied` if the change requires root. Nothing is changed in that case.
     fn hand_over(&self, path: &Path, owner: Owner, mode: u32) -> io::Result<()> {
         let found = self.symlink_metadata(path)?;
         if found.owner != owner {
@@ -331,8 +332,8 @@ pub trait Fs: Vfs {
     fn writers(&self, _path: &Path) -> io::Result<Writers> {
         Ok(Writers::Unknown)
     }
-    /// Looks for a process that still uses the deleted file `path`, or a file of the deleted
-    /// directory `path`. Returns the process, and the path that still leads to the file.
+    /// Looks for a process that still uses the deleted file `path`, or a file in the deleted
+    /// directory `path`. Returns the process and a path through which the file can still be opened.
     fn deleted_file(&self, _path: &Path) -> Option<(Holder, PathBuf)> {
         None
     }
@@ -387,7 +388,7 @@ fn check_same_directory(from: &Path, to: &Path) -> io::Result<()> {
 
 /// A source of time.
 pub trait Clock: Send + Sync {
-    /// Time since an arbitrary start. It never goes back.
+    /// Time since an arbitrary start. It never decreases.
     fn monotonic(&self) -> Duration;
     /// Time since 1970-01-01T00:00:00Z. It may jump.
     fn wall(&self) -> Duration;

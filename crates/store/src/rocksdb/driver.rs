@@ -1,7 +1,7 @@
 //! Recognises and opens RocksDB databases that hold Raft logs.
 //!
-//! SOFAJRaft, the Raft library of Nacos, has one directory for each group. In it, `log` is the
-//! database with the entries, and `meta-data` has the term and the vote.
+//! SOFAJRaft, the Raft library that Nacos uses, has one directory per group. Inside it, `log` is
+//! the database with the entries, and `meta-data` holds the term and the vote.
 
 use std::path::{Path, PathBuf};
 
@@ -15,18 +15,17 @@ use raftlog_model::rules::PurgeMark;
 use raftlog_model::{GroupId, Memberships};
 use raftlog_vfs::Fs;
 
-/// The database in the directory of a group.
+/// The name of the database inside a group directory.
 const LOG: &str = "log";
-/// The directory with the term and the vote of a group.
+/// The directory that holds a group's term and vote.
 const META: &str = "meta-data";
-/// The directory of all groups in the data directory of Nacos.
+/// The parent of all group directories, relative to the Nacos data directory.
 const NACOS: &str = "protocol/raft";
 /// The file that RocksDB locks.
 const LOCK: &str = "LOCK";
 
 pub(crate) struct RocksDbDriver;
 
-/// The file name of a path.
 fn name_of(path: &Path) -> &str {
     path.file_name().and_then(|name| name.to_str()).unwrap_or_default()
 }
@@ -43,50 +42,48 @@ fn is_database(names: &[PathBuf]) -> bool {
 /// The database path of each SOFAJRaft group, even if the database is missing. `names` lists the
 /// directory that contains the groups.
 fn groups_in(fs: &dyn Fs, names: &[PathBuf]) -> Vec<PathBuf> {
-    let is_there = |path: &Path| fs.symlink_metadata(path).is_ok();
+    let exists = |path: &Path| fs.symlink_metadata(path).is_ok();
     let has_log = |dir: &Path| {
         let log = dir.join(LOG);
-        is_there(&log.join(CURRENT)) || is_of_sofa(fs, &log)
+        exists(&log.join(CURRENT)) || is_sofa_log(fs, &log)
     };
-    let is_whole = |dir: &PathBuf| is_there(&dir.join(META)) && has_log(dir);
-    let is_dir_of_nacos = names.first().is_some_and(|dir| is_log_of_nacos(&dir.join(LOG)));
-    if !is_dir_of_nacos && !names.iter().any(is_whole) {
+    let is_complete = |dir: &PathBuf| exists(&dir.join(META)) && has_log(dir);
+    let is_nacos_dir = names.first().is_some_and(|dir| is_nacos_log(&dir.join(LOG)));
+    if !is_nacos_dir && !names.iter().any(is_complete) {
         return Vec::new();
     }
     // A group that lost `meta-data` or the contents of `log` must not go unnoticed.
     let is_group = |dir: &&PathBuf| {
-        (is_there(&dir.join(META)) || is_there(&dir.join(LOG))) && has_log(dir.as_path())
+        (exists(&dir.join(META)) || exists(&dir.join(LOG))) && has_log(dir.as_path())
     };
     names.iter().filter(is_group).map(|dir| dir.join(LOG)).collect()
 }
 
 /// Whether `log` is the log directory of a SOFAJRaft group, even if it is empty or missing.
-fn is_of_sofa(fs: &dyn Fs, log: &Path) -> bool {
-    log.ends_with(LOG) && layouts::of_file_beside(fs, log).is_some()
+fn is_sofa_log(fs: &dyn Fs, log: &Path) -> bool {
+    log.ends_with(LOG) && layouts::of_surroundings(fs, log).is_some()
 }
 
-/// Where the group in `dir` should have its log. `None` if the log is there, or if `dir` is not a
-/// SOFAJRaft group.
+/// The expected path of a group's missing log. `dir` is the group directory. `None` if the log
+/// exists, or if `dir` is not a SOFAJRaft group.
 fn missing_log(fs: &dyn Fs, dir: &Path, names: &[PathBuf]) -> Option<PathBuf> {
     let has = |wanted: &str| names.iter().any(|path| name_of(path) == wanted);
     let log = dir.join(LOG);
-    (has(META) && !has(LOG) && is_of_sofa(fs, &log)).then_some(log)
+    (has(META) && !has(LOG) && is_sofa_log(fs, &log)).then_some(log)
 }
 
-/// Whether the path `log` is where Nacos keeps the log of a group.
-pub(super) fn is_log_of_nacos(log: &Path) -> bool {
+/// Whether `log` is a path at which Nacos keeps a group's log.
+pub(super) fn is_nacos_log(log: &Path) -> bool {
     log.ends_with(LOG) && log.ancestors().nth(2).is_some_and(|groups| groups.ends_with(NACOS))
 }
 
-/// The data directory of a Nacos, if `store` is one of its logs, a group, or the directory of all
-/// groups.
+/// The Nacos data directory, if `store` is a log, a group directory or the parent of all groups.
 pub(super) fn nacos_data_dir(store: &Path) -> Option<PathBuf> {
     let groups = store.ancestors().take(3).find(|dir| dir.ends_with(NACOS))?;
     groups.parent()?.parent().map(Path::to_owned)
 }
 
-/// The data directory of a TiKV, if `store` has the name of its log. TiKV through 6.0 has its log
-/// in `raft`.
+/// The TiKV data directory, if `store` is named `raft`. TiKV through 6.0 keeps its log there.
 fn tikv_data_dir(store: &Path) -> Option<PathBuf> {
     store.parent().filter(|_| store.ends_with("raft")).map(Path::to_owned)
 }
@@ -101,7 +98,7 @@ impl Driver for RocksDbDriver {
     }
 
     fn profile(&self, _options: &SinkOptions) -> Option<&'static Profile> {
-        // Uses the profile of TiKV, the only one with many groups.
+        // Use TiKV's profile, the only one that allows many groups.
         layouts::ALL.last().map(|layout| &layout.profile)
     }
 
@@ -155,7 +152,7 @@ impl Driver for RocksDbDriver {
             return Ok(Some(vec![format!("{} Raft groups of SOFAJRaft", groups.len())]));
         }
         if !is_database(names) {
-            let is_lost = is_of_sofa(fs, dir) || missing_log(fs, dir, names).is_some();
+            let is_lost = is_sofa_log(fs, dir) || missing_log(fs, dir, names).is_some();
             return Ok(is_lost.then(|| vec!["meta-data of SOFAJRaft, but not its log".to_owned()]));
         }
         let found = match sample(fs, dir) {
@@ -174,7 +171,7 @@ impl Driver for RocksDbDriver {
             Some((layout, _)) => {
                 Some(vec![format!("a database of RocksDB with a Raft log of {}", layout.project)])
             }
-            None => is_of_sofa(fs, dir)
+            None => is_sofa_log(fs, dir)
                 .then(|| vec!["a database of RocksDB beside meta-data of SOFAJRaft".to_owned()]),
         })
     }
@@ -188,11 +185,11 @@ impl Driver for RocksDbDriver {
     }
 
     fn layout(&self, fs: &dyn Fs, _root: &Path, store: &Path) -> Option<Layout> {
-        let is_data_of_tikv =
+        let is_tikv_data_dir =
             |dir: PathBuf| fs.symlink_metadata(&dir.join("db").join(CURRENT)).is_ok();
         let product = match nacos_data_dir(store) {
             Some(_) => Product::Nacos,
-            None => tikv_data_dir(store).is_some_and(is_data_of_tikv).then_some(Product::Tikv)?,
+            None => tikv_data_dir(store).is_some_and(is_tikv_data_dir).then_some(Product::Tikv)?,
         };
         Some(Layout { product, node: None })
     }

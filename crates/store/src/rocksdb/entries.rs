@@ -12,7 +12,7 @@ pub struct RaftLog<'d> {
     pub database: &'d Database,
     pub layout: &'static Layout,
     pub codec: ValueCodec,
-    /// The number of the group, which TiKV calls a region. 0 if the keys contain no region.
+    /// The region id (TiKV calls a Raft group a region). 0 if the keys contain no region.
     pub region: u64,
 }
 
@@ -41,10 +41,11 @@ impl<'d> RaftLog<'d> {
         Ok(None)
     }
 
-    /// The index of the last readable entry. The search begins at `first`, the index of any entry.
+    /// The index of the last readable entry. The search starts at `first`, which can be the index
+    /// of any existing entry.
     pub fn last(&self, first: LogIndex) -> Result<LogIndex, StoreError> {
         let (mut last, mut step) = (first, 1u64);
-        // Doubles the distance until no entry is found, and then halves it.
+        // Exponential search: double the step until no entry is found, then bisect.
         while let Some(from) = last.0.checked_add(step) {
             match self.first_from(LogIndex(from))? {
                 Some(found) => last = found,
@@ -64,10 +65,10 @@ impl<'d> RaftLog<'d> {
     }
 }
 
-/// An entry or its head (all fields except the payload), the row, and the faults.
+/// A decoded entry or entry head (all fields except the payload), with its row and its faults.
 type Read<T> = (T, Row, Vec<Fault>);
 
-/// Iterates over the entries of a log in a range of indexes.
+/// Iterates over a log's entries in an index range.
 pub struct EntryWalk<'d> {
     log: RaftLog<'d>,
     group: GroupId,
@@ -111,11 +112,11 @@ impl<'d> EntryWalk<'d> {
         }
     }
 
-    /// The fault for an unreadable block, with the group and the first index in the block.
+    /// Adds the group and the block's first index to the fault for an unreadable block.
     fn lost_block_fault(&self, fault: Fault) -> Fault {
         let fault = fault.in_group(&self.group);
         let index = |key: &[u8]| match self.log.layout.keys {
-            // RocksDB shortens the keys in its indexes.
+            // RocksDB shortens the keys in its table indexes, so pad them with zeros.
             Keys::Index => {
                 let mut bytes = [0; 8];
                 bytes.get_mut(..key.len())?.copy_from_slice(key);

@@ -1,12 +1,11 @@
 //! How programs store their Raft logs in RocksDB. To support another program, add its layout to
-//! [`ALL`]. A RocksDB database consists of column families: named sets of rows, each a key with a
-//! value.
+//! [`ALL`]. A RocksDB database consists of column families, which are named sets of key-value rows.
 
 use std::path::{Path, PathBuf};
 
 use crate::codec::{Encoding, Flavor, Leader, ValueCodec};
 use crate::rocksdb::database::Sample;
-use crate::rocksdb::driver::is_log_of_nacos;
+use crate::rocksdb::driver::is_nacos_log;
 use crate::{Format, Holds, Profile, VoteForm};
 use raftlog_model::{EntryKind, LogIndex};
 use raftlog_vfs::{Fs, parent_of};
@@ -15,7 +14,7 @@ use raftlog_vfs::{Fs, parent_of};
 pub struct Layout {
     /// What the log can hold. [`Profile::schema`] is the name of the layout.
     pub profile: Profile,
-    /// The library or program, in words.
+    /// The name of the library or program, for messages.
     pub project: &'static str,
     /// Column families that every database with this layout has.
     pub families: &'static [&'static str],
@@ -23,21 +22,21 @@ pub struct Layout {
     pub may_have_more: bool,
     /// The column family that contains the entries.
     pub logs: &'static str,
-    /// The format of the entries' keys.
+    /// The format of entry keys.
     pub keys: Keys,
-    /// Possible encodings of the entries. The rows of a database show which of them it uses.
+    /// The possible entry encodings. Sampled rows determine which one a database uses.
     pub codecs: &'static [ValueCodec],
     /// Where the term, the vote and other state are stored.
     pub state: &'static [StatePlace],
 }
 
-/// The format of the entries' keys.
+/// The format of entry keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Keys {
     /// The index in big-endian order.
     Index,
-    /// Keys of TiKV: `01 02`, region, `01`, index. A region is a Raft group. The key of its state
-    /// ends with `02` instead of `01` and the index.
+    /// TiKV's keys: `01 02 <region> 01 <index>` for an entry, and `01 02 <region> 02` for the
+    /// region's state. A region is a Raft group.
     Regions,
 }
 
@@ -49,7 +48,7 @@ pub enum StatePlace {
     /// A column family, and a key whose value is the first index of the log. Rows with lower
     /// indexes may still exist, but count as deleted.
     FirstIndex(&'static str, &'static str),
-    /// A file beside the database, and the stable key under which raftlog stores its contents.
+    /// A file next to the database, and the stable key under which raftlog stores its contents.
     File(&'static str, &'static str),
 }
 
@@ -78,7 +77,7 @@ const fn profile(schema: &'static str, many_groups: bool, index_min: u64) -> Pro
         kinds: &EntryKind::ALL,
         index_min,
         index_usual_min: index_min,
-        // The size limit of RocksDB for a value.
+        // RocksDB's limit on the size of a value.
         entry_bytes_max: u32::MAX as u64,
         memberships: &[],
     }
@@ -139,18 +138,18 @@ pub static ALL: [Layout; 4] = [
     },
 ];
 
-/// What a key of TiKV refers to.
+/// What a TiKV key refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RegionKey {
     Entry(LogIndex),
     State,
 }
 
-/// The first bytes of every key of a region.
+/// The prefix of every region key.
 const REGION_PREFIX: [u8; 2] = [1, 2];
-/// What follows the region in the key of an entry.
+/// The byte after the region id in an entry key.
 const ENTRY: u8 = 1;
-/// What follows the region in the key of its state.
+/// The byte after the region id in a state key.
 const STATE: u8 = 2;
 
 impl Keys {
@@ -163,13 +162,12 @@ impl Keys {
         }
     }
 
-    /// A key greater than those of all entries of `region`; `None` if the database has only one
-    /// log.
+    /// A key that sorts after all entries of `region`; `None` if the database has only one log.
     pub fn end_of_region(self, region: u64) -> Option<Vec<u8>> {
         (self == Keys::Regions).then(|| region_state(region))
     }
 
-    /// The index in the key of an entry.
+    /// The index in an entry key.
     pub fn index(self, key: &[u8]) -> Option<LogIndex> {
         match self {
             Keys::Index => key.try_into().ok().map(u64::from_be_bytes).map(LogIndex),
@@ -186,7 +184,7 @@ pub fn region_state(region: u64) -> Vec<u8> {
     [&REGION_PREFIX[..], &region.to_be_bytes(), &[STATE]].concat()
 }
 
-/// Splits a key of TiKV into the region and what the key refers to.
+/// Splits a TiKV key into the region id and what the key refers to.
 pub fn region_key(key: &[u8]) -> Option<(u64, RegionKey)> {
     let (region, rest) = key.strip_prefix(&REGION_PREFIX)?.split_first_chunk::<8>()?;
     let region_key = match rest {
@@ -199,16 +197,16 @@ pub fn region_key(key: &[u8]) -> Option<(u64, RegionKey)> {
     Some((u64::from_be_bytes(*region), region_key))
 }
 
-/// Determines the layout of a database and the encoding of its entries, from its column families
-/// and a row that is only valid in this layout and encoding.
+/// Determines a database's layout and entry encoding from its column families and from a row that
+/// is valid in only one layout and encoding.
 pub fn of(sample: &Sample) -> Option<(&'static Layout, ValueCodec)> {
     let matching = || ALL.iter().filter(|layout| layout.has_families_of(sample));
     let found_by_row = matching().find_map(|layout| {
         let codec_of_row = |row| layout.codecs.iter().find(|codec| layout.proves(**codec, row));
         Some((layout, *sample.rows.iter().find_map(codec_of_row)?))
     });
-    // Without rows, the column families decide. Every database has the family `default`, so that
-    // one alone identifies no layout.
+    // Without rows, the column families decide. Every database has the `default` family, so at
+    // least one more is needed to identify a layout.
     if sample.rows.is_empty() && sample.families.len() > 1 {
         let layout = matching().next()?;
         return Some((layout, *layout.codecs.first()?));
@@ -216,19 +214,18 @@ pub fn of(sample: &Sample) -> Option<(&'static Layout, ValueCodec)> {
     found_by_row
 }
 
-/// Whether a database whose rows raftlog cannot read is probably a Raft log, judged by its column
+/// Whether a database whose rows raftlog cannot read is probably a Raft log, judging by its column
 /// families. TiKV's log has only `default`, like many other databases, so it must also have region
-/// keys or lie in a data directory of TiKV (`has_name_of_tikv`).
-pub fn is_unsupported_log(sample: &Sample, has_name_of_tikv: bool) -> bool {
-    let is_of_tikv =
-        has_name_of_tikv || sample.table_bounds.iter().any(|key| region_key(key).is_some());
+/// keys or be named like TiKV's log directory (`has_tikv_name`).
+pub fn is_unsupported_log(sample: &Sample, has_tikv_name: bool) -> bool {
+    let is_tikv = has_tikv_name || sample.table_bounds.iter().any(|key| region_key(key).is_some());
     let fits = |layout: &Layout| {
-        layout.has_families_of(sample) && (layout.keys != Keys::Regions || is_of_tikv)
+        layout.has_families_of(sample) && (layout.keys != Keys::Regions || is_tikv)
     };
     sample.unsupported.is_some() && ALL.iter().any(fits)
 }
 
-/// The path of a file that a layout names relative to the database in `dir`.
+/// Resolves `name`, a path relative to the database in `dir`.
 pub fn path_beside(dir: &Path, name: &str) -> PathBuf {
     match name.strip_prefix("../") {
         Some(name) => parent_of(dir).join(name),
@@ -236,16 +233,16 @@ pub fn path_beside(dir: &Path, name: &str) -> PathBuf {
     }
 }
 
-/// Recognises the layout of a database in `dir` that is missing or damaged. SOFAJRaft has a file
-/// beside its database, and Nacos has its databases in known directories.
-pub fn of_file_beside(fs: &dyn Fs, dir: &Path) -> Option<(&'static Layout, ValueCodec)> {
-    let is_there = |place: &StatePlace| match place {
+/// Recognises the layout of a missing or damaged database in `dir` by its surroundings. SOFAJRaft
+/// keeps a state file next to its database, and Nacos keeps its databases at known paths.
+pub fn of_surroundings(fs: &dyn Fs, dir: &Path) -> Option<(&'static Layout, ValueCodec)> {
+    let exists = |place: &StatePlace| match place {
         StatePlace::File(name, _) => {
-            is_log_of_nacos(dir) || fs.symlink_metadata(&path_beside(dir, name)).is_ok()
+            is_nacos_log(dir) || fs.symlink_metadata(&path_beside(dir, name)).is_ok()
         }
         _ => false,
     };
-    let layout = ALL.iter().find(|layout| layout.state.iter().any(is_there))?;
+    let layout = ALL.iter().find(|layout| layout.state.iter().any(exists))?;
     Some((layout, *layout.codecs.first()?))
 }
 
@@ -253,11 +250,11 @@ impl Layout {
     /// Whether a database with this layout can have the column families of `sample`.
     fn has_families_of(&self, sample: &Sample) -> bool {
         let has = |name: &&str| sample.families.iter().any(|family| family == name);
-        let is_complete = self.families.len() == sample.families.len();
-        self.families.iter().all(has) && (is_complete || self.may_have_more)
+        let has_same_count = self.families.len() == sample.families.len();
+        self.families.iter().all(has) && (has_same_count || self.may_have_more)
     }
 
-    /// Whether a row is only valid in this layout and this encoding.
+    /// Whether a row is valid only in this layout and this encoding.
     fn proves(&self, codec: ValueCodec, (family, key, value): &(String, Vec<u8>, Vec<u8>)) -> bool {
         if family == self.logs {
             return match (self.keys.index(key), region_key(key)) {

@@ -10,7 +10,7 @@ use crate::rocksdb::layouts::{Keys, Layout, region_key};
 use crate::{Record, RecordChecksum, RecordSays, RecordStatus, StoreError};
 use raftlog_model::{GroupId, IndexRange, LogIndex};
 
-/// Calls `visit` for each record until it breaks.
+/// Calls `visit` for each record, and stops when it returns `Break`.
 pub fn scan(
     database: &Database,
     layout: &Layout,

@@ -1,5 +1,5 @@
-//! Reads a RocksDB database with one or many Raft logs as a [`Store`]. TiKV has many; it calls a
-//! Raft group a region.
+//! Reads a RocksDB database that holds one or more Raft logs as a [`Store`]. TiKV has one log per
+//! region, which is its term for a Raft group.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -31,16 +31,16 @@ use raftlog_model::{
 };
 use raftlog_vfs::{Fs, Held};
 
-/// Maximum number of bytes that are read from a file beside the database. Such files only contain a
+/// Maximum number of bytes read from a state file next to the database. Such files contain only a
 /// few numbers.
 const FILE_BYTES_MAX: usize = 64 << 10;
-/// The stable key under which a region of TiKV has its HardState, as TiKV encodes it.
+/// The stable key for a TiKV region's HardState, in TiKV's encoding.
 const HARD_STATE: &[u8] = b"hard_state";
 
-/// The region number that is used if the database has only one log.
+/// The region id of the log in a single-log database.
 const NO_REGION: u64 = 0;
 
-/// A single iteration over the rows of all regions.
+/// A single forward pass over the rows of all regions.
 struct RegionCursor<'d> {
     rows: Rows<'d>,
     next: Option<Row>,
@@ -71,7 +71,7 @@ pub struct RocksDbStore {
     codec: ValueCodec,
     groups: BTreeMap<GroupId, Group>,
     faults: Vec<Fault>,
-    /// Ids of the cluster and the store of a TiKV, if known.
+    /// TiKV's cluster id and store id, if known.
     ident: Option<(u64, u64)>,
     /// Keeps servers from writing while the store is open.
     _lock: Option<Box<dyn Held>>,
@@ -79,7 +79,7 @@ pub struct RocksDbStore {
 
 #[derive(Default)]
 struct Group {
-    /// The number of the region; 0 if the database has only one log.
+    /// The region id; 0 if the database has only one log.
     region: u64,
     /// The first index that the program has recorded; 0 if there is none.
     recorded_first: u64,
@@ -91,9 +91,9 @@ struct Group {
 }
 
 impl RocksDbStore {
-    /// Opens the database in `dir`. The caller must hold its `LOCK`, if the file system supports
-    /// it. With `alone`, files beside the database are ignored. If the log belongs to a TiKV, `db`
-    /// is the database with its data.
+    /// Opens the database in `dir`. The caller must hold its `LOCK` if the file system supports
+    /// locking. If `alone` is set, files next to the database are ignored. For a TiKV log, `db` is
+    /// the path of TiKV's state machine database.
     ///
     /// # Errors
     /// `NotFound` if the database does not contain a Raft log in a known layout, and the errors of
@@ -120,7 +120,7 @@ impl RocksDbStore {
                 }
             }
         }
-        // Opening the database and reading its rows both report missing tables.
+        // Missing tables are reported both on opening and on reading rows. Drop the duplicates.
         let known = store.database.faults();
         let from_rows = store.faults.split_off(known.len());
         store.faults.extend(from_rows.into_iter().filter(|fault| !known.contains(fault)));
@@ -138,7 +138,7 @@ impl RocksDbStore {
         ]
     }
 
-    /// The id of a TiKV store in its cluster, if known.
+    /// TiKV's store id, if known.
     pub(super) fn store_id(&self) -> Option<u64> {
         self.ident.map(|(_, store)| store)
     }
@@ -154,7 +154,8 @@ impl RocksDbStore {
             _ => return None,
         };
         let entries = state.bounds.map(IndexRange::words);
-        let snapshot = snapshot_beside(fs, dir).map(|index| format!("the snapshot up to {index}"));
+        let snapshot =
+            newest_snapshot_index(fs, dir).map(|index| format!("the snapshot up to {index}"));
         let lost: Vec<String> = entries.into_iter().chain(snapshot).collect();
         if lost.is_empty() && !self.database.is_refused() {
             let found = format!(
@@ -220,7 +221,7 @@ impl RocksDbStore {
                     }
                 }
                 StatePlace::File(path, key) if !alone => {
-                    if let Some((bytes, place)) = file_beside(fs, dir, path)? {
+                    if let Some((bytes, place)) = read_state_file(fs, dir, path)? {
                         add(key.as_bytes(), bytes, place);
                     }
                 }
@@ -246,8 +247,8 @@ impl RocksDbStore {
         Ok(())
     }
 
-    /// Uses the term of the last entry if the saved term is older, and drops the vote. d-engine
-    /// saves both only when a node is stopped.
+    /// If the saved term is older than the last entry's term, uses the entry's term and drops the
+    /// vote. d-engine saves the term and vote only when a node is stopped.
     fn use_term_of_log(&mut self, state: &mut LogState) -> Result<(), StoreError> {
         let Some(last) = state.bounds.map(IndexRange::last) else { return Ok(()) };
         // An unreadable table or block with older rows may come first.
@@ -309,8 +310,7 @@ impl RocksDbStore {
                 None => {}
             }
         }
-        // Regions and keys are in ascending order, so a single iteration finds the bounds of all
-        // regions.
+        // Regions and keys are in ascending order, so one pass finds the bounds of all regions.
         let mut cursor =
             RegionCursor { rows: self.database.rows(self.layout.logs, b"", None), next: None };
         for (region, (mut state, local)) in found {
@@ -344,7 +344,7 @@ impl RocksDbStore {
         Ok(())
     }
 
-    /// Adds TiKV's apply state of each region, and reports the regions that keep TiKV from
+    /// Adds TiKV's apply state to each region, and reports the regions that keep TiKV from
     /// starting.
     fn read_applied(&mut self, tikv: TikvDatabase) -> Result<(), StoreError> {
         self.ident = tikv.ident;
@@ -408,13 +408,13 @@ impl RocksDbStore {
     }
 }
 
-/// The index in the value of a row: a big-endian number.
+/// Decodes a row's value as a big-endian index.
 fn index_in(row: &Row) -> Option<LogIndex> {
     row.value().try_into().ok().map(u64::from_be_bytes).map(LogIndex)
 }
 
-/// Reads a small file beside the database, if it exists.
-fn file_beside(
+/// Reads a small file next to the database, if it exists.
+fn read_state_file(
     fs: &dyn Fs,
     dir: &Path,
     name: &str,
@@ -425,13 +425,13 @@ fn file_beside(
     Ok(Some((SharedBytes::from(bytes), place)))
 }
 
-/// The fault for a group of SOFAJRaft with entries, but without its file for term and vote. `None`
-/// if `dir` was copied without the rest of its group.
+/// The fault for a SOFAJRaft group that has entries but has lost the file with its term and vote.
+/// `None` if `dir` was copied without the rest of its group.
 fn missing_vote_fault(fs: &dyn Fs, dir: &Path) -> Option<Fault> {
-    let is_there = |name: &str| fs.symlink_metadata(&path_beside(dir, name)).is_ok();
-    // Whether `dir` is still in the directory of its group. Only Nacos has a known path for that.
-    // For other programs, `meta-data` beside the log shows it.
-    let is_in_group = nacos_data_dir(dir).is_some() || is_there("../meta-data");
+    let exists = |name: &str| fs.symlink_metadata(&path_beside(dir, name)).is_ok();
+    // Whether `dir` is still inside its group directory. For Nacos, the path shows this. For other
+    // programs, a `meta-data` directory next to the log does.
+    let is_in_group = nacos_data_dir(dir).is_some() || exists("../meta-data");
     let message = "meta-data/raft_meta is missing: the node has forgotten its term and its vote, \
                    and may vote twice";
     let file = Arc::from(path_beside(dir, "../meta-data/raft_meta"));
@@ -440,13 +440,13 @@ fn missing_vote_fault(fs: &dyn Fs, dir: &Path) -> Option<Fault> {
     (dir.ends_with("log") && is_in_group).then(|| fault.in_group(&GroupId::Unnamed))
 }
 
-/// The fault for a log of SOFAJRaft that does not continue its newest snapshot. `None` if `dir` was
-/// copied without the snapshots.
+/// The fault for a gap between SOFAJRaft's newest snapshot and its log. `None` if `dir` was copied
+/// without the snapshots.
 fn missing_snapshot_fault(fs: &dyn Fs, dir: &Path, bounds: Option<IndexRange>) -> Option<Fault> {
     let before = bounds?.first().previous().filter(|before| *before > LogIndex(0))?;
     let folder = path_beside(dir, "../snapshot");
     let is_in_group = nacos_data_dir(dir).is_some() || fs.symlink_metadata(&folder).is_ok();
-    let found = match snapshot_beside(fs, dir) {
+    let found = match newest_snapshot_index(fs, dir) {
         Some(newest) if newest >= before.0 => return None,
         Some(newest) => format!("the newest snapshot only reaches {newest}"),
         None => "its snapshot is missing".to_owned(),
@@ -463,15 +463,15 @@ fn missing_snapshot_fault(fs: &dyn Fs, dir: &Path, bounds: Option<IndexRange>) -
     is_in_group.then(|| fault.in_group(&GroupId::Unnamed))
 }
 
-/// The index of the newest snapshot that SOFAJRaft has beside its log in `dir`.
-fn snapshot_beside(fs: &dyn Fs, dir: &Path) -> Option<u64> {
+/// The index of the newest SOFAJRaft snapshot next to the log in `dir`.
+fn newest_snapshot_index(fs: &dyn Fs, dir: &Path) -> Option<u64> {
     let snapshots = fs.list(&path_beside(dir, "../snapshot")).ok()?;
     let index =
         |path: &PathBuf| path.file_name()?.to_str()?.strip_prefix("snapshot_")?.parse().ok();
     snapshots.iter().filter_map(index).max()
 }
 
-/// Reports files that remained after a crash. The next start removes them.
+/// Reports files left over from a crash. The server removes them on its next start.
 fn leftover_files_fault(database: &Database) -> Option<Fault> {
     let files = database.leftovers();
     let first = files.first()?;
@@ -497,7 +497,7 @@ fn leftover_files_fault(database: &Database) -> Option<Fault> {
 fn layout_in(fs: &dyn Fs, dir: &Path) -> Result<(&'static Layout, ValueCodec), StoreError> {
     let sample = sample(fs, dir);
     let found = sample.as_ref().ok().and_then(layouts::of);
-    if let Some(found) = found.or_else(|| layouts::of_file_beside(fs, dir)) {
+    if let Some(found) = found.or_else(|| layouts::of_surroundings(fs, dir)) {
         return Ok(found);
     }
     let sample = sample?;
@@ -572,8 +572,8 @@ impl Store for RocksDbStore {
         self.groups.get(group)?.applied.region.joint.clone()
     }
 
-    /// Opening the store has already checked the write-ahead logs, the MANIFEST and the footers of
-    /// the tables.
+    /// Opening the store has already checked the write-ahead logs, the MANIFEST and the table
+    /// footers.
     fn check(
         &self,
         level: Level,

@@ -7,13 +7,13 @@ use raftlog_model::{IndexRange, LogIndex, Term};
 pub(crate) struct KnownEntries {
     /// Recovered entries in ascending order. Each run has consecutive indexes and one term.
     pub(crate) runs: Vec<(IndexRange, Term)>,
-    /// Ranges in which data is unreadable, in ascending order. The first index is included (0 if it
-    /// is unknown), the second is not (`None` if it is unknown).
+    /// Half-open index ranges with unreadable data, in ascending order. An unknown start is 0, and
+    /// an unknown end is `None`.
     pub(crate) damaged: Vec<(LogIndex, Option<LogIndex>)>,
 }
 
 impl KnownEntries {
-    /// A log of which nothing is readable.
+    /// A completely unreadable log.
     pub(crate) fn nothing() -> KnownEntries {
         KnownEntries { runs: Vec::new(), damaged: vec![(LogIndex(0), None)] }
     }
@@ -54,8 +54,7 @@ impl KnownEntries {
         all.into_iter().for_each(|(range, term)| self.add_run(range, term));
     }
 
-    /// Adds a range in which data is unreadable: from the index `from` to before the index `end`.
-    /// Ranges must come in ascending order.
+    /// Marks `from..end` as unreadable. Ranges must come in ascending order.
     pub(crate) fn add_damage(&mut self, from: LogIndex, end: Option<LogIndex>) {
         if let Some((_, previous_end)) = self.damaged.last_mut()
             && previous_end.is_none_or(|previous_end| from <= previous_end)
@@ -66,7 +65,7 @@ impl KnownEntries {
         }
     }
 
-    /// Removes damage before the index `begin`, because the log does not begin earlier.
+    /// Forgets damage before `begin`, the index at which the log starts.
     pub(crate) fn forget_damage_before(&mut self, begin: LogIndex) {
         self.damaged.retain(|(_, end)| end.is_none_or(|end| begin < end));
         if let Some((from, _)) = self.damaged.first_mut() {
@@ -88,7 +87,7 @@ impl KnownEntries {
         is_damaged && !self.contains(index)
     }
 
-    /// Whether an entry of `term` can be at `index`: terms never fall from one entry to the next.
+    /// Whether an entry of `term` can be at `index`, given that terms never decrease along the log.
     pub(crate) fn allows(&self, index: LogIndex, term: Term) -> bool {
         let at = self.runs.partition_point(|(range, _)| range.last() < index);
         let before = at.checked_sub(1).and_then(|at| self.runs.get(at));

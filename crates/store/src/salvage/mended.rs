@@ -1,4 +1,4 @@
-//! An in-memory overlay that corrects wrong bytes of damaged files without changing the files.
+//! An in-memory overlay that corrects corrupt bytes without changing the damaged files.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use raftlog_model::Place;
 use raftlog_vfs::overlay::Overlay;
 use raftlog_vfs::{Fs, OpenMode};
 
-/// A view of files in which wrong bytes are corrected. The files themselves do not change.
+/// A view of files in which corrupt bytes are corrected. The files themselves do not change.
 pub struct Mended {
     /// The uncorrected files.
     below: Arc<dyn Fs>,
@@ -25,12 +25,12 @@ impl Mended {
         Mended { below: Arc::clone(fs), view, places: Vec::new() }
     }
 
-    /// The files themselves if nothing was corrected yet, otherwise the view.
+    /// The view, or the underlying file system if nothing has been corrected yet.
     pub fn fs(&self) -> &Arc<dyn Fs> {
         if self.places.is_empty() { &self.below } else { &self.view }
     }
 
-    /// The view, even if nothing was corrected yet. It also shows corrections that are made later.
+    /// The view, even if nothing has been corrected yet. Later corrections show up in it too.
     pub fn view(&self) -> &Arc<dyn Fs> {
         &self.view
     }
@@ -46,7 +46,7 @@ impl Mended {
     /// When the file cannot be read.
     pub fn put(&mut self, path: &Path, offset_bytes: u64, bytes: &[u8]) -> Result<(), StoreError> {
         let file = self.view.open(path, OpenMode::ReadWrite).map_err(io_error("open", path))?;
-        // This writes into memory. It can only fail when it reads the rest of the page.
+        // The write goes to memory, so it can only fail while reading the rest of the page.
         file.write_at(offset_bytes, bytes).map_err(io_error("read", path))?;
         let len_bytes = bytes.len() as u64;
         self.places.push(Place { file: Arc::from(path), offset_bytes, len_bytes });

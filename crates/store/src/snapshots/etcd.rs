@@ -1,18 +1,18 @@
-//! Reads etcd's `.snap` files. They are in the directory `snap`, next to the WAL directory.
+//! Reads etcd's `.snap` files, which are in the `snap` directory next to the WAL directory.
 //!
-//! The name of such a file is `<term>-<index>.snap`, each with 16 hexadecimal digits. The file
-//! contains three protobuf messages, one inside the other:
+//! Each file is named `<term>-<index>.snap`, with both numbers as 16 hexadecimal digits. It
+//! contains three nested protobuf messages:
 //!
 //! ```text
 //! message             fields by number
 //! snappb.Snapshot     1 crc (CRC-32C of field 2), 2 data: a raftpb.Snapshot
-//! raftpb.Snapshot     1 data: the keys of etcd 2 as JSON, 2 metadata
+//! raftpb.Snapshot     1 data: the etcd v2 store as JSON, 2 metadata
 //! SnapshotMetadata    1 ConfState (the members), 2 index, 3 term
 //! ```
 //!
-//! The keys of etcd 3 are not in these files, but in the BoltDB file `db` beside them. etcd ignores
-//! a file whose checksum is zero or whose data is missing. This module reads the data in chunks, so
-//! memory use does not depend on its size.
+//! etcd v3 keeps its keys in the BoltDB file `db` in the same directory, not in these files. etcd
+//! ignores a file whose checksum is zero or whose data is missing. This module reads the data in
+//! chunks, so memory use does not depend on the file size.
 
 use std::collections::BTreeSet;
 use std::ops::{ControlFlow, Range};
@@ -33,34 +33,34 @@ const SUFFIX: &str = ".snap";
 const PIECE_BYTES: usize = 256 << 10;
 /// Size limit for the metadata.
 const METADATA_BYTES_MAX: u64 = 1 << 20;
-/// Maximum size of the tag (number and type) and the length of a protobuf field together.
+/// Maximum combined size of a protobuf field's tag and length.
 const TAG_AND_LENGTH_BYTES_MAX: usize = 20;
 /// The first bytes of an etcd v2 store in JSON.
-const V2_STORE_BEGIN: &[u8] = b"{\"Root\":";
+const V2_STORE_PREFIX: &[u8] = b"{\"Root\":";
 
 /// A `.snap` file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapFile {
-    /// Its name.
+    /// The file name.
     pub name: String,
-    /// Its path.
+    /// The path of the file.
     pub path: PathBuf,
-    /// Its size.
+    /// The file size.
     pub size_bytes: u64,
-    /// Last index that it covers, according to its name.
+    /// The last index that the snapshot covers, according to the file name.
     pub index: u64,
-    /// Term of that index, according to its name.
+    /// The term at `index`, according to the file name.
     pub term: u64,
 }
 
 /// The contents of a `.snap` file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Contents {
-    /// Last index that it covers.
+    /// The last index that the snapshot covers.
     pub index: u64,
-    /// Term of that index.
+    /// The term at `index`.
     pub term: u64,
-    /// The members at that index, as an encoded ConfState. See [`members`].
+    /// The members at `index`, as an encoded ConfState. See [`members`].
     pub members: Vec<u8>,
     /// Whether the data is an etcd v2 store.
     pub is_v2_store: bool,
@@ -70,7 +70,7 @@ pub struct Contents {
     computed_crc: Option<u32>,
     /// Number of bytes that were read to compute the checksum.
     read_bytes: u64,
-    /// Whether `progress` stopped the reading.
+    /// Whether `progress` stopped the read.
     stopped: bool,
 }
 
@@ -112,20 +112,20 @@ pub fn list(fs: &dyn Fs, dir: &Path) -> Result<Vec<SnapFile>, StoreError> {
     Ok(found)
 }
 
-/// Reads the index, term and members in a file, without verifying its checksum. The inner error
-/// says why the file is not a snapshot.
+/// Reads a file's index, term and members without verifying its checksum. The inner error explains
+/// why the file is not a snapshot.
 ///
 /// # Errors
-/// When it cannot be read.
+/// When the file cannot be read.
 pub fn head(fs: &dyn Fs, file: &SnapFile) -> Result<Result<Contents, FaultKind>, StoreError> {
     read(fs, file, None)
 }
 
-/// As [`head`], but also computes the checksum. `progress` is called with the number of bytes read
-/// so far, and can stop the read.
+/// Like [`head`], but also computes the checksum. `progress` is called with the number of bytes
+/// read so far, and can stop the read.
 ///
 /// # Errors
-/// When it cannot be read.
+/// When the file cannot be read.
 pub fn prove(
     fs: &dyn Fs,
     file: &SnapFile,
@@ -170,11 +170,11 @@ fn read(
     Ok(Ok(contents))
 }
 
-/// Recognises a snapshot without its file name, and returns its index and term. The file must
+/// Recognises a snapshot by its contents alone, and returns its index and term. The file must
 /// consist of a checksum and data, and the data must end with valid metadata.
 ///
 /// # Errors
-/// When it cannot be read.
+/// When the file cannot be read.
 pub fn recognise(source: &Source) -> Result<Option<(u64, u64)>, StoreError> {
     let size_bytes = source.size_bytes;
     let window = &mut Window::new(source);
@@ -211,15 +211,15 @@ fn not_a_snapshot() -> FaultKind {
 pub(crate) struct FieldAt {
     pub(crate) number: u64,
     pub(crate) value: Value,
-    /// Offset in the file after the field.
+    /// The file offset just past the field.
     pub(crate) end: u64,
 }
 
 pub(crate) enum Value {
     Number(u64),
-    /// Where the bytes are in the file.
+    /// The file offsets of a length-delimited value.
     Bytes(Range<u64>),
-    /// A number with a fixed size. No caller needs one.
+    /// A fixed-size number. No caller needs the value.
     Other,
 }
 
@@ -263,8 +263,8 @@ fn read_snapshot(
         at = field.end;
         match (field.number, field.value) {
             (1, Value::Bytes(data)) => {
-                let begin = window.at(data.start, V2_STORE_BEGIN.len())?;
-                contents.is_v2_store = begin.starts_with(V2_STORE_BEGIN);
+                let begin = window.at(data.start, V2_STORE_PREFIX.len())?;
+                contents.is_v2_store = begin.starts_with(V2_STORE_PREFIX);
             }
             (2, Value::Bytes(metadata)) => {
                 let len = metadata.end - metadata.start;
@@ -323,15 +323,15 @@ fn read_metadata(bytes: &[u8], contents: &mut Contents) -> bool {
 /// count as voters.
 pub fn members(conf_state: &[u8]) -> Vec<Server> {
     let [voters, learners, mut outgoing, _] = id_lists(conf_state);
-    // A damaged file may list very many ids.
+    // Use a set, because a damaged file may list a huge number of ids.
     let known: BTreeSet<u64> = voters.iter().copied().collect();
     outgoing.retain(|id| !known.contains(id));
     let voters = servers([voters, outgoing].concat(), Suffrage::Voter);
     voters.chain(servers(learners, Suffrage::Nonvoter)).collect()
 }
 
-/// The old voters in an encoded ConfState, and the members that remain when joint consensus ends.
-/// There are no old voters outside of joint consensus.
+/// Splits an encoded ConfState into the outgoing voters and the members that remain once joint
+/// consensus ends. Outside joint consensus, the first list is empty.
 pub fn old_voters_and_new_members(conf_state: &[u8]) -> (Vec<Server>, Vec<Server>) {
     let [voters, learners, outgoing, next_learners] = id_lists(conf_state);
     let learners = servers([learners, next_learners].concat(), Suffrage::Nonvoter);
@@ -378,7 +378,7 @@ fn add_numbers(value: Field<'_>, numbers: &mut Vec<u64>) {
     }
 }
 
-/// The snapshots in `dir`, and a fault with this severity for each invalid file.
+/// The snapshots in `dir`, and a fault of the given `severity` for each invalid file.
 ///
 /// # Errors
 /// When the directory cannot be listed or a file cannot be read.
@@ -412,11 +412,11 @@ fn fault(file: &SnapFile, kind: FaultKind, severity: Severity) -> Fault {
 }
 
 impl SnapFile {
-    /// Checks the file. The quick level does not compute the checksum of a large file. Damage is
-    /// reported with this `severity`.
+    /// Checks the file, and reports damage with the given `severity`. `Level::Quick` skips the
+    /// checksum of a large file.
     ///
     /// # Errors
-    /// When it cannot be read.
+    /// When the file cannot be read.
     pub(super) fn check(
         &self,
         severity: Severity,
@@ -447,7 +447,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn members_are_read_from_packed_and_from_single_fields() {
+    fn members_are_read_from_packed_and_unpacked_fields() {
         let ids = |bytes: &[u8]| {
             let members = members(bytes).into_iter();
             members.map(|member| (member.id, member.suffrage)).collect::<Vec<_>>()
@@ -458,8 +458,8 @@ mod tests {
             ("12c".to_owned(), Suffrage::Voter),
             ("2".to_owned(), Suffrage::Nonvoter),
         ];
-        // Field 1 has the voters, 2 the learners, 3 the outgoing voters. The bytes 0xac and 2 are
-        // the number 0x12c. Other fields are ignored.
+        // Field 1 holds the voters, 2 the learners and 3 the outgoing voters. `0xac, 2` is the
+        // varint 0x12c. Other fields are ignored.
         let single = [8, 1, 8, 3, 0x10, 2, 0x18, 0xac, 2, 0x18, 1, 0x20, 7, 0x28, 1];
         assert_eq!(ids(&single), expected);
         let packed = [0x0a, 2, 1, 3, 0x12, 1, 2, 0x1a, 2, 0xac, 2];

@@ -12,9 +12,9 @@
 //! CRC                 CRC-64/XZ of state.bin: base64 of eight bytes, big-endian
 //! ```
 //!
-//! hashicorp/raft uses the JSON decoder of Go, and this module follows it: the case of names does
-//! not matter, unknown fields and everything after the object are ignored, missing numbers are
-//! zero, and bytes that are not UTF-8 become U+FFFD.
+//! hashicorp/raft uses Go's JSON decoder, and this module behaves the same way: names are
+//! case-insensitive, unknown fields and anything after the object are ignored, missing numbers are
+//! zero, and invalid UTF-8 becomes U+FFFD.
 
 use data_encoding::BASE64;
 use serde_json::{Map, Value};
@@ -22,19 +22,19 @@ use serde_json::{Map, Value};
 use crate::codec::peer_list;
 use raftlog_model::{LogIndex, Server, Suffrage, Term};
 
-/// The newest version of the description that hashicorp/raft reads.
+/// The newest `meta.json` version that hashicorp/raft reads.
 const VERSION_MAX: u64 = 1;
 
-/// The description of a snapshot.
+/// The contents of a snapshot's `meta.json`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Meta {
     /// Name of the snapshot.
     pub id: String,
-    /// Last index that it covers.
+    /// The last index that the snapshot covers.
     pub index: LogIndex,
-    /// Term of that index.
+    /// The term at `index`.
     pub term: Term,
-    /// The members at that index.
+    /// The members at `index`.
     pub servers: Vec<Server>,
     /// Index of the entry that set these members.
     pub membership_index: LogIndex,
@@ -44,7 +44,7 @@ pub struct Meta {
     pub crc: Option<u64>,
 }
 
-/// Parses a description.
+/// Parses the contents of a `meta.json`.
 ///
 /// # Errors
 /// The reason why hashicorp/raft would ignore the snapshot.
@@ -113,15 +113,15 @@ fn server(value: &Value) -> Result<Server, String> {
         None | Some(Value::Null) => 0,
         Some(value) => value.as_i64().ok_or("suffrage is not an integer")?,
     };
-    // hashicorp/raft accepts any integer, and only the code of a voter gives a vote.
+    // hashicorp/raft accepts any integer, and treats an unknown code as a non-voter.
     let known = u64::try_from(code).ok().and_then(Suffrage::of_code);
     let suffrage = known.unwrap_or(Suffrage::Nonvoter);
     let (id, address) = (fields.text("id")?.to_owned(), fields.text("address")?.to_owned());
     Ok(Server { id, address, suffrage })
 }
 
-/// The fields of a JSON object by their lower-case names. If two names differ only in case, one of
-/// the two values is kept.
+/// The fields of a JSON object, keyed by lower-case name. If two names differ only in case, only
+/// one of the values is kept.
 pub(super) struct Fields(Map<String, Value>);
 
 impl Fields {
@@ -134,7 +134,7 @@ impl Fields {
         self.0.get(name)
     }
 
-    /// A number of at least 0; 0 if it is missing.
+    /// A non-negative integer; 0 if it is missing.
     pub(super) fn number(&self, name: &str) -> Result<u64, String> {
         match self.get(name) {
             None | Some(Value::Null) => Ok(0),
@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn a_description_of_hashicorp_raft_is_read() {
+    fn meta_json_written_by_hashicorp_raft_is_parsed() {
         let meta = read(WRITTEN.as_bytes()).expect("reads");
         assert_eq!(
             meta,
@@ -210,7 +210,7 @@ mod tests {
 
     #[test]
     fn values_that_go_would_refuse_are_refused_with_a_reason() {
-        for (from, to, words) in [
+        for (from, to, expected) in [
             ("\"Version\":1", "\"Version\":2", "version 2"),
             ("\"Index\":20", "\"Index\":-1", "index is not a number"),
             ("\"Index\":20", "\"Index\":\"20\"", "index is not a number"),
@@ -221,7 +221,7 @@ mod tests {
         ] {
             let changed = WRITTEN.replacen(from, to, 1);
             let why = read(changed.as_bytes()).expect_err(from);
-            assert!(why.contains(words), "{from}: {why}");
+            assert!(why.contains(expected), "{from}: {why}");
         }
         for len in 0..WRITTEN.trim_end().len() {
             assert!(read(&WRITTEN.as_bytes()[..len]).is_err(), "cut at {len}");

@@ -1,22 +1,22 @@
-//! Finds and checks the snapshots beside a log: those of hashicorp/raft, etcd and d-engine, and the
-//! database that Vault and OpenBao have instead.
+//! Finds and checks the snapshots next to a log. This covers hashicorp/raft, etcd and d-engine, and
+//! the database that Vault and OpenBao use instead of snapshots.
 //!
 //! ```text
-//! <raft dir>/snapshots/<term>-<index>-<milliseconds>/meta.json    the description, see `meta`
-//!                                                   /state.bin    the state of the program
+//! <raft dir>/snapshots/<term>-<index>-<milliseconds>/meta.json    metadata, see `meta`
+//!                                                   /state.bin    state machine data
 //!                      <...>.tmp/                                 unfinished, or left by a crash
 //! <raft dir>/peers.json                                           the members for the next start
-//! <data dir>/vault.db                                             the current state of Vault
-//! <member>/snap/<term>-<index>.snap                               a snapshot of etcd, see `etcd`
-//! <node>/snapshots/snapshot-<index>-<term>.tar.gz                 a snapshot of d-engine
+//! <data dir>/vault.db                                             Vault's current state
+//! <member>/snap/<term>-<index>.snap                               an etcd snapshot, see `etcd`
+//! <node>/snapshots/snapshot-<index>-<term>.tar.gz                 a d-engine snapshot
 //! ```
 //!
-//! A snapshot explains why entries are missing in the log: a server starts from its newest valid
-//! snapshot and continues with the entries after it. For a server on hashicorp/raft, raftlog
-//! chooses the snapshot as that library does. It sorts snapshots by term, index and name. It
-//! ignores names that end with `.tmp`, and directories whose `meta.json` is unreadable. It refuses
-//! a snapshot if the CRC-64 of its state differs from the one in `meta.json`. The state is read in
-//! chunks, so memory use does not depend on its size.
+//! A snapshot explains why entries are missing from the log: a server starts from its newest valid
+//! snapshot and continues with the entries after it. For a hashicorp/raft server, raftlog chooses
+//! the snapshot as that library does. It sorts snapshots by term, index and name. It ignores names
+//! that end with `.tmp`, and directories whose `meta.json` is unreadable. It rejects a snapshot if
+//! the CRC-64 of `state.bin` differs from the one in `meta.json`. The state is read in chunks, so
+//! memory use does not depend on its size.
 
 pub mod etcd;
 mod meta;
@@ -42,34 +42,34 @@ use raftlog_model::{
 };
 use raftlog_vfs::{FileKind, Fs, parent_of};
 
-/// The directory of the snapshots, beside the log.
+/// The snapshot directory, next to the log.
 const DIR: &str = "snapshots";
 /// The file that describes a snapshot.
 const META: &str = "meta.json";
-/// The file with the state of a snapshot.
+/// The file that holds a snapshot's state machine data.
 const STATE: &str = "state.bin";
 /// Suffix of an unfinished snapshot's name.
 const UNFINISHED_SUFFIX: &str = ".tmp";
-/// Maximum number of snapshots that are checked, the newest ones. Servers keep two or three.
+/// Only this many of the newest snapshots are checked. Servers keep two or three.
 const SNAPSHOTS_MAX: usize = 1024;
-/// Maximum number of bytes that are read from a `meta.json` or `peers.json`. The JSON of a larger
-/// file is cut off, and therefore invalid.
+/// Maximum number of bytes read from a `meta.json` or `peers.json`. Anything beyond that is
+/// ignored, so the JSON of a larger file fails to parse.
 const JSON_BYTES_MAX: usize = 4 << 20;
 
 /// A snapshot.
 #[derive(Clone, Debug)]
 pub struct Snapshot {
-    /// Its name.
+    /// The name of the snapshot.
     pub id: String,
-    /// Last index that it covers.
+    /// The last index that the snapshot covers.
     pub index: LogIndex,
-    /// Term of that index.
+    /// The term at `index`.
     pub term: Term,
-    /// The members at that index.
+    /// The members at `index`.
     pub servers: Vec<Server>,
     /// Index of the entry that set these members.
     pub membership_index: LogIndex,
-    /// Size of the state according to the description.
+    /// Size of the state. For hashicorp/raft, this is the size recorded in `meta.json`.
     pub size_bytes: u64,
     /// How to verify the snapshot; `None` if raftlog cannot.
     proof: Option<Proof>,
@@ -78,11 +78,11 @@ pub struct Snapshot {
 /// How to verify a snapshot.
 #[derive(Clone, Debug)]
 enum Proof {
-    /// hashicorp/raft: with the checksum and the size in the description.
+    /// hashicorp/raft: compare `state.bin` with the checksum and size in `meta.json`.
     State(Box<StateDescription>),
-    /// etcd: with the checksum in the file. A fault gets this severity.
+    /// etcd: verify the checksum in the file, and report damage with this severity.
     Snap(etcd::SnapFile, Severity),
-    /// Vault and OpenBao: with the structure of the database at this path. It has no checksums.
+    /// Vault and OpenBao: check the structure of the database at this path. It has no checksums.
     Vault(PathBuf),
 }
 
@@ -102,7 +102,7 @@ impl Proof {
 }
 
 impl Snapshot {
-    /// Converts the snapshot to a note for the state of a log.
+    /// Converts the snapshot to the form that [`LogState`] stores.
     pub fn note(&self) -> SnapshotNote {
         SnapshotNote {
             index: self.index,
@@ -113,7 +113,7 @@ impl Snapshot {
     }
 }
 
-/// The snapshots beside a log, and a `peers.json` beside it.
+/// The snapshots and the `peers.json` next to a log.
 pub struct Snapshots {
     fs: Arc<dyn Fs>,
     dir: PathBuf,
@@ -123,22 +123,21 @@ pub struct Snapshots {
     list: Vec<Snapshot>,
     /// The faults that were found when the snapshots were listed.
     faults: Vec<Fault>,
-    /// Set if the snapshot directory seems to have been renamed, so that the server does not find
-    /// it.
+    /// Set if the snapshot directory seems to have been renamed, so the server cannot find it.
     renamed_directory: Option<Fault>,
     /// How the next start handles a `peers.json`; `None` if there is no such file.
     recovery: Option<Recovery>,
-    /// The first index of the log beside the snapshots, if known.
+    /// The first index of the log, if known.
     first_log_index: Option<LogIndex>,
-    /// Other logs beside the snapshots.
+    /// Other logs next to the snapshots.
     other_logs: Vec<PathBuf>,
 }
 
 /// The result of checking the snapshots.
 #[derive(Clone, Debug, Default)]
 pub struct Checked {
-    /// Whether it is known where the server keeps its snapshots. Otherwise, the absence of
-    /// snapshots proves nothing.
+    /// Whether the server's snapshot location is known. If not, finding no snapshots proves
+    /// nothing.
     pub in_view: bool,
     /// Damage and other findings.
     pub faults: Vec<Fault>,
@@ -151,7 +150,7 @@ pub struct Checked {
 }
 
 impl Checked {
-    /// Adds the newest snapshot to the state of a log, unless the state already names a newer one.
+    /// Records the newest snapshot in a log's `state`, unless `state` already has a newer one.
     pub fn complete(&self, state: &mut LogState) {
         let known = state.snapshot.as_ref().map(|snapshot| snapshot.index);
         if let Some(newest) = self.newest.as_ref().filter(|one| known < Some(one.index)) {
@@ -166,8 +165,8 @@ impl Checked {
 }
 
 impl Snapshots {
-    /// Lists the snapshots beside a store without reading their states. `None` if there is neither
-    /// a directory for snapshots nor a `peers.json`.
+    /// Lists the snapshots next to a store without reading their data. `None` if there is neither a
+    /// snapshot directory nor a `peers.json`.
     ///
     /// # Errors
     /// When the files cannot be listed or read.
@@ -178,8 +177,8 @@ impl Snapshots {
         if description.format == Format::EtcdWal {
             return Snapshots::of_etcd(fs, &description.store);
         }
-        // d-engine uses both formats. Other programs use RocksDB too, but do not give their
-        // snapshots the names of d-engine.
+        // d-engine uses both formats. Other programs use RocksDB too, but they name their snapshots
+        // differently.
         if matches!(description.format, Format::DEngine | Format::RocksDb) {
             return Snapshots::of_d_engine(fs, &description.store);
         }
@@ -193,8 +192,8 @@ impl Snapshots {
         let product = description.layout.as_ref().map(|layout| layout.product);
         let vault_dir = match &description.data_dir {
             Some(data_dir) => Some(data_dir.as_path()).filter(|_| product.is_some_and(is_vault)),
-            // The log does not have the name under which a server opens it, so it is a copy. It may
-            // still be next to the database of Vault.
+            // The log is not named as a server expects, so it is a copy. It may still be next to
+            // Vault's database.
             None => raft_dir.parent().filter(|_| raft_dir.ends_with("raft")),
         };
         let vault = vault_dir.map(|dir| vault::snapshot(fs.as_ref(), dir)).transpose()?.flatten();
@@ -202,13 +201,15 @@ impl Snapshots {
             (Some(_), Some(vault_dir)) => vault_dir.to_owned(),
             _ => raft_dir.join(DIR),
         };
-        // A server that uses hashicorp/raft creates the directory for snapshots when it starts. So
-        // if the log is at its usual path, a missing directory means that there are no snapshots.
-        let is_in_place = description.data_dir.is_some() && product.is_some();
+        // A hashicorp/raft server creates the snapshot directory when it starts. So if the log is
+        // at its usual path, a missing directory means that there are no snapshots.
+        let is_at_usual_path = description.data_dir.is_some() && product.is_some();
         let in_view = is_directory(fs.as_ref(), &dir)?
-            || (is_in_place && is_of_hashicorp(description.format) && raft_dir.ends_with("raft"));
-        let recovery = peers::recovery_beside(fs.as_ref(), raft_dir, product)?;
-        if !in_view && (recovery.is_none() || !is_of_hashicorp(description.format)) {
+            || (is_at_usual_path
+                && is_hashicorp_format(description.format)
+                && raft_dir.ends_with("raft"));
+        let recovery = peers::pending_recovery(fs.as_ref(), raft_dir, product)?;
+        if !in_view && (recovery.is_none() || !is_hashicorp_format(description.format)) {
             return Ok(None);
         }
         let mut found = Snapshots {
@@ -235,8 +236,8 @@ impl Snapshots {
         Ok(Some(found))
     }
 
-    /// Whether it is known where the server keeps its snapshots. Otherwise, the absence of
-    /// snapshots proves nothing.
+    /// Whether the server's snapshot location is known. If not, finding no snapshots proves
+    /// nothing.
     pub fn in_view(&self) -> bool {
         self.in_view
     }
@@ -246,8 +247,8 @@ impl Snapshots {
         let Some(dir) = snap_dir(fs.as_ref(), wal) else {
             return Ok(None);
         };
-        // Newer releases of etcd do not read these files. They only write them for older releases,
-        // so damage is a warning.
+        // Newer etcd releases write these files only for the benefit of older releases and never
+        // read them, so damage is only a warning there.
         let severity = match reads_snap_files(fs.as_ref(), &dir)? {
             true => Severity::Error,
             false => Severity::Warning,
@@ -267,8 +268,8 @@ impl Snapshots {
         }))
     }
 
-    /// Lists the snapshots of d-engine beside its `store`. A node may keep its snapshots elsewhere,
-    /// so their absence here proves nothing.
+    /// Lists the d-engine snapshots next to `store`. A node may keep its snapshots elsewhere, so
+    /// their absence here proves nothing.
     fn of_d_engine(fs: &Arc<dyn Fs>, store: &Path) -> Result<Option<Snapshots>, StoreError> {
         let dir = parent_of(store).join(DIR);
         if !is_directory(fs.as_ref(), &dir)? {
@@ -308,8 +309,7 @@ impl Snapshots {
         }))
     }
 
-    /// Drops from the list the snapshots that are not `known` to the log, and adds a fault for each
-    /// of them.
+    /// Removes the snapshots that are not `known` to the log, and adds a fault for each.
     pub fn retain_known(&mut self, known: impl Fn(LogId) -> bool) {
         let (dir, faults) = (&self.dir, &mut self.faults);
         self.list.retain(|one| {
@@ -322,12 +322,12 @@ impl Snapshots {
         });
     }
 
-    /// The directory of the snapshots, or that of Vault's state.
+    /// The snapshot directory, or the directory that contains `vault.db`.
     pub fn dir(&self) -> &Path {
         &self.dir
     }
 
-    /// How the next start handles a `peers.json` beside the log, as a fault with code R110.
+    /// How the next start handles a `peers.json` next to the log, as a fault with code R110.
     pub fn recovery(&self) -> Option<&Fault> {
         self.recovery.as_ref().map(|recovery| &recovery.fault)
     }
@@ -343,7 +343,7 @@ impl Snapshots {
         self.recovery.as_ref().is_some_and(|recovery| recovery.is_refused)
     }
 
-    /// Sets the first index of the log beside the snapshots.
+    /// Records the first index of the log that the snapshots belong to.
     pub(crate) fn set_first_log_index(&mut self, first: LogIndex) {
         self.first_log_index = Some(first);
         // A server with every entry needs no snapshot. The operator may have renamed the directory
@@ -363,11 +363,11 @@ impl Snapshots {
         &self.list
     }
 
-    /// Checks every snapshot. The quick level does not read a large one completely. `progress` is
+    /// Checks every snapshot. `Level::Quick` does not read large snapshots in full. `progress` is
     /// called with the number of bytes read so far, and can stop the check.
     ///
     /// # Errors
-    /// When a state cannot be read.
+    /// When a snapshot cannot be read.
     pub fn check(
         &self,
         level: Level,
@@ -396,7 +396,7 @@ impl Snapshots {
             checked.faults.extend(fault);
         }
         let first = self.list.first().and_then(|first| first.proof.as_ref());
-        let is_of_hashicorp = matches!(first, Some(Proof::State(_)));
+        let is_hashicorp = matches!(first, Some(Proof::State(_)));
         // R109 is the code for damaged snapshots.
         let broken = checked.faults.iter_mut().find(|fault| fault.code == Code::R109);
         // If no snapshot is valid, add advice to the first fault, unless a fault already suggests a
@@ -405,15 +405,15 @@ impl Snapshots {
             let file = broken.place.as_ref().map(|place| &*place.file);
             if file.is_some_and(|file| file.ends_with(vault::STATE)) {
                 broken.kind = self.with_advice_for_vault(&broken.kind);
-            } else if is_of_hashicorp {
+            } else if is_hashicorp {
                 broken.kind = self.with_advice_for_hashicorp(&broken.kind);
             }
         }
         Ok(checked)
     }
 
-    /// Adds advice to the fault `broken` of Vault's state. The server can build the state again
-    /// from a log that has every entry.
+    /// Adds advice to `broken`, a fault in `vault.db`. The server can rebuild that file from a log
+    /// that has every entry.
     fn with_advice_for_vault(&self, broken: &FaultKind) -> FaultKind {
         let remedy = match self.first_log_index {
             Some(LogIndex(0 | 1)) => format!(
@@ -426,8 +426,8 @@ impl Snapshots {
         FaultKind::Note { found: format!("{broken}. {remedy}") }
     }
 
-    /// Adds advice to the fault `broken` of the first snapshot, if no snapshot is valid.
-    /// hashicorp/raft does not start then, even if the log has every entry.
+    /// Adds advice to `broken`, the first snapshot's fault. If no snapshot is valid, hashicorp/raft
+    /// refuses to start, even if the log has every entry.
     fn with_advice_for_hashicorp(&self, broken: &FaultKind) -> FaultKind {
         let dir = self.dir.display();
         let remedy = match self.first_log_index {
@@ -475,8 +475,8 @@ impl Snapshots {
         Ok(())
     }
 
-    /// Adds a snapshot at its place in the order of hashicorp/raft. If there are too many, drops
-    /// the oldest one: a server only tries the newest few.
+    /// Inserts a snapshot in hashicorp/raft's sort order. If there are too many, drops the oldest:
+    /// a server only tries the newest few.
     fn insert(&mut self, new: Snapshot) {
         let order = (new.term, new.index, &new.id);
         let at = self.list.partition_point(|one| (one.term, one.index, &one.id) > order);
@@ -484,8 +484,8 @@ impl Snapshots {
         self.list.truncate(SNAPSHOTS_MAX);
     }
 
-    /// Reads the description of the snapshot in the directory `path`, whose last part is `name`.
-    /// The inner error says why servers cannot use the snapshot.
+    /// Reads the `meta.json` in the snapshot directory `path`, whose last component is `name`. The
+    /// inner error explains why servers cannot use the snapshot.
     fn read_snapshot(
         &self,
         path: &Path,
@@ -505,9 +505,9 @@ impl Snapshots {
             }
         };
         // Servers look for the directory whose name is the ID in `meta.json`.
-        let is_id_a_name = Path::new(&meta.id).file_name() == Some(meta.id.as_ref());
+        let id_is_file_name = Path::new(&meta.id).file_name() == Some(meta.id.as_ref());
         let original = path.with_file_name(&meta.id);
-        if meta.id != name && is_id_a_name && is_directory(self.fs.as_ref(), &original)? {
+        if meta.id != name && id_is_file_name && is_directory(self.fs.as_ref(), &original)? {
             let found = format!(
                 "{}: a copy of snapshot {}. Servers open the original, but count the copy as a \
                  second snapshot: move the copy away",
@@ -518,7 +518,7 @@ impl Snapshots {
         }
         let state = path.join(STATE);
         let wrong_name = (meta.id != name).then(|| {
-            let kind = match is_id_a_name {
+            let kind = match id_is_file_name {
                 true => FaultKind::Note {
                     found: format!(
                         "the directory of snapshot {} has another name, so the server does not \
@@ -536,7 +536,7 @@ impl Snapshots {
                 },
             };
             let fault = Some(Fault::new(Code::R109, kind).at(place.clone()));
-            CheckResult { fault, suggests_fix: is_id_a_name, ..CheckResult::default() }
+            CheckResult { fault, suggests_fix: id_is_file_name, ..CheckResult::default() }
         });
         let state_description = StateDescription {
             id: name.to_owned(),
@@ -558,8 +558,8 @@ impl Snapshots {
     }
 }
 
-/// If the directory `dir` has no snapshots, looks for a directory beside it that has some. Returns
-/// the fault for this directory (R117).
+/// If `dir` is empty or missing, looks for a sibling directory that contains snapshots, and returns
+/// a fault (R117) for that sibling.
 fn renamed_directory(fs: &dyn Fs, dir: &Path) -> Option<Fault> {
     let is_empty = match fs.list(dir) {
         Ok(names) if !names.is_empty() => return None,
@@ -588,7 +588,7 @@ fn is_vault(product: Product) -> bool {
 }
 
 /// Whether servers that use hashicorp/raft open logs of this format.
-fn is_of_hashicorp(format: Format) -> bool {
+fn is_hashicorp_format(format: Format) -> bool {
     matches!(format, Format::BoltDb | Format::RaftFastlog | Format::RaftWal)
 }
 

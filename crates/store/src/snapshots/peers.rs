@@ -1,11 +1,11 @@
-//! Parses `peers.json`, with which an operator gives a server the members for its next start.
+//! Parses `peers.json`, the file in which an operator sets a server's members for its next start.
 //!
 //! The file contains an array of servers (`[{"id": "...", "address": "...", "non_voter": false}]`).
-//! For versions of hashicorp/raft's protocol below 3, it can also be an array of addresses
-//! (`["10.0.0.1:8300"]`). [`crate::releases`] says which server accepts which of the two, and under
+//! Before version 3 of the hashicorp/raft protocol, it can also be an array of addresses
+//! (`["10.0.0.1:8300"]`). [`crate::releases`] records which form each server accepts, and under
 //! which conditions.
 //!
-//! Servers parse the file with the JSON decoder of Go. It accepts UTF-8 without a byte order mark,
+//! Servers parse the file with Go's JSON decoder, which accepts UTF-8 without a byte order mark,
 //! ignores everything after the array, and replaces invalid bytes with U+FFFD.
 
 use std::collections::BTreeSet;
@@ -22,7 +22,6 @@ use crate::{Product, StoreError, io_error, note};
 use raftlog_model::{Code, Fault, Place, Server, Severity, Suffrage};
 use raftlog_vfs::Fs;
 
-/// The file with the members.
 const PEERS: &str = "peers.json";
 /// Some servers read `peers.json` only if this file exists.
 const INFO: &str = "peers.info";
@@ -33,13 +32,13 @@ const BYTE_ORDER_MARKS: [(&[u8], &str); 3] = [
     (&[0xfe, 0xff], "is in UTF-16"),
 ];
 
-/// A `peers.json` beside a log. hashicorp/raft calls it a recovery when a server takes its members
-/// from this file.
+/// A `peers.json` next to a log. In hashicorp/raft, "recovery" means loading the members from this
+/// file.
 #[derive(Clone, Debug)]
 pub(super) struct Recovery {
     /// Describes how the next start handles the file. The code is R110, even if nothing is wrong.
     pub(super) fault: Fault,
-    /// The members that the next start takes from the file; empty if it takes none.
+    /// The members that the next start loads from the file; empty if the file is not used.
     pub(super) servers: Vec<Server>,
     /// Whether the server refuses to start with the file.
     pub(super) is_refused: bool,
@@ -50,7 +49,7 @@ pub(super) struct Recovery {
 ///
 /// # Errors
 /// When the file cannot be read.
-pub(super) fn recovery_beside(
+pub(super) fn pending_recovery(
     fs: &dyn Fs,
     raft: &Path,
     product: Option<Product>,
@@ -99,7 +98,7 @@ pub(super) fn recovery_beside(
     Ok(Some(Recovery { fault, servers, is_refused }))
 }
 
-/// The warning for the first server whose id or address had bytes that are not UTF-8.
+/// The warning for the first server whose id or address contained invalid UTF-8.
 fn replaced_bytes_warning(servers: &[Server]) -> Option<String> {
     let is_changed = |text: &str| text.contains(char::REPLACEMENT_CHARACTER);
     let changed = servers.iter().find(|one| is_changed(&one.id) || is_changed(&one.address))?;
@@ -110,8 +109,8 @@ fn replaced_bytes_warning(servers: &[Server]) -> Option<String> {
     ))
 }
 
-/// Parses the servers in a `peers.json` according to the `rules` of a server. The error says why
-/// the server would not start with the file.
+/// Parses a `peers.json` according to one product's `rules`. The error explains why the server
+/// would not start with the file.
 fn read(bytes: &[u8], rules: &PeersFile) -> Result<Vec<Server>, String> {
     if let Some((_, what)) = BYTE_ORDER_MARKS.iter().find(|(mark, _)| bytes.starts_with(mark)) {
         return Err(format!("it {what}; save it as plain UTF-8"));
@@ -173,7 +172,7 @@ mod tests {
         PeersFile { needs_info: false, refuses_addresses: None, refuses_nonvoters: None };
 
     #[test]
-    fn addresses_and_objects_are_read_and_nonsense_is_refused() {
+    fn addresses_and_objects_are_read_and_invalid_files_are_refused() {
         let old = read(br#"["10.0.0.1:8300", "10.0.0.2:8300"]"#, &LENIENT).expect("addresses");
         assert_eq!(old.len(), 2);
         assert_eq!(old[0].id, old[0].address);
@@ -181,7 +180,7 @@ mod tests {
         assert_eq!(read(new, &LENIENT).expect("objects")[1].suffrage, Suffrage::Nonvoter);
         let more = read(b"[\"x:1\"]\n]", &LENIENT).expect("Go stops after the array");
         assert_eq!(more.len(), 1);
-        for (text, words) in [
+        for (text, expected) in [
             ("{}", "expected a sequence"),
             ("", "empty"),
             ("[]", "no voter"),
@@ -193,7 +192,7 @@ mod tests {
             ("\u{feff}[\"x:1\"]", "byte order mark"),
         ] {
             let why = read(text.as_bytes(), &LENIENT).expect_err(text);
-            assert!(why.contains(words), "{text}: {why}");
+            assert!(why.contains(expected), "{text}: {why}");
         }
         assert!(read(b"\xff\xfe[\0\"\0", &LENIENT).is_err_and(|why| why.contains("UTF-16")));
         let replaced = read(b"[\"m\xfcnchen:1\"]", &LENIENT).expect("Go replaces the byte");

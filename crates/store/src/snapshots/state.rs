@@ -1,5 +1,5 @@
-//! Verifies the state of a snapshot of hashicorp/raft: the file `state.bin`, whose size and CRC-64
-//! are in `meta.json` beside it.
+//! Verifies a hashicorp/raft snapshot's state (the file `state.bin`) against the size and CRC-64 in
+//! its `meta.json`.
 
 use std::ops::ControlFlow;
 use std::path::PathBuf;
@@ -15,7 +15,7 @@ use raftlog_vfs::{Fs, OpenMode};
 /// How many bytes are read at once.
 const PIECE_BYTES: usize = 1 << 20;
 
-/// The expected size and checksum of the state, and the locations of both files.
+/// The paths of `state.bin` and `meta.json`, and the expected size and checksum of the state.
 #[derive(Clone, Debug)]
 pub(super) struct StateDescription {
     /// Name of the snapshot.
@@ -28,9 +28,8 @@ pub(super) struct StateDescription {
     pub(super) crc: Option<u64>,
     /// Location of `meta.json`, for faults.
     pub(super) meta: Place,
-    /// Set if the directory does not have the name that `meta.json` gives the snapshot.
-    /// hashicorp/raft would look for the state in another directory. `check` then returns this
-    /// value without reading the state.
+    /// Set if the directory name differs from the ID in `meta.json`, so that hashicorp/raft would
+    /// look for the state elsewhere. `check` then returns this value without reading the state.
     pub(super) wrong_name: Option<CheckResult>,
 }
 
@@ -41,14 +40,14 @@ pub(super) struct CheckResult {
     pub(super) read_bytes: u64,
     /// The damage, if any. Its code is R109.
     pub(super) fault: Option<Fault>,
-    /// Whether the fault names a command after which the server finds the snapshot again.
+    /// Whether the fault suggests a command that makes the snapshot usable again.
     pub(super) suggests_fix: bool,
     /// Whether `progress` stopped the check.
     pub(super) stopped: bool,
 }
 
 impl StateDescription {
-    /// Compares the state with `meta.json`. The quick level does not read a large state. `progress`
+    /// Compares the state with `meta.json`. `Level::Quick` does not read a large state. `progress`
     /// is called with the number of bytes read so far, and can stop the check.
     ///
     /// # Errors

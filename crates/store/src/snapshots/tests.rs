@@ -1,4 +1,4 @@
-//! Tests how snapshots of hashicorp/raft and `peers.json` beside a log are listed and checked.
+//! Tests for listing and checking hashicorp/raft snapshots and `peers.json`.
 
 use super::*;
 use crate::{Format, Layout};
@@ -6,7 +6,7 @@ use raftlog_model::Severity;
 use raftlog_model::bytes::Crc64;
 use raftlog_vfs::os::OsFs;
 
-/// A temporary directory with snapshots beside a log.
+/// A temporary directory that stands in for a server's Raft directory.
 struct TestDirectory {
     dir: tempfile::TempDir,
 }
@@ -18,7 +18,7 @@ impl TestDirectory {
         directory
     }
 
-    /// Writes a snapshot in the format of hashicorp/raft. `kA==` is an empty list in msgpack.
+    /// Writes a snapshot in hashicorp/raft's format. `kA==` is an empty list in msgpack.
     fn write_snapshot(&self, id: &str, (term, index): (u64, u64), state: &[u8]) -> PathBuf {
         let mut crc = Crc64::new();
         crc.update(state);
@@ -80,14 +80,14 @@ fn only_an_existing_directory_proves_that_there_are_no_snapshots() {
 }
 
 #[test]
-fn peers_json_is_reported_even_without_a_directory_for_snapshots() {
+fn peers_json_is_reported_even_without_a_snapshot_directory() {
     let directory = TestDirectory::new();
     std::fs::remove_dir(directory.dir.path().join("snapshots")).expect("removed");
     let peers = directory.dir.path().join("peers.json");
     std::fs::write(&peers, r#"["10.0.0.1:8300"]"#).expect("membership");
     let checked = directory.check(Level::Full);
     assert_eq!(codes(&checked), [PEERS_USED]);
-    // Without the directory, nobody knows whether there are snapshots.
+    // Without the directory, it is unknown whether there are snapshots.
     assert!(!checked.in_view);
     std::fs::write(&peers, "{").expect("nonsense");
     assert_eq!(codes(&directory.check(Level::Full)), [PEERS_NOT_USED]);
@@ -186,7 +186,7 @@ fn snapshots_that_servers_ignore_are_warnings_and_refused_ones_are_errors() {
 }
 
 #[test]
-fn damaged_descriptions_are_read_or_ignored() {
+fn a_damaged_meta_json_is_read_or_ignored() {
     let directory = TestDirectory::new();
     let meta = directory.write_snapshot("2-10-1", (2, 10), b"state").join("meta.json");
     let whole = std::fs::read(&meta).expect("text");
@@ -196,7 +196,7 @@ fn damaged_descriptions_are_read_or_ignored() {
         let mut flipped = whole.clone();
         flipped[at] ^= 1;
         std::fs::write(&meta, flipped).expect("text");
-        // A changed description can still be valid, because nothing protects index, term and
+        // A changed `meta.json` can still be valid, because no checksum covers the index, term and
         // members. So this only tests that the check ends without an error.
         directory.check(Level::Full);
     }
@@ -213,19 +213,19 @@ fn a_pending_peers_json_is_reported() {
         (fault.code, fault.severity, fault.kind.to_string())
     };
     std::fs::write(&peers, r#"[{"id":"n1","address":"127.0.0.1:8300"}]"#).expect("file");
-    let (code, severity, words) = fault_of(Some(Product::Dkron));
+    let (code, severity, message) = fault_of(Some(Product::Dkron));
     assert_eq!((code, severity), PEERS_USED);
     assert!(
-        words.contains("takes its membership from peers.json (servers: 1, voters: 1)"),
-        "{words}"
+        message.contains("takes its membership from peers.json (servers: 1, voters: 1)"),
+        "{message}"
     );
-    let (_, _, words) = fault_of(Some(Product::Nomad));
-    assert!(words.contains("deletes peers.json unused"), "{words}");
+    let (_, _, message) = fault_of(Some(Product::Nomad));
+    assert!(message.contains("deletes peers.json unused"), "{message}");
     std::fs::write(directory.dir.path().join("peers.info"), "x").expect("file");
-    let (_, _, words) = fault_of(Some(Product::Nomad));
-    assert!(words.contains("takes its membership"), "{words}");
+    let (_, _, message) = fault_of(Some(Product::Nomad));
+    assert!(message.contains("takes its membership"), "{message}");
     std::fs::write(&peers, "[]").expect("file");
-    let (_, severity, words) = fault_of(None);
+    let (_, severity, message) = fault_of(None);
     assert_eq!(severity, Severity::Warning);
-    assert!(words.contains("no voter"), "{words}");
+    assert!(message.contains("no voter"), "{message}");
 }

@@ -1,6 +1,6 @@
-//! Reads from `vault.db` how far Vault and OpenBao have applied the log. This BoltDB file contains
-//! their current state. They keep no other snapshots, so raftlog treats the file as the newest
-//! snapshot of the log.
+//! Reads how far Vault or OpenBao has applied the log from `vault.db`, the BoltDB file that holds
+//! the server's current state. These servers keep no other snapshots, so raftlog treats the file as
+//! the log's newest snapshot.
 //!
 //! | key in the bucket `config` | protobuf fields in its value |
 //! |---|---|
@@ -19,19 +19,19 @@ use raftlog_model::bytes::{Field, fields};
 use raftlog_model::{Code, Fault, FaultKind, LogIndex, Place, Server, Severity, Suffrage, Term};
 use raftlog_vfs::{FileKind, Fs, OpenMode};
 
-/// The file with the state of Vault and OpenBao, in the data directory.
+/// The name of the state file in the data directory.
 pub(super) const STATE: &str = "vault.db";
-/// The bucket that contains the keys for Raft.
+/// The bucket that holds the Raft metadata.
 const CONFIG: &[u8] = b"config";
-/// The key for index and term of the last applied entry.
+/// The key for the index and term of the last applied entry.
 const INDEXES: &[u8] = b"latest_indexes";
-/// The key for the last applied members.
+/// The key for the last applied membership.
 const MEMBERSHIP: &[u8] = b"latest_config";
-/// Size limit of a value. Larger values are not read.
+/// Values larger than this are not read.
 const VALUE_BYTES_MAX: usize = 1 << 20;
 
 /// The state in `data_dir`, described as a snapshot; `None` if there is no state, or if no entry
-/// was applied. The inner error says why the state is unreadable.
+/// was applied. The inner error explains why the state is unreadable.
 ///
 /// # Errors
 /// When the file cannot be read.
@@ -62,8 +62,7 @@ pub(crate) fn snapshot(
     }
 }
 
-/// Opens the state. Returns a `Fault` if no commit of the database is readable, or if the end of
-/// the file is missing.
+/// Opens the state file. Returns a `Fault` if it has no readable commit or is truncated.
 fn open(fs: &dyn Fs, path: &Path) -> Result<(Pages, Metas), StoreError> {
     let file = fs.open(path, OpenMode::Read).map_err(io_error("open", path))?;
     let size_bytes = file.size().map_err(io_error("access", path))?;
@@ -79,7 +78,7 @@ fn open(fs: &dyn Fs, path: &Path) -> Result<(Pages, Metas), StoreError> {
     Ok((pages, metas))
 }
 
-/// Checks all pages of the state at `path`. The quick level does so only for a small file.
+/// Checks every page of the state file at `path`. `Level::Quick` skips a large file.
 pub(super) fn check(
     path: &Path,
     level: Level,
@@ -98,15 +97,15 @@ pub(super) fn check(
     Ok(CheckResult { read_bytes: found.used_bytes, fault, ..CheckResult::default() })
 }
 
-/// The fault for a snapshot whose state has this `fault`.
+/// Wraps a BoltDB `fault` in the fault for a damaged snapshot (R109).
 fn unreadable(path: &Path, fault: &Fault) -> Fault {
     let found = format!("the server's state cannot be read: {fault}");
     let place = Place { file: Arc::from(path), offset_bytes: 0, len_bytes: 0 };
     note(Code::R109, found).at(fault.place.clone().unwrap_or(place))
 }
 
-/// Describes the last applied entry as a snapshot, without size and proof. `None` if no entry was
-/// applied.
+/// Describes the last applied entry as a snapshot, leaving `size_bytes` and `proof` unset. `None`
+/// if no entry was applied.
 fn applied_snapshot(pages: &Pages, root: Root) -> Result<Option<Snapshot>, StoreError> {
     let (list, faults) = buckets(pages, root)?;
     let Some(config) = list.into_iter().find(|bucket| bucket.name == CONFIG) else {

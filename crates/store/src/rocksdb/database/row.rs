@@ -1,4 +1,4 @@
-//! Rows, the versions of a row, and ranges of rows that are lost.
+//! Types for RocksDB rows, row versions, and key ranges that were lost to damage.
 
 use std::ops::Range;
 
@@ -17,7 +17,7 @@ pub struct Version {
 /// Where a value is stored.
 #[derive(Clone, Debug)]
 pub enum StoredValue {
-    /// In a table. `buffer` has the block that contains it.
+    /// In a table. `buffer` holds the block that contains the value.
     InTable { buffer: SharedBytes, range: Range<usize>, place: Place },
     /// In a write-ahead log.
     InLog(LoggedValue),
@@ -33,7 +33,7 @@ impl StoredValue {
     }
 }
 
-/// A value in a write-ahead log. `log` is the position in the list of logs.
+/// A value in a write-ahead log. `log` is an index into the database's list of logs.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct LoggedValue {
     pub log: u32,
@@ -41,8 +41,8 @@ pub struct LoggedValue {
     pub offset_bytes: u64,
 }
 
-/// An unreadable range of keys, including both ends. Versions with sequence numbers up to
-/// `sequence` may have been replaced or deleted by the lost data.
+/// An unreadable, inclusive key range. The lost data may have replaced or deleted any version with
+/// a sequence number up to `sequence`.
 #[derive(Clone, Debug)]
 pub struct LostRange {
     pub first: Vec<u8>,
@@ -51,7 +51,7 @@ pub struct LostRange {
     pub fault: Box<Fault>,
 }
 
-/// An item of an iteration in key order: a version of a row, or a lost range.
+/// An item yielded while iterating in key order: a row version or a lost range.
 #[derive(Clone, Debug)]
 pub enum Found {
     Version(Version),

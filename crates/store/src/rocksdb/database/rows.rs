@@ -1,6 +1,6 @@
 //! Iterates over the live rows of a column family in key order. RocksDB sorts tables into levels.
-//! The tables of a level do not overlap, except in level 0. This module merges the rows of all logs
-//! and levels, and keeps one block of each level in memory.
+//! Tables within a level do not overlap, except in level 0. This module merges the rows of all
+//! write-ahead logs and levels, and keeps one block per level in memory.
 
 use std::cmp::Reverse;
 
@@ -13,14 +13,13 @@ use crate::rocksdb::database::{Database, OpenFamily, unsupported};
 
 /// Iterates over the live rows of a column family.
 ///
-/// An `Err(StoreError::Fault)` stands for an unreadable block or table. Older rows that this block
-/// or table may have replaced are left out, and the iteration continues after it. Any other error
-/// ends the iteration.
+/// An `Err(StoreError::Fault)` reports an unreadable block or table. Iteration continues past it,
+/// but skips older rows that the lost data may have replaced. Any other error ends the iteration.
 pub struct Rows<'d> {
     database: &'d Database,
     family: &'d OpenFamily,
     inputs: Vec<Input<'d>>,
-    /// The first key that is not needed.
+    /// The exclusive upper bound of the keys.
     end: Option<Vec<u8>>,
     /// The last key that was processed. Its older versions are skipped.
     finished_key: Option<Vec<u8>>,
@@ -29,7 +28,7 @@ pub struct Rows<'d> {
     error: Option<StoreError>,
 }
 
-/// One of the inputs that are merged. Each has its rows in ascending order.
+/// One input to the merge. Its rows are in ascending order.
 struct Input<'d> {
     next: Option<Found>,
     rest: Rest<'d>,
@@ -43,16 +42,16 @@ enum Rest<'d> {
     /// Tables that do not overlap, sorted by key.
     Tables {
         tables: &'d [Table],
-        /// The rows of the first table, if it was opened.
+        /// The rows of the first table, once it has been opened.
         open: Option<Box<TableRows<'d>>>,
-        /// Lower keys are skipped.
+        /// Keys below this one are skipped.
         from: Vec<u8>,
     },
 }
 
 impl Found {
-    /// Sorts by key. For the same key, lost ranges come first, and then the versions from the
-    /// newest to the oldest.
+    /// The sort key. Among items with equal keys, lost ranges come first, then versions from newest
+    /// to oldest.
     fn order(&self) -> (&[u8], Reverse<u64>) {
         match self {
             Found::Version(version) => (&version.key, Reverse(version.sequence)),
@@ -117,14 +116,14 @@ impl<'d> Rest<'d> {
 }
 
 impl<'d> Rows<'d> {
-    /// The rows of `family` from the key `from` up to `end`, which is excluded.
+    /// The rows of `family` with keys in `from..end`.
     pub(super) fn new(
         database: &'d Database,
         family: &'d OpenFamily,
         from: &[u8],
         end: Option<&[u8]>,
     ) -> Rows<'d> {
-        // Tables of level 0 may overlap, so each of them is an input of its own.
+        // Level 0 tables may overlap, so each is a separate input.
         let levels =
             family.tables.chunk_by(|a, b| a.file.level > 0 && a.file.level == b.file.level);
         let tables = levels.map(|tables| Rest::Tables { tables, open: None, from: Vec::new() });
@@ -146,7 +145,7 @@ impl<'d> Rows<'d> {
         rows
     }
 
-    /// The keys that are affected by the most recent `Err(StoreError::Fault)`.
+    /// The key range affected by the most recent `Err(StoreError::Fault)`.
     pub fn last_lost(&self) -> Option<&LostRange> {
         self.lost.last()
     }

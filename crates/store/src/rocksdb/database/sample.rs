@@ -13,22 +13,22 @@ use crate::rocksdb::database::table::{Table, TableRows};
 use crate::window::Source;
 use raftlog_vfs::Fs;
 
-/// Maximum number of rows that are taken from each table and from each record of a log. No further
-/// record is read from a log once it has given this many rows.
+/// Maximum number of rows taken from each table and from each write-ahead log record. Sampling of a
+/// log stops once it has yielded this many rows.
 const ROWS_MAX: usize = 64;
 
 #[derive(Debug, Default)]
 pub struct Sample {
     pub families: Vec<String>,
-    /// Column family, key and value of some rows. They may have been replaced or deleted since.
+    /// Column family, key and value of the sampled rows, which are not necessarily live.
     pub rows: Vec<(String, Vec<u8>, Vec<u8>)>,
-    /// The first and the last key of some tables, from the MANIFEST.
+    /// The first and last keys of the sampled tables, from the MANIFEST.
     pub table_bounds: Vec<Vec<u8>>,
-    /// The error for the first feature that kept rows from being read.
+    /// The error for the first unsupported feature that kept rows from being read.
     pub unsupported: Option<StoreError>,
 }
 
-/// Reads the first rows of each log in `dir`, and of two tables of each column family.
+/// Reads the first rows of each write-ahead log in `dir`, and of two tables per column family.
 pub fn sample(fs: &dyn Fs, dir: &Path) -> Result<Sample, StoreError> {
     let files = Files::list(fs, dir)?;
     let (manifest, _) = super::read_manifest(fs, &files)?;
@@ -49,7 +49,8 @@ pub fn sample(fs: &dyn Fs, dir: &Path) -> Result<Sample, StoreError> {
 }
 
 impl Sample {
-    /// An unsupported feature does not end the sample, because other files may show the layout.
+    /// Records an `Unsupported` error instead of returning it, because other files may still reveal
+    /// the layout.
     fn keep_unsupported(&mut self, read: Result<(), StoreError>) -> Result<(), StoreError> {
         let Err(error @ StoreError::Unsupported { .. }) = read else { return read };
         self.unsupported.get_or_insert(error);

@@ -1,4 +1,4 @@
-//! Lists all rows in the files of a database, including replaced ones.
+//! Lists all rows in the files of a RocksDB database, including replaced rows.
 
 use std::ops::ControlFlow;
 
@@ -11,7 +11,7 @@ use crate::rocksdb::database::table::{Table, TableRows};
 use crate::rocksdb::database::{Database, Row, Rows};
 use raftlog_model::Place;
 
-/// A write batch or a block of a table, whole or damaged.
+/// A write batch or a table block, either intact or damaged.
 pub struct Part<'p> {
     pub place: Place,
     pub kind: PartKind,
@@ -20,11 +20,10 @@ pub struct Part<'p> {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PartKind {
-    /// A write batch.
     Batch,
-    /// A block of a table.
+    /// A table block.
     Block,
-    /// An interrupted write at the end of a log.
+    /// A torn write at the end of a write-ahead log.
     Torn,
     Damaged,
 }
@@ -32,7 +31,7 @@ pub enum PartKind {
 pub struct PartRow<'p> {
     pub family: &'p str,
     pub key: Vec<u8>,
-    /// Whether the row sets the key. Otherwise it deletes the key.
+    /// `true` for a put, `false` for a deletion.
     pub is_put: bool,
     /// Whether this version of the row is live.
     pub is_live: bool,
@@ -41,7 +40,8 @@ pub struct PartRow<'p> {
 type Visitor<'v> = dyn FnMut(Part<'_>) -> ControlFlow<()> + 'v;
 
 impl Database {
-    /// Calls `visit` for each part of the logs and then of the tables, until it breaks.
+    /// Calls `visit` for each part of the write-ahead logs, then of the tables. Stops when `visit`
+    /// returns `Break`.
     pub fn scan(&self, visit: &mut Visitor<'_>) -> Result<(), StoreError> {
         for log in &self.logs {
             if self.scan_log(log, visit)?.is_break() {
@@ -96,7 +96,7 @@ impl Database {
         visit: &mut Visitor<'_>,
     ) -> Result<ControlFlow<()>, StoreError> {
         let mut versions = TableRows::new(self.fs.as_ref(), table, &[])?;
-        // The live rows are also in ascending order, so a single iteration over them is enough.
+        // The live rows are in ascending order too, so one pass over them is enough.
         let mut live = self.rows(name, &table.file.smallest, None);
         let mut live_row = next_row(&mut live)?;
         let mut part = None::<Part<'_>>;

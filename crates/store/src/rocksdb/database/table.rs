@@ -1,6 +1,6 @@
-//! Reads RocksDB tables. A table (an SST file) is a file with rows in key order, split into blocks.
-//! An index has the last key and the position of each block. The footer at the end of the file
-//! leads to the index.
+//! Reads RocksDB tables. A table (an SST file) holds rows in key order, split into blocks. Its
+//! index records the last key and the position of each block. The footer at the end of the file
+//! points to the index.
 
 use std::ops::ControlFlow;
 use std::path::PathBuf;
@@ -21,22 +21,22 @@ const FOOTER_BYTES: usize = 53;
 const MAGIC: u64 = 0x88e2_41b7_85f4_cff7;
 /// The format versions that raftlog can read.
 const VERSIONS: std::ops::RangeInclusive<u32> = 2..=6;
-/// In a footer of version 6, this mark follows the checksum type.
+/// The marker that follows the checksum type in a version 6 footer.
 const FOOTER_MARK: u32 = 0x007a_003e;
 
 /// An opened table.
 pub struct Table {
-    /// The description of the table in the MANIFEST.
+    /// The table's metadata from the MANIFEST.
     pub file: TableFile,
     pub path: PathBuf,
     pub size_bytes: u64,
     checksums: BlockChecksums,
     index: Handle,
-    /// Whether the index refers to further indexes, which refer to the data blocks.
+    /// Whether the index points to second-level index blocks instead of data blocks.
     is_two_level: bool,
-    /// Whether the index stores the differences between the lengths of blocks.
+    /// Whether the block lengths in the index are delta-encoded.
     is_delta: bool,
-    /// Whether keys in the index have no sequence number and type.
+    /// Whether index keys omit the sequence number and type.
     has_plain_keys: bool,
     /// The sequence number of all rows, if the table was created externally and then ingested.
     sequence: Option<u64>,
@@ -46,17 +46,17 @@ pub struct Table {
     row_count: u64,
     /// Number of rows that are deletions.
     deletion_count: u64,
-    /// The number of the column family.
+    /// The column family id.
     pub family: u32,
     pub family_name: String,
 }
 
 impl Table {
-    /// Opens the table at `path`, and returns the key ranges that it deletes.
+    /// Opens the table at `path`. Also returns its range deletions.
     ///
     /// # Errors
-    /// `Fault` (R119) if the metadata of the table is damaged, `Unsupported` for a feature that
-    /// raftlog cannot read, `Io` if the file cannot be read.
+    /// `Fault` (R119) if the table's metadata is damaged, `Unsupported` for a feature that raftlog
+    /// cannot read, `Io` if the file cannot be read.
     pub fn open(
         fs: &dyn Fs,
         path: PathBuf,
@@ -200,7 +200,7 @@ impl Table {
         Ok((rows.blocks.saturating_add(other_blocks), ControlFlow::Continue(())))
     }
 
-    /// The lost range of the keys from `first` through `last`, if `error` is damage.
+    /// Converts a fault into the lost range `first..=last`. Other errors are returned unchanged.
     fn lost_range(
         &self,
         first: Vec<u8>,
@@ -218,7 +218,7 @@ impl Table {
     }
 }
 
-/// Splits a key in a table into the key of the row, the sequence number and the kind of operation.
+/// Splits an internal key into the row key, the sequence number and the operation kind.
 fn split_key(key: &[u8]) -> Option<(&[u8], u64, Kind)> {
     let (key, tag) = key.split_at_checked(key.len().checked_sub(8)?)?;
     let tag = u64_at(tag, 0)?;
@@ -250,7 +250,8 @@ impl Footer {
             return Err(invalid("magic number of a table", expected, format!("{magic:016x}")));
         }
         let version = u32_at(bytes, FOOTER_BYTES - 12).unwrap_or(0);
-        // From version 6 on, a footer has a checksum. It tells a newer version from damage.
+        // From version 6 on, the footer has a checksum, which distinguishes a newer version from
+        // damage.
         let may_be_newer = version > *VERSIONS.end() && u32_at(bytes, 1) == Some(FOOTER_MARK);
         if !VERSIONS.contains(&version) && !may_be_newer {
             return Err(invalid("format version of a table", "2 to 6", version.to_string()));
@@ -275,7 +276,7 @@ impl Footer {
         let stored = cursor.u32_le("checksum of a footer")?;
         let context = cursor.u32_le("context of the checksums")?;
         let checksums = BlockChecksums { checksum, context };
-        // The checksum was computed over the footer with zeros in place of the checksum.
+        // The checksum covers the footer with the checksum field zeroed.
         let mut plain = bytes.to_vec();
         plain.iter_mut().skip(5).take(4).for_each(|byte| *byte = 0);
         let found = checksums.of(&plain, offset);
@@ -294,14 +295,14 @@ impl Footer {
     }
 }
 
-/// An index, and the block to which its current row refers.
+/// An index block, and the handle in its current row.
 struct Index {
     rows: Rows,
     handle: Handle,
 }
 
-/// The index entry of a block. RocksDB may store any key from the block's last key up to the first
-/// key of the next block as `last_key`.
+/// A block's index entry. `last_key` is only an upper bound: RocksDB may store any key between the
+/// block's last key and the next block's first key.
 struct IndexEntry {
     last_key: Vec<u8>,
     handle: Handle,
@@ -327,7 +328,7 @@ pub struct TableRows<'t> {
     source: Source,
     /// The top level of the index.
     top: Option<Index>,
-    /// If the index has two levels, the current block of the second level.
+    /// The current second-level index block, if the index has two levels.
     part: Option<Index>,
     /// The current data block.
     data: Option<Rows>,
@@ -335,10 +336,10 @@ pub struct TableRows<'t> {
     last_key: Vec<u8>,
     /// The last key of the previous block, according to the index.
     previous_last_key: Vec<u8>,
-    /// The last key of the current part of the index.
+    /// The last key covered by `part`.
     part_last_key: Vec<u8>,
     has_started: bool,
-    /// Lower keys are not needed.
+    /// Keys below this one are skipped.
     from: Vec<u8>,
     /// Number of blocks read, and their total size.
     blocks: u64,
@@ -346,7 +347,7 @@ pub struct TableRows<'t> {
 }
 
 impl<'t> TableRows<'t> {
-    /// Starts at the first key that is not lower than `from`.
+    /// Starts at the first key at or after `from`.
     pub fn new(fs: &dyn Fs, table: &'t Table, from: &[u8]) -> Result<TableRows<'t>, StoreError> {
         Ok(TableRows {
             table,
@@ -433,8 +434,8 @@ impl<'t> TableRows<'t> {
         Block::read(&self.source, self.table.checksums, handle).and_then(Rows::new)
     }
 
-    /// Moves to the next block with needed keys; returns `false` at the end. After an error, all
-    /// keys up to and including `last_key` are lost.
+    /// Moves to the next block that may hold keys at or after `from`; returns `false` at the end.
+    /// After an error, all keys up to and including `last_key` are lost.
     fn next_block(&mut self) -> Result<bool, StoreError> {
         let (table, end) = (self.table, self.table.file.largest.clone());
         if !self.has_started {

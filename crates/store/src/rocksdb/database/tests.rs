@@ -1,5 +1,5 @@
 //! Tests the reader on databases that RocksDB wrote with random operations. The expected rows are
-//! those that RocksDB itself read from them.
+//! what RocksDB itself read back.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -37,14 +37,14 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// A row in the form of the expected lines.
+/// Formats a row as a line of a `.want` file.
 fn line(family: &str, row: &Row) -> String {
     let (key, value) = (hex(&row.key), row.value());
     format!("{family} {key} {} {:08x}\n", value.len(), crc32(value))
 }
 
 #[test]
-fn rows_match_those_of_rocksdb_in_all_table_formats() {
+fn rows_match_rocksdb_in_all_table_formats() {
     let (_dir, databases) = databases();
     for (path, expected) in databases {
         let database = open(&path);
@@ -63,23 +63,23 @@ fn rows_match_those_of_rocksdb_in_all_table_formats() {
 }
 
 #[test]
-fn rows_can_be_read_from_any_key_and_up_to_any_key() {
+fn rows_can_be_read_in_any_key_range() {
     let (_dir, databases) = databases();
     for (path, expected) in databases {
         let database = open(&path);
         let rows = database.rows("logs", b"", None).map(|row| row.unwrap().key);
         let keys: Vec<Vec<u8>> = rows.collect();
         assert_eq!(keys.len(), expected.lines().filter(|line| line.starts_with("logs")).count());
-        // Most keys of `logs` are numbers below 620. `jumping` is a single iteration that skips
-        // keys.
-        let (mut jumping, mut last) = (database.rows("logs", b"", None), Vec::new());
+        // Most keys in `logs` are numbers below 620. `seeking` is a single iterator that seeks to
+        // each key in turn.
+        let (mut seeking, mut last) = (database.rows("logs", b"", None), Vec::new());
         for number in (0..620u64).step_by(31) {
             let key = number.to_be_bytes();
             let next = keys.iter().find(|known| known.as_slice() >= &key[..]);
             let from = database.rows("logs", &key, None).next().map(|row| row.unwrap().key);
             assert_eq!(from.as_ref(), next, "{path:?} from {number}");
-            jumping.seek(&key);
-            let jumped = jumping.next().map(|row| row.unwrap().key);
+            seeking.seek(&key);
+            let jumped = seeking.next().map(|row| row.unwrap().key);
             let wanted = keys.iter().find(|known| known.as_slice() >= &key[..] && **known > last);
             assert_eq!(jumped.as_ref(), wanted, "{path:?} on to {number}");
             last = jumped.unwrap_or(last);
@@ -97,7 +97,7 @@ fn rows_can_be_read_from_any_key_and_up_to_any_key() {
 fn a_damaged_table_does_not_restore_replaced_rows() {
     let (_dir, databases) = databases();
     for (path, expected) in databases {
-        // The lines by column family and key.
+        // The expected lines, by column family and key.
         let rows: BTreeMap<&str, &str> =
             expected.lines().map(|line| (line.rsplitn(3, ' ').last().unwrap(), line)).collect();
         let files = fs::read_dir(&path).unwrap().map(|entry| entry.unwrap().path());
@@ -124,10 +124,10 @@ fn a_damaged_table_does_not_restore_replaced_rows() {
                 }
                 is_reported |=
                     !database.check(&mut |_| ControlFlow::Continue(())).unwrap().0.is_empty();
-                // Some bytes at the end of older tables have no meaning.
-                let is_whole = read == rows.len();
+                // Some bytes at the end of older tables are unused.
+                let is_complete = read == rows.len();
                 assert!(
-                    read > 0 && (is_reported || is_whole),
+                    read > 0 && (is_reported || is_complete),
                     "the damage at byte {at} of {file:?} was not reported"
                 );
             }
@@ -136,9 +136,9 @@ fn a_damaged_table_does_not_restore_replaced_rows() {
     }
 }
 
-/// RocksDB behaves in the same way. With the second log damaged, it opened the database with the
-/// rows before the damage. With the first log damaged, it refused with "SST file is ahead of WALs
-/// in CF logs".
+/// RocksDB behaves the same way. When the second write-ahead log was damaged, it opened the
+/// database with the rows before the damage. When the first was damaged, it failed with "SST file
+/// is ahead of WALs in CF logs".
 #[test]
 fn a_damaged_log_ends_at_the_damage_and_prevents_a_start_if_a_table_is_newer() {
     let (_dir, databases) = databases();
@@ -160,7 +160,7 @@ fn a_damaged_log_ends_at_the_damage_and_prevents_a_start_if_a_table_is_newer() {
     };
     let [first, second] = &logs(&path)[..] else { panic!("two logs") };
     let sound = fs::read(second).unwrap();
-    // Make the record look like one of an older log in the same file.
+    // Make the record look like a leftover from an earlier log in a recycled file.
     let mut recycled = sound.clone();
     recycled[6] = 7;
     fs::write(second, &recycled).unwrap();
@@ -176,8 +176,8 @@ fn a_damaged_log_ends_at_the_damage_and_prevents_a_start_if_a_table_is_newer() {
     damage(first);
     let database = open(&path);
     assert!(database.is_refused());
-    let words: Vec<String> = database.faults().iter().map(ToString::to_string).collect();
-    assert!(words.iter().any(|words| words.contains("SST file is ahead of WALs")), "{words:?}");
+    let texts: Vec<String> = database.faults().iter().map(ToString::to_string).collect();
+    assert!(texts.iter().any(|text| text.contains("SST file is ahead of WALs")), "{texts:?}");
 }
 
 #[test]
