@@ -1,4 +1,4 @@
-//! Reads a large file on another thread while the caller still works with earlier bytes.
+//! Reads a large file on another thread while the caller is still processing earlier bytes.
 
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
@@ -9,28 +9,28 @@ use crate::window::{ReadAt, set_len};
 /// Length of a piece. The thread reads one piece at a time.
 const PIECE_BYTES: u64 = 1 << 20;
 /// Each piece repeats this many bytes from the end of the previous one, so that most records that
-/// cross the border between two pieces are complete in the second.
+/// cross the boundary between two pieces are complete in the second.
 const OVERLAP_BYTES: u64 = 64 << 10;
-/// Maximum number of pieces that wait for the caller.
+/// Maximum number of pieces queued for the caller.
 const WAITING_MAX: usize = 2;
 
 /// The offset of a piece in the file, and its bytes.
 type Piece = (u64, Vec<u8>);
 
-/// A thread that reads a file in order. It ends when this is dropped.
+/// A thread that reads a file sequentially. Dropping this value stops the thread.
 pub struct ReadAhead {
-    /// `None` once the thread has to end.
+    /// Set to `None` to stop the thread.
     pieces: Option<Receiver<Piece>>,
     /// A piece that was received too early: it begins after the offset of the latest request.
     next: Option<Piece>,
-    /// Returns buffers to the thread for reuse, because fresh memory costs more time than the read
-    /// itself.
+    /// Returns buffers to the thread for reuse, because allocating fresh memory takes longer than
+    /// the read itself.
     used_buffers: Sender<Vec<u8>>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl ReadAhead {
-    /// Begins to read `file` at the offset `from`. `None` if the system refuses another thread.
+    /// Starts reading `file` at offset `from`. `None` if the thread cannot be spawned.
     pub fn start(file: Arc<dyn ReadAt>, from: u64, size_bytes: u64) -> Option<ReadAhead> {
         let (sender, pieces) = sync_channel(WAITING_MAX);
         let (used_buffers, free_buffers) = channel();
@@ -39,9 +39,9 @@ impl ReadAhead {
         Some(ReadAhead { pieces: Some(pieces), next: None, used_buffers, thread: Some(thread) })
     }
 
-    /// The piece that contains the bytes from `from` to `end`. The caller asks for bytes in the
-    /// order of the file. `None` if no piece contains all of these bytes: then the caller has to
-    /// read them itself.
+    /// The piece that contains the bytes from `from` to `end`. Requests must come in file order.
+    /// Returns `None` if no single piece contains the whole range, in which case the caller must
+    /// read it directly.
     pub fn piece_with(&mut self, from: u64, end: u64) -> Option<Piece> {
         loop {
             let (start, bytes) = match self.next.take() {
@@ -74,8 +74,8 @@ impl Drop for ReadAhead {
     }
 }
 
-/// Sends all pieces from the offset `at` on. Ends after an error: the caller then reads the same
-/// bytes, and reports the error.
+/// Sends all pieces from the offset `at` on. Stops at the first error, which the caller reports
+/// when it reads the same bytes itself.
 fn read_pieces(
     file: &dyn ReadAt,
     (mut at, size_bytes): (u64, u64),

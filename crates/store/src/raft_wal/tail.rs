@@ -1,14 +1,14 @@
-//! Determines what hashicorp/raft-wal keeps of the last segment when it starts, and whether it cuts
-//! off more than an interrupted write.
+//! Determines how much of the last segment hashicorp/raft-wal keeps at startup, and whether it
+//! discards more than a torn write.
 //!
-//! A segment consists of batches, and each batch ends with a commit, which contains a checksum.
+//! A segment consists of batches, and each batch ends with a commit frame that holds a checksum.
 //! raft-wal reads frames until it reaches zeros, the end of the file, or an invalid frame. If
 //! entries follow the last commit, raft-wal drops these entries and trusts the commit without
 //! verifying it. If none follow, raft-wal verifies the last commit, and drops the last batch if its
 //! checksum is wrong. New entries then overwrite everything after the end of the kept batches.
 //!
-//! If a complete batch follows after this end, the cause was not an interrupted write but damage.
-//! Then raftlog also reads this batch and those after it.
+//! If there is an intact batch after the kept ones, the cause is damage rather than a torn write,
+//! and raftlog resumes reading at that batch.
 
 use crate::codec::wal_begin;
 use crate::raft_wal::format::{FRAME_HEAD_BYTES, FrameHeader};
@@ -21,21 +21,21 @@ use raftlog_model::{Code, Fault, IndexRange, LogIndex};
 /// How many bytes are searched for entries at once.
 const SEARCH_BYTES: usize = 64 << 10;
 /// The index of an entry can be read from the first 48 bytes of its payload.
-const BEGIN_BYTES: usize = 48;
+const PAYLOAD_PREFIX_BYTES: usize = 48;
 
 /// What follows the batches that were read so far.
 pub struct Rest {
-    /// The offset after the last byte that is not zero.
+    /// The offset just past the last nonzero byte.
     pub written_to: u64,
-    /// The next undamaged entries, and the start of their first batch. One batch is enough to prove
-    /// that the bytes before it are damaged, because raft-wal writes a batch only after the
-    /// previous one was synced.
+    /// The offset and index range of the next undamaged entries. One batch is enough to prove that
+    /// the bytes before it are damaged, because raft-wal writes a batch only after the previous one
+    /// was synced.
     pub undamaged: Option<(u64, IndexRange)>,
 }
 
-/// Examines everything from offset `from` on, where entry `next` should begin. `end` is where and
-/// why the reading of frames stopped. `budget` limits how many bytes are read, because with damaged
-/// lengths the same bytes may be read many times. The number of read bytes is subtracted from it.
+/// Examines everything from offset `from` on, where entry `next` should begin. `end` records where
+/// and why frame reading stopped. `budget` limits how many bytes are read, because with damaged
+/// lengths the same bytes may be read many times. Each read is deducted from `budget`.
 pub fn examine_rest(
     frames: &mut Frames<'_>,
     segment: &Segment,
@@ -74,13 +74,14 @@ pub fn examine_rest(
                 continue;
             }
             let payload_at = start.saturating_add(FRAME_HEAD_BYTES);
-            let begin = wal_begin(frames.window.at_keeping(start, payload_at, BEGIN_BYTES)?);
+            let begin =
+                wal_begin(frames.window.at_keeping(start, payload_at, PAYLOAD_PREFIX_BYTES)?);
             let index = begin.ok().map(|begin| begin.index.0);
             let Some(index) = index.filter(|index| (next..=last).contains(index)) else {
                 continue;
             };
-            // `frames` numbers the entries starting at `ordinal`. Passing the log index makes the
-            // ordinals of the batch log indexes.
+            // `frames` numbers the entries starting at `ordinal`. Pass the log index, so that each
+            // ordinal in the batch is also a log index.
             frames.jump(Position { offset: start, ordinal: index });
             let read_to = match frames.next(|_, _| Ok(()))? {
                 Ok(batch) if batch.is_sound() => {
@@ -114,8 +115,8 @@ fn index_after_undamaged(frames: &mut Frames<'_>, mut batch: Batch) -> Result<u6
     Ok(batch.next_ordinal())
 }
 
-/// The fault for data that raft-wal cuts off when it starts: a last batch with a wrong checksum
-/// (`cut_batch`), or what is written after the last commit. `from` is the start of this data, and
+/// The fault for data that raft-wal discards at startup: either a last batch with a wrong checksum
+/// (`cut_batch`), or anything written after the last commit. `from` is the start of this data, and
 /// `next` is the first index that is lost.
 pub fn torn_end(
     segment: &Segment,
@@ -148,8 +149,8 @@ pub fn torn_end(
     fault.at(segment.place(from, torn_bytes)).at_index(LogIndex(next))
 }
 
-/// Whether the last batch is incomplete because the file ends, and the file is shorter than
-/// raft-wal makes it. Then the file was not copied completely.
+/// Whether the file looks like an incomplete copy: it ends inside the last batch, and it is shorter
+/// than the size that raft-wal preallocates.
 fn is_incomplete_copy(segment: &Segment, end: &End) -> bool {
     let size_bytes = segment.file.as_ref().map_or(0, |file| file.size_bytes);
     let reaches_end = match end.stop {

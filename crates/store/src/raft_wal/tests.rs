@@ -1,7 +1,8 @@
-//! Tests what raftlog writes, reads and reports in directories of hashicorp/raft-wal.
+//! Tests what raftlog writes, reads and reports in hashicorp/raft-wal directories.
 //!
-//! A directory has segments, which are files of batches, and a list of them. The last segment is
-//! the tail. The tests build segments by hand ([`RawSegment`]) and damage them.
+//! A directory holds segment files, each a sequence of batches, and a segment list in
+//! `wal-meta.db`. The last segment is called the tail. The tests build segments by hand
+//! ([`RawSegment`]) and damage them.
 
 mod repair;
 
@@ -29,7 +30,6 @@ use raftlog_vfs::sim::{Profile as DiskProfile, SimFs};
 use raftlog_vfs::{Fs, OpenMode};
 
 const DIR: &str = "/wal";
-/// An empty list of faults.
 const NO_FAULTS: [(Code, Severity); 0] = [];
 /// Damages the bytes of a segment.
 type Change = Box<dyn Fn(&RawSegment, &mut Vec<u8>)>;
@@ -148,7 +148,7 @@ fn range(first: u64, last: u64) -> IndexRange {
     IndexRange::new(LogIndex(first), LogIndex(last)).expect("a range")
 }
 
-/// The file of a segment.
+/// A hand-built segment file.
 struct RawSegment {
     name: SegmentName,
     bytes: Vec<u8>,
@@ -160,13 +160,13 @@ struct RawSegment {
 }
 
 impl RawSegment {
-    /// A segment whose first entry has the index `base`. `batches` are the numbers of entries in
-    /// its batches.
+    /// A segment whose first entry has the index `base`. `batches` holds the entry count of each
+    /// batch.
     fn sealed(base: u64, id: u64, batches: &[u64]) -> RawSegment {
         RawSegment::new(base, id, batches, true)
     }
 
-    /// As [`RawSegment::sealed`], for a tail.
+    /// Like [`RawSegment::sealed`], but for a tail.
     fn unsealed(base: u64, id: u64, batches: &[u64]) -> RawSegment {
         RawSegment::new(base, id, batches, false)
     }
@@ -216,7 +216,7 @@ impl RawSegment {
         self.bytes.extend_from_slice(&FrameHeader::Commit(crc).bytes());
     }
 
-    /// The item of the segment in the list.
+    /// This segment's item in the segment list.
     fn info(&self) -> SegmentInfo {
         let last = self.name.base + self.offsets.len() as u64 - 1;
         let sealed = self.index_start != 0;
@@ -276,21 +276,21 @@ fn two_segments() -> (RawSegment, RawSegment) {
     (RawSegment::sealed(1, 0, &[10, 1, 19]), RawSegment::unsealed(31, 1, &[10, 15, 5]))
 }
 
-/// The two segments with their items in the list.
-fn with_items<'a>(
+/// Describes both segments in the form that [`directory`] expects.
+fn segment_list<'a>(
     sealed: &'a RawSegment,
     tail: &'a RawSegment,
 ) -> [(SegmentInfo, Option<&'a [u8]>); 2] {
     [(sealed.info(), Some(&sealed.bytes)), (tail.info(), Some(&tail.bytes))]
 }
 
-/// The directory of [`two_segments`] after `change` to the tail's bytes.
+/// Opens a directory built from [`two_segments`], after applying `change` to the tail's bytes.
 fn with_tail(change: impl FnOnce(&RawSegment, &mut Vec<u8>)) -> RaftWalStore {
     let (sealed, mut tail) = two_segments();
     let mut bytes = tail.bytes.clone();
     change(&tail, &mut bytes);
     tail.bytes = bytes;
-    opened(&directory(&with_items(&sealed, &tail)))
+    opened(&directory(&segment_list(&sealed, &tail)))
 }
 
 fn all(range: std::ops::RangeInclusive<u64>) -> Vec<u64> {
@@ -313,8 +313,8 @@ fn entries_written_to_many_segments_are_read_back() {
     assert_eq!(state.hard, super::tests::state().hard);
     assert_eq!(&*state.stable[&b"app"[..]].bytes, b"value");
     assert_eq!(&*state.stable[&b"CurrentTerm"[..]].bytes, 99u64.to_le_bytes());
-    // Reading from the middle gives the same result with and without the sparse index of batches,
-    // which the check above has built.
+    // Reading from the middle returns the same result with and without the sparse batch index,
+    // which the check above built.
     for store in [&store, &opened(&fs)] {
         for (first, last) in [(900, 900), (901, 905), (1_500, 2_700), (4_499, 9_000)] {
             let found = read(store, range(first, last));
@@ -342,7 +342,7 @@ fn one_wrong_bit_loses_at_most_the_last_entry_or_is_reported_as_damage() {
         let read = read(&store, IndexRange::ALL).into_iter().flatten().count();
         assert!(is_damage || read >= 11, "byte {at}: {read} entries, {found:?}");
         assert!(!found.is_empty() || read == 12, "byte {at}: no fault is reported");
-        file.write_at(at as u64, &sound[at..=at]).expect("mended");
+        file.write_at(at as u64, &sound[at..=at]).expect("restored");
     }
 }
 
@@ -355,7 +355,8 @@ fn a_later_version_of_the_format_is_unsupported_and_not_damage() {
     };
     let mut bytes = tail.bytes.clone();
     bytes[7] = 1;
-    // Byte 7 is the version. With a wrong checksum, it is damaged and not a later version.
+    // Byte 7 is the version. While the checksum is wrong, the changed byte counts as damage rather
+    // than as a later version.
     assert_eq!(codes(&open(&bytes).expect("opened")), [Code::R115, Code::R115]);
     let commit_at = tail.starts[1] - 8;
     let crc = crc32c_resumed(0, &bytes[..commit_at]);
@@ -365,7 +366,7 @@ fn a_later_version_of_the_format_is_unsupported_and_not_damage() {
 }
 
 #[test]
-fn runs_of_heads_match_the_single_heads() {
+fn head_runs_match_the_individual_heads() {
     let fs = written(&entries(1..=2_000), Some(64 << 10));
     let store = opened(&fs);
     let (mut entries, mut bytes, mut runs) = (0, 0, 0);
@@ -385,7 +386,7 @@ fn an_empty_log_differs_from_a_log_that_lost_its_entries() {
     let store = opened(&fs);
     assert_eq!(store.state(&GroupId::Unnamed).expect("state").bounds, None);
     assert_eq!(outline(&store), (vec![], vec![]));
-    // The header shows that the log was written empty. Without it, the segment may have lost
+    // The header shows that the log was created empty. A segment without a header may have lost
     // entries.
     assert_eq!(faults(&store), NO_FAULTS);
     assert_eq!(store.segment_bytes(), Some(64 << 20));
@@ -397,7 +398,7 @@ fn an_empty_log_differs_from_a_log_that_lost_its_entries() {
 }
 
 #[test]
-fn holes_index_zero_and_entries_beyond_64_mib_are_not_written() {
+fn the_sink_refuses_holes_index_zero_and_entries_over_64_mib() {
     let fs: Arc<dyn Fs> = Arc::new(SimFs::new(DiskProfile::StrictPosix));
     let refused = |entries: &[Entry]| {
         let target = Target::check(Arc::clone(&fs), Path::new(DIR), false).expect("free");
@@ -419,7 +420,7 @@ fn raftlog_keeps_as_much_of_a_tail_as_raft_wal() {
     let whole = with_tail(|_, _| {});
     assert_eq!(outline(&whole), (all(1..=60), vec![]));
     assert_eq!(faults(&whole), NO_FAULTS);
-    // Preallocated zeros are not an interrupted write.
+    // Preallocated zeros are not a torn write.
     assert_eq!(faults(&with_tail(|_, bytes| bytes.resize(1 << 20, 0))), NO_FAULTS);
     let torn = [(Code::R114, Severity::Warning)];
     let cases: [(&str, Change, u64); 6] = [
@@ -449,13 +450,13 @@ fn raftlog_keeps_as_much_of_a_tail_as_raft_wal() {
     assert_eq!(outline(&nothing), (all(1..=30), vec![]));
 }
 
-/// Imitates an incomplete write, which ends at `from`. raft-wal allocates whole segments, so zeros
+/// Simulates a torn write that ends at `from`. raft-wal preallocates whole segments, so zeros
 /// follow.
 fn cut_from(bytes: &mut [u8], from: usize) {
     bytes[from..].fill(0);
 }
 
-/// As [`cut_from`], for the last `count` bytes.
+/// Like [`cut_from`], but zeroes the last `count` bytes.
 fn cut_bytes(bytes: &mut [u8], count: usize) {
     let from = bytes.len() - count;
     cut_from(bytes, from);
@@ -487,8 +488,8 @@ fn damage_that_raft_wal_does_not_see_is_reported() {
         let is_listed = |one: &Record| one.range == Some(range(60, 60));
         assert!(records(&store).iter().any(is_listed), "{byte}");
     }
-    // The last batch is also found if the commit before it looks like an entry (1) or an index (2)
-    // of 512 KiB, which would contain this batch.
+    // The last batch is found even if the preceding commit frame looks like a 512 KiB entry frame
+    // (1) or index frame (2) that covers the batch.
     for kind in 1..=2 {
         let store = with_tail(|raw, bytes| {
             bytes.resize(1 << 20, 0);
@@ -522,7 +523,7 @@ fn frames_without_a_commit_are_listed_after_the_header() {
     let mut tail = RawSegment::unsealed(11, 1, &[10]);
     cut_bytes(&mut sealed.bytes, 8);
     cut_bytes(&mut tail.bytes, 8);
-    let listed = records(&opened(&directory(&with_items(&sealed, &tail))));
+    let listed = records(&opened(&directory(&segment_list(&sealed, &tail))));
     for segment in [sealed, tail] {
         let in_file = listed.iter().filter(|one| *one.place.file == *path(segment.name));
         let places: Vec<(u64, u64)> =
@@ -533,7 +534,7 @@ fn frames_without_a_commit_are_listed_after_the_header() {
 }
 
 #[test]
-fn a_sealed_segment_that_the_list_calls_unsealed_is_read_and_reported() {
+fn a_sealed_segment_listed_as_unsealed_is_read_and_reported() {
     let (sealed, _) = two_segments();
     let tail = RawSegment::sealed(31, 1, &[10, 15]);
     let info = SegmentInfo {
@@ -596,16 +597,16 @@ fn missing_swapped_and_leftover_segments_are_reported() {
     assert_eq!(outline(&swapped), (vec![], vec![Code::R116]));
     assert_eq!(codes(&swapped), [Code::R116, Code::R116]);
     let later = RawSegment::unsealed(35, 1, &[10]);
-    let hole = opened(&directory(&with_items(&sealed, &later)));
+    let hole = opened(&directory(&segment_list(&sealed, &later)));
     assert_eq!(codes(&hole), [Code::R116]);
     assert_eq!(outline(&hole).0, [all(1..=30), all(35..=44)].concat());
-    // Two files that are not in the list. Only the first one has a name like a segment.
-    let fs = directory(&with_items(&sealed, &tail));
+    // Two files that are not in the segment list. Only the first is named like a segment.
+    let fs = directory(&segment_list(&sealed, &tail));
     put(fs.as_ref(), &path(SegmentName { base: 1, id: 9 }), &sealed.bytes);
     put(fs.as_ref(), &Path::new(DIR).join("copy.wal"), &sealed.bytes);
-    let strays = opened(&fs);
-    assert_eq!(codes(&strays), [Code::R117, Code::R121]);
-    assert_eq!(outline(&strays), (all(1..=60), vec![]));
+    let with_unlisted = opened(&fs);
+    assert_eq!(codes(&with_unlisted), [Code::R117, Code::R121]);
+    assert_eq!(outline(&with_unlisted), (all(1..=60), vec![]));
 }
 
 #[test]
@@ -618,17 +619,17 @@ fn a_sealed_segment_with_a_missing_or_wrong_index_is_readable_but_reported() {
         assert_eq!(outline(&store), (all(1..=60), vec![]), "{index_start}");
         assert_eq!(faults(&store), [(Code::R121, Severity::Warning)], "{index_start}");
     }
-    // An index with a right checksum and one wrong offset.
+    // An index frame with a valid checksum and one wrong offset.
     let mut odd = RawSegment::unsealed(1, 0, &[10, 20]);
     odd.offsets[17] += 8;
     let start = odd.starts[1];
     odd.bytes.truncate(odd.bytes.len() - 8);
     odd.add_index();
     odd.commit(start);
-    let store = opened(&directory(&with_items(&odd, &tail)));
+    let store = opened(&directory(&segment_list(&odd, &tail)));
     assert_eq!(outline(&store), (all(1..=60), vec![]));
     assert_eq!(codes(&store), [Code::R121]);
-    // The list says that the sealed segment ends with entry 33, but it ends with 30.
+    // The segment list records entry 33 as the end of the sealed segment, which really ends at 30.
     let short = SegmentInfo { max_index: 33, ..sealed.info() };
     let tail = RawSegment::unsealed(34, 1, &[2]);
     let segments = [(short, Some(&sealed.bytes[..])), (tail.info(), Some(&tail.bytes[..]))];
@@ -665,9 +666,9 @@ fn damaged_files_cause_no_panics_and_no_invented_entries() {
         }
         let lost = found.iter().flatten().count() < 60;
         // A tail that was cut exactly after a batch looks undamaged.
-        let ends_well = case % 2 == 1 && tail.starts.contains(&second.len());
+        let ends_at_batch_boundary = case % 2 == 1 && tail.starts.contains(&second.len());
         assert!(
-            !lost || !codes.is_empty() || ends_well,
+            !lost || !codes.is_empty() || ends_at_batch_boundary,
             "case {case} at {at}: the loss is not reported"
         );
         assert!(records(&store).len() < 200, "case {case}");

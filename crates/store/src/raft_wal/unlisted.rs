@@ -1,13 +1,13 @@
 //! Finds segments of a hashicorp/raft-wal log that `wal-meta.db` does not list, although they hold
 //! entries.
 //!
-//! The list of segments has no checksum. One wrong bit in its key or in a field name makes a log of
+//! The segment list has no checksum. One wrong bit in its key or in a field name makes a log of
 //! millions of entries look empty, and raft-wal then deletes the segments.
 //!
 //! raft-wal also deletes segments that are newer than the list. A list can be too old because
 //! somebody restored `wal-meta.db` from a backup, or because its newest commit is damaged. raft-wal
-//! commits a list before it creates the segments in it. So a segment is newer than the list if the
-//! list has not assigned its number yet.
+//! commits the list before it creates a listed segment, so a segment is newer than the list if the
+//! list has not yet assigned its id.
 
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -23,12 +23,12 @@ use raftlog_model::{Code, Fault, FaultKind, LogIndex};
 use raftlog_vfs::{FileKind, Fs, OpenMode};
 
 /// How many bytes after a header are searched for the first frame.
-const BEGIN_BYTES: usize = 4 << 10;
-/// Number of the first segment that raft-wal begins in a directory.
+const PROBE_BYTES: usize = 4 << 10;
+/// The id of the first segment that raft-wal creates in a directory.
 const FIRST_ID: u64 = 0;
 
-/// The fault (R119) if the list of segments is unreadable, or if it is empty although segments with
-/// entries exist beside it.
+/// The fault (R119) for a segment list that is unreadable, or that is empty although the directory
+/// holds segments with entries.
 pub fn lost_list_fault(
     fs: &dyn Fs,
     dir: &Path,
@@ -59,8 +59,8 @@ pub fn lost_list_fault(
     Ok(Some(note(Code::R119, found).at(place)))
 }
 
-/// Builds a list of segments from the file names. The names do not show which entries were deleted
-/// at the beginning of the first segment, so these entries reappear.
+/// Builds a segment list from the file names. The names do not show which entries were deleted at
+/// the beginning of the first segment, so these entries reappear.
 pub fn list_by_names(fs: &dyn Fs, dir: &Path) -> Result<State, StoreError> {
     let mut state = State::default();
     segments_with_data(fs, dir, FIRST_ID)?
@@ -72,8 +72,7 @@ pub fn list_by_names(fs: &dyn Fs, dir: &Path) -> Result<State, StoreError> {
 /// Adds a segment that is newer than all segments in the list.
 fn add_segment(state: &mut State, name: SegmentName) {
     let segments = state.segments.get_or_insert_default();
-    // Before raft-wal began this segment, it had deleted all entries from the segment's first index
-    // on.
+    // Before creating this segment, raft-wal deleted all entries at or above its first index.
     segments.retain(|older| older.base_index < name.base);
     for older in segments.iter_mut().filter(|older| older.max_index >= name.base) {
         older.max_index = name.base.saturating_sub(1);
@@ -86,13 +85,13 @@ fn add_segment(state: &mut State, name: SegmentName) {
 
 /// Segments that are newer than the list and have entries.
 pub struct NewerSegments {
-    /// In the order in which they were begun.
+    /// In creation order.
     pub names: Vec<SegmentName>,
-    /// Reports that the list is too old (R116); `None` without such segments.
+    /// Reports that the list is too old (R116); `None` if `names` is empty.
     pub fault: Option<Fault>,
 }
 
-/// Finds segments that were begun after the list in `meta` was written.
+/// Finds segments that were created after the list in `meta` was written.
 pub fn newer_segments(
     fs: &Arc<dyn Fs>,
     dir: &Path,
@@ -132,9 +131,8 @@ pub fn newer_segments(
     Ok(NewerSegments { names, fault })
 }
 
-/// The list with the `newer` segments added. If files of the first segments in the list are
-/// missing, raft-wal has deleted them since the list was written, so they are removed from the
-/// list.
+/// Returns `list` with the `newer` segments added. Leading segments whose files are missing are
+/// dropped, because raft-wal has deleted them since the list was written.
 pub fn list_with_newer(fs: &dyn Fs, dir: &Path, list: &State, newer: &[SegmentName]) -> State {
     let mut state = list.clone();
     if newer.is_empty() {
@@ -149,7 +147,7 @@ pub fn list_with_newer(fs: &dyn Fs, dir: &Path, list: &State, newer: &[SegmentNa
     state
 }
 
-/// The segments in `dir` by their file names, in any order.
+/// The names of the segment files in `dir`, in no particular order.
 pub fn segment_names(fs: &dyn Fs, dir: &Path) -> Result<Vec<SegmentName>, StoreError> {
     let names = fs.list(dir).map_err(io_error("list", dir))?;
     let name = |path: &PathBuf| SegmentName::parse(&path.file_name()?.to_string_lossy());
@@ -166,8 +164,8 @@ pub fn codec_of(fs: &dyn Fs, dir: &Path, name: SegmentName) -> Result<Option<u64
     Ok(Header::read(&bytes).map(|header| header.codec))
 }
 
-/// The segments in `dir` with the number `from` or higher that contain data after the header, from
-/// oldest to newest.
+/// The segments in `dir` that have an id of at least `from` and data after the header, oldest
+/// first.
 fn segments_with_data(fs: &dyn Fs, dir: &Path, from: u64) -> Result<Vec<SegmentName>, StoreError> {
     let mut names = Vec::new();
     for name in segment_names(fs, dir)?.into_iter().filter(|name| name.id >= from) {
@@ -175,7 +173,7 @@ fn segments_with_data(fs: &dyn Fs, dir: &Path, from: u64) -> Result<Vec<SegmentN
         let found = fs.metadata(&path).map_err(io_error("access", &path))?;
         if found.kind == FileKind::File
             && found.size_bytes > HEADER_BYTES
-            && read_at::<BEGIN_BYTES>(fs, &path, HEADER_BYTES)?.iter().any(|byte| *byte != 0)
+            && read_at::<PROBE_BYTES>(fs, &path, HEADER_BYTES)?.iter().any(|byte| *byte != 0)
         {
             names.push(name);
         }
@@ -184,7 +182,7 @@ fn segments_with_data(fs: &dyn Fs, dir: &Path, from: u64) -> Result<Vec<SegmentN
     Ok(names)
 }
 
-/// The bytes of a file from `offset` on, filled with zeros after the end of the file.
+/// The bytes of a file from `offset` on, padded with zeros past the end of the file.
 fn read_at<const N: usize>(fs: &dyn Fs, path: &Path, offset: u64) -> Result<[u8; N], StoreError> {
     let file = fs.open(path, OpenMode::Read).map_err(io_error("open", path))?;
     let mut bytes = [0; N];

@@ -1,11 +1,10 @@
 //! Chooses the commit that redb would use if it opened the file now. A commit is a finished
-//! transaction of the database.
+//! database transaction.
 //!
 //! A redb file has two slots, each of which describes a commit. The header names one of them as the
 //! primary slot. redb uses the primary slot if the file was closed, or if the slot was written by a
-//! two-phase commit. Otherwise redb uses the newer slot if all pages of its commit are sound, and
-//! else the older one. redb falls back to the older commit without a message; raftlog reports a
-//! finding.
+//! two-phase commit. In all other cases redb uses the newer commit, and silently falls back to the
+//! older one if any page is damaged. raftlog reports that fallback as a finding.
 
 use std::ops::ControlFlow;
 
@@ -35,8 +34,8 @@ pub fn refuse_version(header: &Header, pages: &Pages) -> Result<(), StoreError> 
     let version = match (primary.has_valid_checksum(), other.has_valid_checksum()) {
         (true, _) => primary.version,
         (false, true) => other.version,
-        // No slot is sound. If both name the same other version, the file has that version;
-        // otherwise it is damaged.
+        // Neither slot is sound. Trust the version only if both slots agree on it; otherwise the
+        // file is simply damaged.
         (false, false) if primary.version == other.version && primary.version != 0 => {
             primary.version
         }
@@ -74,9 +73,9 @@ fn slot_fault(pages: &Pages, is_second: bool, slot: &Slot) -> Fault {
     Fault::new(Code::R119, FaultKind::Checksum { what, expected, found }).at(place)
 }
 
-/// Finds everything that is wrong with the header, the commit slots and the size of the file. The
-/// fields of the header are checked one by one, because no checksum covers them. A repair loses no
-/// data to these faults, because it writes a new file with its own header.
+/// Finds everything that is wrong with the header, the commit slots and the file size. The header
+/// fields are checked one by one, because no checksum covers them. A repair clears these faults,
+/// because it writes a new file with its own header.
 pub fn header_faults(header: &Header, pages: &Pages) -> Vec<Fault> {
     let mut faults = Vec::new();
     let mut field = |what, expected: String, found: String, at: usize, len: usize| {
@@ -122,8 +121,8 @@ pub fn header_faults(header: &Header, pages: &Pages) -> Vec<Fault> {
     faults
 }
 
-/// The fault for a wrong size of the file. redb refuses a truncated file, and a file whose extra
-/// bytes are not whole pages.
+/// The fault for a wrong file size. redb refuses a truncated file, and a file whose extra bytes are
+/// not whole pages.
 fn size_fault(header: &Header, pages: &Pages) -> Option<Fault> {
     let (found, recorded) = (pages.size_bytes(), header.geometry.recorded_bytes());
     let is_whole = found.is_multiple_of(PAGE_BYTES);
@@ -201,8 +200,8 @@ fn no_sound_commit_fault(pages: &Pages, newer: &Slot, older: &Slot) -> Fault {
 
 /// The first damaged page that a commit uses.
 pub fn first_damage(pages: &Pages, commit: &Slot) -> Result<Option<Box<Fault>>, StoreError> {
-    let go_on = &mut |_: ReadPage<'_>| ControlFlow::Continue(());
-    let found = survey(pages, commit, &TableRoles::default(), Level::Full, go_on)?;
+    let keep_going = &mut |_: ReadPage<'_>| ControlFlow::Continue(());
+    let found = survey(pages, commit, &TableRoles::default(), Level::Full, keep_going)?;
     let faults = found.filter(|found| found.damaged).map(|found| found.faults);
     let is_error = |fault: &Fault| fault.severity == Severity::Error;
     Ok(faults.into_iter().flatten().find(is_error).map(Box::new))

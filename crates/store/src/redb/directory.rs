@@ -1,4 +1,4 @@
-//! A directory with one redb file for each group, read as one store. The group's name is part of
+//! A directory with one redb file per Raft group, read as one store. The group's name is part of
 //! the file name.
 
 use std::collections::BTreeMap;
@@ -20,7 +20,7 @@ use raftlog_vfs::{FileKind, Fs, Held};
 pub const HOLDS_OTHER_GROUPS: &str =
     "this file holds other groups than its name says; run the command on this file alone";
 
-/// The pattern of a file name that ends in a number before its extension: `group-{}.redb` for
+/// The name pattern of a file whose stem ends in a number, such as `group-{}.redb` for
 /// `group-7.redb`. Files with the same pattern are groups of one store.
 pub fn family_of(path: &Path) -> Option<Names> {
     let name = path.file_name()?.to_str()?;
@@ -31,13 +31,13 @@ pub fn family_of(path: &Path) -> Option<Names> {
     has_pattern.then(|| Names::of_pattern(&format!("{before}{{}}.{ending}")))
 }
 
-/// The group of a file, by its name.
+/// Extracts the group from a file name.
 pub fn group_of(names: &Names, path: &Path) -> Option<GroupId> {
     names.group(path.file_name()?.to_str()?).filter(|group| group.name() != Some(""))
 }
 
-/// The name pattern of files that are groups of one store: the pattern that the operator gave, or
-/// the pattern of names that differ only in a number.
+/// The file name pattern that a store's groups share. Uses the operator's pattern if there is one.
+/// Otherwise the names must differ only in a number.
 pub fn names_of(given: &RedbSchema, paths: &[&Path]) -> Option<Names> {
     if let Some(pattern) = &given.file_pattern {
         return Some(Names::of_pattern(pattern));
@@ -58,17 +58,17 @@ pub struct RedbDirectory {
     _locks: Vec<Option<Box<dyn Held>>>,
 }
 
-/// The files beside a log: other files in its directory that belong to no group.
+/// The files in the log directory that belong to no group.
 #[derive(Default)]
 pub struct Beside {
     /// A finding (R117) for each of these files.
     pub faults: Vec<Fault>,
-    /// The tables of those files that are redb databases without a log, with their numbers of rows.
+    /// Table names and row counts from any of these files that are redb databases without a log.
     pub tables: Vec<(String, u64)>,
 }
 
 impl Beside {
-    /// Reads the tables of the files beside a log. `faults` has a finding for each of these files.
+    /// Lists the tables in the files that belong to no group. `faults` has one finding per file.
     pub fn new(fs: &dyn Fs, faults: Vec<Fault>, given: &RedbSchema) -> Result<Beside, StoreError> {
         let mut tables = Vec::new();
         for path in faults.iter().filter_map(|fault| Some(&*fault.place.as_ref()?.file)) {
@@ -82,7 +82,7 @@ impl Beside {
     }
 }
 
-/// What is in the file of a group.
+/// The contents of a group's file.
 enum Contents {
     Store(Box<RedbStore>),
     /// The file is empty: the group has no entries or state yet.
@@ -179,7 +179,7 @@ impl RedbDirectory {
     }
 }
 
-/// Opens the files of the groups.
+/// Opens each group's file.
 struct MemberReader<'o> {
     fs: &'o dyn Fs,
     given: &'o RedbSchema,
@@ -187,8 +187,8 @@ struct MemberReader<'o> {
 }
 
 impl MemberReader<'_> {
-    /// Opens every file. If the tables of a file do not prove that it holds a log, the file is read
-    /// with the layout of the others.
+    /// Opens every file. A file whose tables do not prove that it holds a log is read with the
+    /// table layout of the other files.
     fn read_all(&self, files: &[StoreFile]) -> Result<BTreeMap<GroupId, Contents>, StoreError> {
         let (mut members, mut unproven) = (BTreeMap::new(), Vec::new());
         let mut first_error = None;

@@ -1,6 +1,6 @@
 //! Finds the Raft log among the tables of a redb file: the table in which each value decodes as an
-//! entry whose index is the key of the row. Other tables, called record tables, hold the records of
-//! a log: term, vote and similar values.
+//! entry whose index matches the row key. Other tables, called record tables, hold the term, vote
+//! and similar values.
 //!
 //! The search only reads a sample of the rows; `verify` reads all of them. The name of a table
 //! alone proves nothing. Some encodings, such as postcard, also decode data that is not a log, so a
@@ -37,7 +37,7 @@ use crate::shell::quoted;
 use crate::{Choice, RedbSchema, StoreError};
 use raftlog_model::{GroupId, Term};
 
-/// Maximum number of groups that are read from the keys of tables. A file with more is refused.
+/// Maximum number of groups that are read from table keys. A file with more is refused.
 const GROUPS_MAX: usize = 1 << 20;
 
 /// Finds the log among `tables`: the log that `given` names, or else the tables whose contents
@@ -63,7 +63,7 @@ pub fn discover(
 
 /// Finds the log whose tables belong to a known project, or whose rows are entries.
 fn find_by_contents(pages: &Pages, tables: &[Table]) -> Result<AssignedTables, StoreError> {
-    // Known schemas whose tables are all empty: with a table for the log, and without one.
+    // Known schemas whose tables are all empty, split by whether the log table exists.
     let (mut empty, mut empty_without_log) = (Vec::new(), Vec::new());
     // The tables of a known project, and whether they hold entries.
     let (mut found, mut is_proven) = (None, false);
@@ -92,8 +92,8 @@ fn find_by_contents(pages: &Pages, tables: &[Table]) -> Result<AssignedTables, S
     }
     let not_found = || Err(no_log(pages.path(), tables, advice(&maybe_logs)));
     if logs.is_empty() {
-        // Several projects may use tables with these names. Which project wrote them does not
-        // matter while all tables are empty.
+        // Several projects may use these table names. While all tables are empty, it does not
+        // matter which project wrote them.
         let mut projects = if empty.is_empty() { empty_without_log } else { empty }.into_iter();
         let first = projects.next().filter(|first| {
             let names = table_names(first);
@@ -101,12 +101,11 @@ fn find_by_contents(pages: &Pages, tables: &[Table]) -> Result<AssignedTables, S
         });
         found = found.or(first);
     } else {
-        // Votes and other records alone do not prove a project if another table is a log.
+        // If another table is a log, votes and other records alone do not identify a project.
         found = found.filter(|found| is_proven || found.logs().next().is_some());
     }
     match (found, logs.as_slice()) {
-        // There is no proven log. Another table may be the log, so the log must not be reported as
-        // empty.
+        // No log is proven, but another table might be one, so do not report an empty log.
         (Some(_), []) if !is_proven && !maybe_logs.is_empty() => not_found(),
         // The log table of this project does not exist, so rows in other tables may be the log in
         // an unknown encoding.
@@ -188,9 +187,9 @@ fn advice(maybe_logs: &[(Table, ValueCodec, Doubt)]) -> Vec<String> {
 /// The evidence that tables belong to a known schema.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Evidence {
-    /// The rows are entries whose index is the key of the row.
+    /// Each row is an entry whose index matches the row key.
     Entries,
-    /// There are no entries, but a vote or another record.
+    /// There are no entries, but there is a vote or another record.
     RecordsOnly,
     /// All tables are empty. Their names and types fit.
     NamesOnly,
@@ -234,22 +233,22 @@ fn evidence_for(pages: &Pages, assigned: &AssignedTables) -> Result<Evidence, St
     for (group, tables) in &assigned.groups {
         let (stable, _) =
             stable::read(pages, &tables.record_tables, (group, codec), buffer.clone())?;
-        // If the rows are not entries, a vote next to them does not make them a log. Only a term
-        // under a key of hashicorp/raft does.
+        // If no entries decode, a vote does not prove that this is a log. Only a term stored under a
+        // hashicorp/raft key does.
         if (!has_other_rows || codec == ValueCodec::RaftLog)
             && has_record(&stable, codec, &assigned.layout.confs)
         {
             return Ok(Evidence::RecordsOnly);
         }
-        // In the default schema, a program may keep other stable keys next to an empty log.
+        // In the default schema, a program may keep its own key-value pairs next to an empty log.
         let is_empty_log = assigned.schema.takes_any && tables.log.is_some();
         has_other_rows |= !stable.is_empty() && !is_empty_log;
     }
     Ok(if has_other_rows { Evidence::None } else { Evidence::NamesOnly })
 }
 
-/// Assigns a role to each table, for log tables whose name pattern `names` is in no known schema.
-/// `logs` are the tables that are proven to be logs.
+/// Assigns a role to each table when no known schema has the log name pattern `names`. `logs` are
+/// the tables that are proven to be logs.
 fn assign_by_pattern(
     pages: &Pages,
     tables: &[Table],
@@ -284,12 +283,13 @@ fn assign_by_pattern(
     let groups: Vec<GroupId> =
         own.iter().filter(may_be_log).filter_map(|table| names.group(&table.name)).collect();
     let record_tables = find_record_tables(pages, tables, codec, (&names, &groups))?;
-    // `bare` names the table of the unnamed group. If there are records of this group, its log
-    // needs a table name, even if the table does not exist.
-    let of_unnamed =
+    // `bare` names the table of the unnamed group. If that group has records, it needs a log table
+    // name even though the table may not exist.
+    let covers_unnamed_group =
         |records: &RecordTables| records.names.around.is_some() && records.names.bare.is_some();
     let bare = names.bare.clone().or_else(|| unnamed_table(&names));
-    let bare = bare.filter(|_| names.bare.is_some() || record_tables.iter().any(of_unnamed));
+    let bare =
+        bare.filter(|_| names.bare.is_some() || record_tables.iter().any(covers_unnamed_group));
     let names = Names { bare, ..names };
     let layout = Layout { logs: LogTables { names, key, value }, confs: record_tables.into() };
     let mut assigned = AssignedTables::new(schemas::of_codec(codec), layout, &own);
@@ -333,7 +333,7 @@ fn add_numbers(
     while let Some(visit) = walk.step() {
         let Visit::Leaf(leaf) = visit? else { continue };
         numbers.extend((0..leaf.row_count()).filter_map(|row| number(leaf.key(row))));
-        // With only some of the groups, a copy of the store would silently lack the others.
+        // Fail rather than stop early, or a copy of the store would silently lose groups.
         if numbers.len() > GROUPS_MAX {
             return Err(StoreError::Unsupported {
                 path: pages.path().to_path_buf(),
@@ -360,7 +360,7 @@ mod tests {
     use raftlog_vfs::os::OsFs;
     use raftlog_vfs::{OpenMode, Vfs};
 
-    /// Writing a file with so many groups takes half a minute, so most numbers are given.
+    /// Writing a file with this many groups takes half a minute, so the test prefills the set.
     #[test]
     fn one_group_more_than_the_limit_is_refused() {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fixtures/dkron/raft.redb");

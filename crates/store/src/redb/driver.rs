@@ -57,8 +57,8 @@ impl Driver for RedbDriver {
         })
     }
 
-    /// openraft reads the purge mark when it starts. If a log has no stable keys, the program keeps
-    /// them in another store, and the purge mark with them.
+    /// At startup, openraft reads the purge mark (the id of the last purged entry). If a log has no
+    /// stable keys, the program keeps both them and the purge mark in another store.
     fn purge_mark(&self, usual: PurgeMark, state: &LogState) -> PurgeMark {
         match usual {
             PurgeMark::Enough if !state.stable.is_empty() => PurgeMark::Needed,
@@ -97,9 +97,8 @@ impl Driver for RedbDriver {
         true
     }
 
-    /// A repair can recover entries after damage (R115, R119), if files are missing (R116), if
-    /// entries have a wrong index or cannot be decoded (R120, R122), and if the newest commit was
-    /// not used (R123).
+    /// A repair can handle damage (R115, R119), missing files (R116), entries that have a wrong
+    /// index or cannot be decoded (R120, R122), and an unused newest commit (R123).
     fn is_repaired_after(&self, code: Code) -> bool {
         use Code::{R115, R116, R119, R120, R122, R123};
         matches!(code, R115 | R116 | R119 | R120 | R122 | R123)
@@ -188,8 +187,8 @@ fn is_only_group(description: &Description) -> bool {
     description.path != description.store && family_of(&description.store).is_some()
 }
 
-/// Takes the findings about other files out of the description, because the store reports them from
-/// now on.
+/// Removes the findings about unrelated files from the description, because the store reports them
+/// from now on.
 fn take_beside(opening: &mut Opening<'_>) -> Result<Beside, StoreError> {
     let faults = std::mem::take(&mut opening.description.faults);
     Beside::new(opening.fs.as_ref(), faults, &opening.options.redb)

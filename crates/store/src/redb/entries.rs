@@ -1,6 +1,6 @@
-//! Reads the entries of one log in a redb file in the order of their indexes, each with its
-//! location in the file and its faults. Several groups can share a table. Then each key contains
-//! the number of a group, and the entries of the other groups are skipped.
+//! Reads the entries of one log in a redb file in index order, each with its location in the file
+//! and its faults. If several Raft groups share a table, each key contains a group number, and the
+//! entries of other groups are skipped.
 
 use crate::codec::entry_faults;
 use crate::redb::page::Leaf;
@@ -12,8 +12,8 @@ use raftlog_model::{Code, Fault, FaultKind, GroupId, IndexRange, LogIndex, Place
 /// A page that may have rows of a log.
 pub enum LogPage {
     Leaf(Leaf),
-    /// A damaged page, and the first and the last index that it can have according to the keys of
-    /// the pages around it.
+    /// A damaged page, and the lowest and highest index that it can hold, judging by the
+    /// surrounding keys.
     Damaged(Damaged, Option<LogIndex>, Option<LogIndex>),
 }
 
@@ -63,7 +63,7 @@ impl Iterator for LogPages<'_> {
     }
 }
 
-/// Reads the entries of a log inside a range of indexes.
+/// Reads the log entries within an index range.
 pub struct EntryWalk<'p> {
     pages: &'p Pages,
     /// `None` if the group has no table.

@@ -1,11 +1,11 @@
 //! The on-disk layout of redb's file formats 2 and 3. All integers are little-endian.
 //!
-//! Header, the first 320 bytes of page 0, covered by no checksum:
+//! The header is the first 320 bytes of page 0. Only the commit slots in it have checksums:
 //!
 //! | offset | size | field |
 //! |---|---|---|
 //! | 0 | 9 | magic number, `redb` 1a 0a a9 0d 0a |
-//! | 9 | 1 | flags, the god byte: bit 0 primary slot, 1 recovery required, 2 two-phase commit |
+//! | 9 | 1 | flags ("god byte"): bit 0 primary slot, 1 recovery required, 2 two-phase commit |
 //! | 12 | u32 | page size, always 4096 |
 //! | 16 | u32 | header pages of a region: 130 when made by redb 2, 0 by redb 3 and newer |
 //! | 20 | u32 | largest number of data pages in a region, at most 2^20 |
@@ -27,23 +27,24 @@
 //! | 104 | u64 | transaction id |
 //! | 112 | u128 | XXH3-128 of the slot's bytes 0 to 111 |
 //!
-//! Page number: bits 0 to 19 index in units of the page's size, 20 to 39 region, 59 to 63 order;
-//! a page has 4096 << order bytes.
+//! In a page number, bits 0 to 19 are the index (in units of the page's size), bits 20 to 39 the
+//! region, and bits 59 to 63 the order. A page has 4096 << order bytes.
 //!
-//! Leaf page: u8 1; count u16 at 2; from 4 the key ends (u32 each, unless keys have a fixed width),
-//! the value ends (likewise), keys, values. Branch page: u8 2; number of keys n u16 at 2; from 8
-//! the n + 1 checksums u128 of its children, their n + 1 page numbers u64, the key ends (unless
-//! fixed), keys. An end is the offset in the page at which a key or value ends. Child i holds the
-//! keys above key i - 1, up to and including key i. The checksum of a page is stored in its parent.
-//! It covers the page up to the end of the last value (leaf) or key (branch).
+//! A page starts with its type (u8: 1 leaf, 2 branch) and has its key count n (u16) at offset 2.
+//! From offset 4, a leaf holds the key end offsets, the value end offsets, the keys and the values.
+//! From offset 8, a branch holds n + 1 child checksums (u128), n + 1 child page numbers (u64), the
+//! key end offsets and the keys. End offsets (u32) are relative to the page, and are omitted for
+//! fixed-width types. Child i holds the keys above key i - 1, up to and including key i. The
+//! checksum of a page is stored in its parent. It covers the page up to the end of the last value
+//! (leaf) or key (branch).
 //!
-//! Table definition, the value of a table's name in the table tree: kind u8 (3 normal, 4 multimap),
-//! row count u64, presence u8 and root (32 bytes), presence u8 and fixed key width u32, presence u8
-//! and fixed value width u32, two alignments u32 (always 1), length u32 of the key type, key type,
-//! value type; a type is a class byte and its name.
+//! The table tree maps each table name to a definition: kind (u8: 3 normal, 4 multimap), row count
+//! (u64), optional root (32 bytes), optional fixed key width (u32), optional fixed value width
+//! (u32), two alignments (u32, always 1), key type length (u32), key type and value type. A
+//! presence byte precedes each optional field. A type is a class byte followed by a name.
 //!
 //! This follows `src/tree_store/page_store/header.rs` and `btree_base.rs` of cberner/redb. redb
-//! itself does not check the checksums of pages that it reads; raftlog always does.
+//! itself does not verify page checksums on read; raftlog always does.
 
 use raftlog_model::bytes::{u32_at, u64_at, u128_at};
 
@@ -107,7 +108,7 @@ pub fn checksum(bytes: &[u8]) -> u128 {
 /// The largest region, and the largest index of a page in its region: both have 20 bits.
 const REGION_OR_INDEX_MAX: u64 = 0xf_ffff;
 
-/// Number of a page: region, index and order in one.
+/// A page number, which packs region, index and order.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct PageNumber(pub u64);
 
@@ -207,11 +208,11 @@ impl Slot {
         self.has_valid_checksum() && (self.version == 2 || self.version == 3)
     }
 
-    /// Changes the checksum of the table tree in the bytes of a slot, and the checksum of the slot.
-    pub fn set_user_checksum(slot: &mut [u8], of_tree: u128) -> Option<()> {
+    /// Sets the table tree checksum in a raw slot, and recomputes the slot's own checksum.
+    pub fn set_user_checksum(slot: &mut [u8], tree_checksum: u128) -> Option<()> {
         let [user_at, ..] = ROOTS_AT;
         let at = user_at + PAGE_NUMBER_BYTES;
-        slot.get_mut(at..at + SUM_BYTES)?.copy_from_slice(&of_tree.to_le_bytes());
+        slot.get_mut(at..at + SUM_BYTES)?.copy_from_slice(&tree_checksum.to_le_bytes());
         let own = checksum(slot.get(..SLOT_CHECKSUM_AT)?);
         let place = slot.get_mut(SLOT_CHECKSUM_AT..SLOT_CHECKSUM_AT + SUM_BYTES)?;
         place.copy_from_slice(&own.to_le_bytes());
@@ -249,7 +250,7 @@ pub struct Geometry {
 }
 
 impl Geometry {
-    /// The geometry of files by redb 3 and newer; the number of regions is not known.
+    /// The geometry of files written by redb 3 and newer; the number of regions is not known.
     pub const OF_REDB_3: Geometry = Geometry {
         region_header_pages: 0,
         region_max_pages: REGION_PAGES_MAX,
@@ -257,7 +258,7 @@ impl Geometry {
         trailing_pages: 0,
     };
 
-    /// The geometry of files by redb 1 and 2.
+    /// The geometry of files written by redb 1 and 2.
     pub const OF_REDB_2: Geometry = Geometry { region_header_pages: 130, ..Geometry::OF_REDB_3 };
 
     /// Header and data pages of a full region, limited to what redb allows so that no computation
@@ -334,7 +335,7 @@ impl Header {
         })
     }
 
-    /// Whether the slot that the god byte names is the second one.
+    /// Whether the god byte selects the second slot as the primary.
     pub fn primary_is_second(&self) -> bool {
         self.god & 1 != 0
     }
@@ -374,8 +375,8 @@ pub struct TableDefinition {
 /// Name of a type as redb records it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TypeName {
-    /// 1 internal; 2 user-defined; 3, since redb 3, a tuple without a fixed width; 4, since redb
-    /// 4.2, any type that is made of other types.
+    /// 1: internal. 2: user-defined. 3: variable-width tuple (since redb 3). 4: any composite type
+    /// (since redb 4.2).
     pub class: u8,
     pub name: String,
 }
@@ -389,8 +390,8 @@ impl TypeName {
     const COMPOSITE: u8 = 4;
 
     /// The class that redb 2 or 3 records for this type, given its width and the file format.
-    /// raftlog writes only redb's own types. It passes their names to redb, which then records them
-    /// as user-defined.
+    /// raftlog writes only redb's own types, but it passes them by name, so redb records them as
+    /// user-defined.
     fn older_class(&self, width: Option<usize>, format: u8) -> u8 {
         match self.class {
             Self::COMPOSITE | Self::USER_DEFINED => {
@@ -443,7 +444,7 @@ impl TableDefinition {
     /// Reads a definition.
     ///
     /// # Errors
-    /// The name of the field that is cut off or has a value that redb never writes.
+    /// The name of the field that is truncated or has a value that redb never writes.
     pub fn read(bytes: &[u8]) -> Result<TableDefinition, &'static str> {
         let kind = *bytes.first().ok_or("kind")?;
         if kind != Self::NORMAL && kind != Self::MULTIMAP {

@@ -17,8 +17,8 @@ pub type KnownHeads = BTreeMap<GroupId, Vec<HeadRun>>;
 /// Collects heads from the leaves of logs, in key order.
 pub struct HeadCollector<'a> {
     pages: &'a Pages,
-    /// The logs that have their own table, by the name of the table. Each comes with the heads that
-    /// were read so far; `None` if an entry has a fault, or if there are too many runs.
+    /// The logs that have their own table, keyed by table name, each with the heads read so far.
+    /// The heads are `None` if an entry has a fault or there are too many runs.
     logs: BTreeMap<&'a str, (&'a GroupId, &'a GroupLog, Option<Vec<HeadRun>>)>,
     /// Number of runs that may still be kept.
     runs_left: usize,

@@ -1,5 +1,6 @@
-//! Names and types of the tables that hold a Raft log in a redb file. redb records the type of the
-//! keys and of the values of each table.
+//! Names and types of the tables that hold a Raft log in a redb file. redb records the key and
+//! value type of each table. A group is one Raft log, and its records are its term, vote and
+//! similar values.
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
@@ -12,7 +13,7 @@ use crate::redb::tables::Table;
 use raftlog_model::bytes::{u16_at, u32_at, u64_at};
 use raftlog_model::{GroupId, LogIndex};
 
-/// Type of the keys of a table, and what they mean.
+/// A table's key type, and what the keys mean.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum KeyForm {
     #[serde(rename = "u64")]
@@ -33,15 +34,15 @@ pub enum KeyForm {
     /// No key: the table has one row.
     #[serde(rename = "()")]
     Unit,
-    /// The number of the group: the table has one row for each group.
+    /// The group number: the table has one row for each group.
     #[serde(rename = "u32")]
     Group,
-    /// The number of the group, and text.
+    /// The group number, and text.
     #[serde(rename = "(u64,&str)")]
     GroupText,
 }
 
-/// Type of the values of a table.
+/// A table's value type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ValueForm {
     #[serde(rename = "&[u8]")]
@@ -55,7 +56,7 @@ pub enum ValueForm {
 }
 
 impl KeyForm {
-    /// Each type with its name in redb, and the length of a key if all keys have the same.
+    /// Each type with its name in redb, and its key width if that is fixed.
     const ALL: [(KeyForm, &'static str, Option<usize>); 9] = [
         (KeyForm::U64, "u64", Some(8)),
         (KeyForm::Bytes, "&[u8]", None),
@@ -77,7 +78,7 @@ impl KeyForm {
         form.map(|(form, ..)| form)
     }
 
-    /// The name of the type in redb, and the length of a key if all keys have the same.
+    /// The type's name in redb, and its key width if that is fixed.
     pub fn redb_type(self) -> (&'static str, Option<usize>) {
         let own = KeyForm::ALL.into_iter().find(|(form, ..)| *form == self);
         own.map_or(("", None), |(_, name, width)| (name, width))
@@ -111,7 +112,7 @@ impl KeyForm {
         }
     }
 
-    /// The key of a record, the opposite of [`KeyForm::split_group`].
+    /// The key of a record, the inverse of [`KeyForm::split_group`].
     pub fn record_key(self, group: u64, rest: &[u8], by_redb_2: bool) -> io::Result<Vec<u8>> {
         Ok(match self {
             KeyForm::Group => {
@@ -154,7 +155,7 @@ impl KeyForm {
         (self == KeyForm::Pair).then(|| u64_at(key, 0)).flatten()
     }
 
-    /// The key of an entry, the opposite of [`KeyForm::index`] and [`KeyForm::group`].
+    /// The key of an entry, the inverse of [`KeyForm::index`] and [`KeyForm::group`].
     pub fn entry_key(self, group: Option<u64>, index: LogIndex) -> Vec<u8> {
         match self {
             KeyForm::Bytes | KeyForm::Array => index.0.to_be_bytes().to_vec(),
@@ -181,7 +182,7 @@ impl KeyForm {
         self.index(key).or_else(|| self.index_of_shortened(key)?.previous())
     }
 
-    /// The index whose first bytes are the shortened `key`, and whose other bytes are zeros.
+    /// Pads a shortened `key` with zeros and reads it as an index.
     fn index_of_shortened(self, key: &[u8]) -> Option<LogIndex> {
         let mut bytes = [0; 8];
         bytes.get_mut(..key.len())?.copy_from_slice(key);
@@ -234,9 +235,9 @@ impl ValueForm {
         }
     }
 
-    /// The range of the value within the stored bytes. A `Vec<u8>` begins with its length: one byte
-    /// if below 254, else 254 or 255 and the length in two or four bytes, little-endian. `None` if
-    /// the length is wrong.
+    /// The range of the value within the stored bytes. A `Vec<u8>` begins with its length. A length
+    /// below 254 is one byte. A larger one is stored as 254 and a little-endian u16, or as 255 and
+    /// a little-endian u32. `None` if the length is wrong.
     pub fn content(self, stored: &[u8]) -> Option<Range<usize>> {
         if self != ValueForm::Vec {
             return Some(0..stored.len());
@@ -333,9 +334,9 @@ pub struct RecordTables {
     pub names: Names,
     pub key: KeyForm,
     pub value: ValueForm,
-    /// A prefix that distinguishes the keys of several tables. A stable key consists of the label,
-    /// a slash and the key of the row. Without a label, the stable key is the key of the row. If a
-    /// log has only one row in the table, the stable key is the label.
+    /// A prefix that distinguishes the keys of several tables. The stable key (raftlog's name for a
+    /// record) is `label/row key`, or just the row key if the label is empty. In a table with one
+    /// row per log, it is just the label.
     pub label: Cow<'static, str>,
 }
 
@@ -366,7 +367,7 @@ impl RecordTables {
 pub struct Layout {
     pub logs: LogTables,
     /// The record tables. The one without a label is last, because it is the fallback for all other
-    /// keys. The field name is serialised in the note that a copy in another format keeps.
+    /// keys. This field's name is serialised in `RedbNote`, which is stored with converted logs.
     pub confs: Cow<'static, [RecordTables]>,
 }
 
@@ -391,7 +392,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_with_a_group_are_read_in_the_forms_of_both_redb_versions() {
+    fn group_keys_written_by_redb_2_and_redb_3_are_both_read() {
         const BY_REDB_2: bool = true;
         const BY_REDB_3: bool = false;
         let seven = 7u64.to_le_bytes();
@@ -417,7 +418,7 @@ mod tests {
     }
 
     #[test]
-    fn shortened_keys_of_branches_bound_the_indexes_of_their_leaves() {
+    fn shortened_branch_keys_bound_the_indexes_of_their_leaves() {
         // The first seven of the eight bytes of index 256.
         let short = [0, 0, 0, 0, 0, 0, 1];
         assert_eq!(KeyForm::Bytes.first_above(&short), Some(LogIndex(256)));

@@ -3,7 +3,7 @@
 //! meaning. The two kinds of lock do not exclude each other, so raftlog takes both.
 //!
 //! Every program that may write locks the byte [`WRITERS`]. A reader locks the byte [`READERS`].
-//! While this byte is locked, no program opens the file for writing.
+//! While [`READERS`] is locked, no program opens the file for writing.
 
 use std::io;
 use std::ops::Bound;
@@ -22,7 +22,7 @@ const WRITERS: Bound<u64> = Bound::Included((1 << 62) + 1);
 /// `WHOLE_FILE_READER_BYTE` in redb's `src/db.rs`.
 const READERS: Bound<u64> = Bound::Included((1 << 62) + 3);
 
-/// The lock of the whole file, and the lock of a byte.
+/// The whole-file lock and the single-byte lock.
 struct Locks {
     _whole: Option<Box<dyn Held>>,
     byte: FileBackend,
@@ -33,13 +33,13 @@ impl Held for Locks {}
 impl Drop for Locks {
     fn drop(&mut self) {
         // While another thread starts a process, the new process briefly has a copy of this
-        // descriptor. If this descriptor were only closed, the copy would keep the lock.
+        // descriptor. That copy would keep the lock alive, so unlock explicitly.
         let _closing_the_file_unlocks_too = self.byte.close();
     }
 }
 
-/// Waits until no program writes the file at `path`, and keeps writers out. `None` if the file
-/// system has no locks.
+/// Waits until no program is writing to the file at `path`, and keeps writers out. `None` if the
+/// file system has no locks.
 pub fn lock(opening: &Opening<'_>, path: &Path) -> Result<Option<Box<dyn Held>>, StoreError> {
     let (fs, clock) = (opening.fs.as_ref(), opening.clock);
     let start = clock.monotonic();

@@ -1,8 +1,8 @@
-//! Raft logs in redb databases. This module reads the pages of a file itself, so that it can check
-//! every checksum and read damaged files; it writes through the redb crates.
+//! Raft logs in redb databases. This module parses pages directly, so that it can verify every
+//! checksum and read damaged files. Writing goes through the redb crates.
 //!
-//! A commit is a finished transaction of the database. Some tables contain the entries of a log.
-//! Others, the record tables, contain its records: term, vote and similar values.
+//! A commit is a finished database transaction. Log tables hold the entries of a log. Record tables
+//! hold its term, vote and similar values.
 //!
 //! `format` defines the on-disk layout, `page` checks one page, and `pages` walks a tree of pages.
 //! `commit` chooses which of the two commits in a file is read. `schemas` lists the tables of known

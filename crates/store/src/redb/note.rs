@@ -1,7 +1,6 @@
-//! A note is metadata that travels with a log from a redb file when the log is copied to another
-//! format. It lets raftlog write the log back to the same tables, file format and file names. A
-//! schema is a named set of tables and an encoding, and the note only holds what does not follow
-//! from the schema.
+//! A note is metadata that stays with a redb log when the log is copied to another format. It lets
+//! raftlog write the log back to the same tables, file format and file names. The note holds only
+//! what the log's schema (a named set of tables and an encoding) does not already imply.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,7 +10,7 @@ use crate::redb::schema::GroupTables;
 use crate::redb::schemas::Schema;
 use raftlog_model::{SharedBytes, StableMap};
 
-/// The facts that do not follow from the name of the schema, as JSON. Empty if there are none.
+/// The facts that the schema name does not imply, stored as JSON. Empty if there are none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RedbNote {
     /// The layout, if it differs from that of the schema.
@@ -22,8 +21,8 @@ pub struct RedbNote {
     /// Names of the files, if each group has its own file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub files: Option<Names>,
-    /// Name patterns of the tables that are in the layout, but that this group does not have. Empty
-    /// if the group has no table at all.
+    /// Name patterns of the layout's tables that this group lacks. Empty if the group has no table
+    /// at all.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     absent: Vec<String>,
 }
@@ -36,12 +35,12 @@ impl RedbNote {
         RedbNote { layout, ..RedbNote::default() }.in_format(schema, format)
     }
 
-    /// The note after a log with these `stable` keys was written. Keys that are not text are
-    /// written to a table with bytes as keys, even if the schema has text there.
+    /// The note after a log with these `stable` keys was written. If a key is not valid UTF-8, its
+    /// table gets byte keys, even if the schema specifies text keys.
     pub fn after_writing(self, schema: &Schema, stable: &StableMap) -> RedbNote {
         let mut layout = self.layout.clone().unwrap_or_else(|| schema.layout_of_new());
-        // The layout that follows from this note and the name of the schema. If the schema is not
-        // `known`, its tables do not follow from its name.
+        // The layout that this note and the schema name imply. The name of a schema that is not
+        // `known` implies no tables.
         let known = (schema.known || self.layout.is_some()).then(|| layout.clone());
         for records in layout.confs.to_mut() {
             let is_text = |key: &[u8]| std::str::from_utf8(key).is_ok();
@@ -71,8 +70,8 @@ impl RedbNote {
     pub fn of_group(self, tables: &GroupTables, layout: &Layout) -> RedbNote {
         let logs = Some(&layout.logs.names).filter(|_| tables.log.is_none());
         let exists = |records: &RecordTables| {
-            // Two kinds of tables need no note: one that all groups share, and one with a
-            // single row, which is only created with this row.
+            // Two kinds of tables need no note: those that all groups share, and single-row tables,
+            // which are only created when their row is written.
             records.key == KeyForm::Unit
                 || records.key.contains_group()
                 || tables.record_tables.iter().any(|(own, _)| own.names == records.names)
@@ -86,7 +85,7 @@ impl RedbNote {
         RedbNote { absent, ..self }
     }
 
-    /// Whether the group does not have the table with these names.
+    /// Whether the group lacks the table that `names` describes.
     pub fn has_no_table(&self, names: &Names) -> bool {
         self.absent.contains(&names.pattern())
     }
@@ -105,7 +104,7 @@ impl RedbNote {
         SharedBytes::from(bytes)
     }
 
-    /// The file format from which the log came.
+    /// The log's original file format.
     pub fn format(&self, schema: &Schema) -> RedbFormat {
         self.redb_format.and_then(RedbFormat::of_number).unwrap_or(schema.redb_format)
     }

@@ -1,9 +1,9 @@
-//! The operator's options for redb files: where its log is, and the file format of a target.
+//! The operator's options for redb files: where the log is, and which file format to write.
 
 use crate::codec::ValueCodec;
 
 /// Which tables of a redb file are a Raft log, and how its entries are encoded. If a field is
-/// `None`, raftlog detects it from the contents of the file.
+/// `None`, raftlog detects it from the file contents.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RedbSchema {
     /// Name of a schema.
@@ -14,9 +14,9 @@ pub struct RedbSchema {
     pub conf_table: Option<String>,
     /// Encoding of the entries.
     pub codec: Option<ValueCodec>,
-    /// Name of the tables with the entries of each group; `{}` stands for the group.
+    /// Name pattern of the per-group log tables; `{}` stands for the group.
     pub group_pattern: Option<String>,
-    /// Name of the files in a directory with one file for each group; `{}` stands for the group.
+    /// File name pattern in a directory with one file per group; `{}` stands for the group.
     pub file_pattern: Option<String>,
 }
 
@@ -31,7 +31,7 @@ pub enum RedbFormat {
 }
 
 impl RedbFormat {
-    /// The number of this format in redb.
+    /// redb's version number for this format.
     pub fn number(self) -> u8 {
         match self {
             RedbFormat::V2 => 2,

@@ -1,5 +1,6 @@
-//! Determines the schema, file format and file names of the redb files that a store's logs
-//! originally came from, even if the store has since been converted to another format.
+//! Determines the original redb schema, file format and file names of a store's logs, even if the
+//! store has since been converted to another format. Each log carries this information in its
+//! schema name and its [`RedbNote`].
 
 use crate::redb::layout::{Layout, Names};
 use crate::redb::note::RedbNote;
@@ -7,12 +8,12 @@ use crate::redb::schemas::{self, Schema};
 use crate::{RedbFormat, RedbSchema, SinkOptions, Store, StoreError};
 use raftlog_model::{GroupId, LogState, SharedBytes};
 
-/// The redb files from which logs came.
+/// The redb files that the logs originally came from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RedbOrigin {
     /// Name of their schema.
     pub schema: String,
-    /// Their file format, if all have the same.
+    /// Their file format, if they all share one.
     pub format: Option<RedbFormat>,
     /// Names of the files, if each group had its own file in one directory.
     pub files: Option<Names>,
@@ -69,8 +70,8 @@ pub fn table_options(schema: &Schema, layout: &Layout) -> RedbSchema {
     if schema.known {
         return RedbSchema { schema: Some(schema.name().to_owned()), ..RedbSchema::default() };
     }
-    // No option can name both the tables of named groups and that of the unnamed group, so only the
-    // encoding is given and the tables are searched again.
+    // No option can cover both named groups and the unnamed group, so specify only the encoding and
+    // let the tables be detected again.
     let has_both = |names: &Names| names.bare.is_some() && names.around.is_some();
     if has_both(&layout.logs.names) || layout.confs.iter().any(|records| has_both(&records.names)) {
         return RedbSchema { codec: Some(schema.codec), ..RedbSchema::default() };
@@ -93,7 +94,7 @@ pub fn table_options(schema: &Schema, layout: &Layout) -> RedbSchema {
     }
 }
 
-/// The note that a redb target keeps about the redb file from which a log came.
+/// The note that a redb target keeps about a log's origin.
 pub fn note_in_redb(options: &SinkOptions, state: &LogState) -> SharedBytes {
     let schema = schemas::of_target(options);
     if state.schema.as_deref() != Some(schema.name()) {
@@ -108,9 +109,8 @@ pub fn note_in_redb(options: &SinkOptions, state: &LogState) -> SharedBytes {
     note.in_files(options.redb_files.clone()).write()
 }
 
-/// The note about the file from which a log came, for a target that is neither FastLog nor a redb
-/// file with the same schema. A note of a redb file is dropped if it does not name the tables of
-/// the log.
+/// The origin note for a target that is neither FastLog nor a redb file with the same schema. A
+/// redb note is dropped unless it names the log's tables.
 pub fn note_elsewhere(state: &LogState) -> SharedBytes {
     let note = RedbNote::read(&state.note);
     match note.layout.is_none() && note != RedbNote::default() {

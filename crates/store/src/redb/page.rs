@@ -1,6 +1,6 @@
 //! Reads one page of a tree in a redb file. A leaf page has rows, each with a key and a value. A
-//! branch page has children, and keys between them. Before anything else in a page is used, its
-//! type, its checksum, the number of keys, and the recorded end of each key and value are checked.
+//! branch page has children, and keys between them. A page is only used after its type, checksum,
+//! key count and end offsets have been checked.
 
 use std::ops::Range;
 
@@ -13,7 +13,7 @@ use crate::redb::layout::KeyForm;
 use raftlog_model::bytes::{u16_at, u32_at, u64_at, u128_at};
 use raftlog_model::{FaultKind, SharedBytes};
 
-/// Offset of the number of keys in a page.
+/// Offset of the key count in a page.
 const KEY_COUNT_AT: usize = 2;
 
 /// The key and value widths and the key order, which all pages of one tree share.
@@ -24,8 +24,8 @@ pub struct Shape {
     /// Width of all keys, if it is fixed.
     pub key_width: Option<usize>,
     pub value_width: Option<usize>,
-    /// Type of the keys, and whether redb 2 wrote them. `None` if the order of the keys is not
-    /// known and not checked.
+    /// The key type, and whether redb 2 wrote the keys. `None` if the key order is unknown, in
+    /// which case it is not checked.
     pub order: Option<(KeyForm, bool)>,
 }
 
@@ -132,8 +132,8 @@ fn is_branch(bytes: &[u8]) -> Result<bool, FaultKind> {
     Ok(kind == BRANCH)
 }
 
-/// The number of bytes of a page that are in use, which are the bytes that the checksum covers.
-/// `None` if `bytes` is too short to determine it.
+/// The number of used bytes in a page, which is the length that the checksum covers. `None` if
+/// `bytes` is too short to determine it.
 pub fn used_bytes(bytes: &[u8], shape: &Shape) -> Option<usize> {
     let count = usize::from(u16_at(bytes, KEY_COUNT_AT)?);
     let last_part = match bytes.first()? {
@@ -198,7 +198,7 @@ pub fn check_page(
 }
 
 /// Reads the page at `offset` as a leaf, if it can be one. No parent confirms its checksum, so the
-/// caller needs another proof for its rows.
+/// caller must validate its rows some other way.
 pub fn unproven_leaf(page: &[u8], offset: u64, shape: &Shape) -> Option<Leaf> {
     let end = used_bytes(page, shape).filter(|_| page.first() == Some(&LEAF))?;
     let child = Child { page: PageNumber(0), checksum: checksum(page.get(..end)?) };
@@ -226,7 +226,7 @@ fn verify_checksum(
 }
 
 impl Leaf {
-    /// Number and checksum, as its parent stores them.
+    /// The page number and checksum, as the parent page stores them.
     pub fn child(&self) -> Child {
         Child { page: self.page, checksum: self.checksum }
     }

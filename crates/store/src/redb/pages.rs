@@ -1,5 +1,5 @@
-//! Finds the pages of a redb file, and walks the trees that they form. A page contains the number
-//! and the checksum of each of its children.
+//! Finds the pages of a redb file, and walks the trees that they form. A branch page stores the
+//! page number and checksum of each child.
 
 use std::cmp::Ordering;
 use std::ops::Range;
@@ -39,7 +39,7 @@ impl Pages {
         self.place(self.geometry.offset_bytes(page), page.size_bytes())
     }
 
-    /// Where a range of bytes of a leaf is in the file.
+    /// The file location of a byte range within a leaf.
     pub fn place_in(&self, leaf: &Leaf, range: &Range<usize>) -> Place {
         let offset = leaf.offset_bytes.saturating_add(range.start as u64);
         self.place(offset, range.len() as u64)

@@ -1,24 +1,24 @@
-//! Recovers all data of a damaged redb file that can be proven to be correct.
+//! Recovers all provably correct data from a damaged redb file.
 //!
-//! A commit is a finished transaction of the database. It is a tree of pages: branch pages, and
-//! leaf pages with the data. The header has two commit slots, which redb uses in turn. Each slot
+//! A commit is a finished database transaction, stored as a tree of pages: branch pages, and leaf
+//! pages with the data. The header has two commit slots, which redb uses in turn. Each slot
 //! describes one commit.
 //!
-//! The checksum of a page is stored in its parent. So everything that the tree of the newest commit
-//! reaches without damage is certain. For the damaged parts, raftlog searches for entries
+//! A page's checksum is stored in its parent, so everything that the newest commit reaches through
+//! intact pages can be trusted. For the damaged parts, raftlog searches for entries
 //!
 //! 1. on the page itself: a single wrong byte is found by brute force, and proven by the checksum;
 //! 2. in the children of a damaged branch page, if they match the checksums that it stores;
-//! 3. in the previous commit, because the newest commit never overwrites its pages;
+//! 3. in the previous commit, whose pages the newest commit never overwrites;
 //! 4. in every leaf page whose checksum is in some branch page, even a damaged or unused one. Such
 //!    a leaf is authentic but may be outdated, because redb is copy-on-write and leaves old copies
 //!    in the file. [`Recovered::add_proven`] decides whether its entries still belong to the log.
 //!    This is only done if the file holds one log, because a page does not record which log it
 //!    belongs to.
 //!
-//! Pages that no sound page of the newest commit refers to are called orphans.
+//! An orphan is a page that the newest commit cannot reach through sound pages.
 //!
-//! If the list of tables is damaged, raftlog searches for an older one in the same way.
+//! If the table list is damaged, raftlog searches for an older one in the same way.
 
 mod commits;
 mod correct;
@@ -63,12 +63,11 @@ pub struct RedbSalvage {
     pages: Pages,
     layout: FileLayout,
     groups: BTreeMap<GroupId, SalvagedGroup>,
-    /// Names and numbers of rows of the tables that belong to no log.
+    /// Names and row counts of the tables that belong to no log.
     others: Vec<(String, u64)>,
     /// The pages and commit slots in which one wrong byte was corrected.
     mended: Vec<Place>,
-    /// Damage in the header and in the size of the file. A repair writes a new file without this
-    /// damage.
+    /// Faults in the header or the file size. A repair writes a new file without them.
     renewed: Vec<Fault>,
     files: [StoreFile; 1],
     beside: Beside,
@@ -77,9 +76,9 @@ pub struct RedbSalvage {
 
 /// What is left of one group.
 struct SalvagedGroup {
-    /// The table of the log, and whether the newest commit uses it.
+    /// The log table, and whether the newest commit uses it.
     log: Option<(GroupLog, bool)>,
-    /// Entries that the tree of this table does not reach, in ascending order.
+    /// Entries that are unreachable from this table's root, in ascending order.
     unreached: Vec<LeafRun>,
     state: LogState,
     salvaged: Salvaged,
@@ -124,7 +123,7 @@ impl RedbSalvage {
             return RedbSalvage::without_commit(pages, given, lock);
         };
         let mut mended: Vec<Place> = slots.into_iter().map(|at| pages.place(at, 1)).collect();
-        mended.extend(correct::mend(&mut pages, newest)?);
+        mended.extend(correct::correct_pages(&mut pages, newest)?);
         let found = commits::find_tables(&pages, newest, commits.get(1), given)?;
         let has_last_commit = header.as_ref().is_some_and(|header| !may_lack_newest(header));
         let renewed = header.map(|header| header_faults(&header, &pages)).unwrap_or_default();
@@ -133,9 +132,8 @@ impl RedbSalvage {
     }
 
     /// Searches a file without a sound commit slot, for example because its first page is lost.
-    /// Older lists of tables may still name the log. The positions of pages depend on the redb
-    /// release that wrote the file. Both known geometries are tried, because checksums are only
-    /// correct with the right one.
+    /// Older table lists may still name the log. Page offsets depend on the redb release that wrote
+    /// the file, so both known geometries are tried. The checksums only match with the right one.
     fn without_commit(
         mut pages: Pages,
         given: &RedbSchema,
@@ -143,8 +141,8 @@ impl RedbSalvage {
     ) -> Result<RedbSalvage, StoreError> {
         let has_last_commit = false;
         let place = pages.place(0, HEADER_BYTES as u64);
-        let lost = |words: &str| {
-            let message = format!("both commit slots are damaged{words}");
+        let lost = |suffix: &str| {
+            let message = format!("both commit slots are damaged{suffix}");
             broken(Code::R119, message, "a sound commit slot", None).at(place.clone())
         };
         for geometry in [Geometry::OF_REDB_3, Geometry::OF_REDB_2] {
@@ -218,7 +216,7 @@ impl RedbSalvage {
 /// closed file, because both slots then lead to the same tables.
 fn may_lack_newest(header: &Header) -> bool {
     let (primary, _) = header.primary_and_other();
-    // The primary slot was written at some time; the other one perhaps never.
+    // The primary slot has always been written, but the other slot may still be unused.
     let was_written = |slot: &Slot| slot.stored_checksum != 0 || slot.transaction != 0;
     let lost = |slot: &Slot| was_written(slot) && !slot.has_valid_checksum();
     header.recovery_required() && (!primary.has_valid_checksum() || header.slots.iter().any(lost))
@@ -231,8 +229,8 @@ struct Search<'p> {
     /// Whether the newest sound commit is the last one that was written.
     has_last_commit: bool,
     found: FoundTables,
-    /// Checksums of sound pages of other trees that were written over pages of the logs. Their
-    /// children are not used.
+    /// Checksums of sound pages that belong to other trees but have overwritten log pages. The
+    /// children of such pages are ignored.
     foreign_checksums: BTreeSet<u128>,
 }
 
@@ -244,7 +242,7 @@ impl Search<'_> {
         let mut found = BTreeMap::new();
         for group in groups {
             let mut salvaged = Salvaged::default();
-            // Damage in the list of tables is reported with the first group.
+            // Damage in the table list is reported with the first group.
             faults.drain(..).for_each(|fault| salvaged.add_dropped(fault));
             let salvaged = self.group(&group, is_only_log, salvaged)?;
             found.insert(group, salvaged);
@@ -264,13 +262,13 @@ impl Search<'_> {
         }
         let newest_tables = self.found.newest.groups.get(group);
         let older_tables = self.found.older.groups.get(group);
-        // The table of the log in the newest commit, and in an older one.
+        // The log table in the newest commit, and in an older one.
         let log = newest_tables.and_then(|tables| tables.log.as_ref());
         let older = older_tables.and_then(|tables| tables.log.as_ref());
         let state = self.state(group, newest_tables, older_tables, &mut salvaged)?;
         let (mut recovered, mut unreached) = match log {
             Some(log) => self.read_log(log, group, &mut salvaged)?,
-            // The group has no table for entries, and no damage hides one: it has no entry yet.
+            // The group has no log table, and no damage hides one, so it has no entries yet.
             None if newest_tables.is_some() && older.is_none() && self.found.is_complete() => {
                 Default::default()
             }
@@ -288,7 +286,7 @@ impl Search<'_> {
             // since.
             recovered.begin = Some(begin).filter(|_| salvaged.state == StateTaken::Newest);
         }
-        // The number of rows of a table with many groups does not apply to a single group.
+        // The row count of a shared table does not apply to a single group.
         let recorded_rows =
             |log: &&GroupLog| log.group_number.is_none().then_some(log.table.definition.rows);
         let rows = log.filter(|_| self.has_last_commit).as_ref().and_then(recorded_rows);
@@ -302,8 +300,7 @@ impl Search<'_> {
         count_unchecked(newest_tables, newest_entries, older, &mut salvaged);
         recovered.report_missing(rows, &mut salvaged);
         // If the newest version of a page was replaced by an old copy, the log can be outdated
-        // although it has no hole. Then its number of entries differs from the recorded number of
-        // rows.
+        // although it has no hole. Its entry count then differs from the recorded row count.
         let is_outdated = log
             .as_ref()
             .and_then(recorded_rows)
@@ -317,10 +314,10 @@ impl Search<'_> {
         Ok(SalvagedGroup { log, unreached, state, salvaged })
     }
 
-    /// Searches for the missing entries of a log in its table `older` of the previous commit, and
-    /// in all pages that look like those of its table `only_log`. The caller only passes `only_log`
-    /// if the file holds no other log, because a page does not record its table. `rows` is the
-    /// recorded number of entries, if it is known.
+    /// Searches for a log's missing entries in two sources: `older`, its table in the previous
+    /// commit, and any page that looks like part of the table `only_log`. The caller only passes
+    /// `only_log` if the file holds no other log, because a page does not record its table. `rows`
+    /// is the recorded number of entries, if it is known.
     fn fill_holes(
         &self,
         older: Option<&GroupLog>,
@@ -405,8 +402,8 @@ impl Search<'_> {
         Ok(added)
     }
 
-    /// The state of a group from its tables in the newest commit, or else from those in the
-    /// previous one.
+    /// Reads a group's state (term, vote and similar values) from the newest commit, falling back
+    /// to the previous commit.
     fn state(
         &self,
         group: &GroupId,
@@ -415,9 +412,9 @@ impl Search<'_> {
         salvaged: &mut Salvaged,
     ) -> Result<LogState, StoreError> {
         let (schema, layout) = (self.found.assigned.schema, &self.found.assigned.layout);
-        let (mut stable, mut is_whole) = (None, false);
+        let (mut stable, mut is_intact) = (None, false);
         for (tables, taken) in [(newest, StateTaken::Newest), (older, StateTaken::CommitBefore)] {
-            // A damaged list of tables may have lost the record table.
+            // A damaged table list may have lost the table that holds the state.
             let has_records = |tables: &&GroupTables| {
                 self.found.is_complete() || !tables.record_tables.is_empty()
             };
@@ -430,7 +427,7 @@ impl Search<'_> {
                 salvaged.state =
                     if self.has_last_commit { taken } else { StateTaken::CommitBefore };
                 salvaged.odd.extend(faults);
-                (stable, is_whole) = (Some(read), true);
+                (stable, is_intact) = (Some(read), true);
                 break;
             }
             if taken == StateTaken::Newest {
@@ -438,7 +435,7 @@ impl Search<'_> {
             }
             stable.get_or_insert(read);
         }
-        if !is_whole {
+        if !is_intact {
             salvaged.state = StateTaken::Lost;
         }
         let state = stable::state_of_keys(stable.unwrap_or_default(), schema.codec, &layout.confs);
@@ -447,8 +444,8 @@ impl Search<'_> {
     }
 }
 
-/// Counts the entries in tables whose root page has no parent that confirms its checksum. If a
-/// record table of the newest commit has such a root page, the state counts as unproven.
+/// Counts the entries in tables whose root page has no parent that confirms its checksum. If the
+/// newest commit keeps the term and vote in such a table, the state is marked as unproven.
 fn count_unchecked(
     newest: Option<&GroupTables>,
     newest_entries: u64,

@@ -1,4 +1,4 @@
-//! Tests which entries a repair recovers from damaged directories of hashicorp/raft-wal.
+//! Tests which entries a repair recovers from damaged hashicorp/raft-wal directories.
 
 use super::*;
 
@@ -17,8 +17,8 @@ fn a_repair_keeps_the_entries_before_the_damage_and_reports_missing_ones() {
         let salvaged = salvage.salvaged(&GroupId::Unnamed);
         (indexes, salvaged.missing.clone(), salvaged.dropped_total, salvaged.open_end)
     };
-    let whole = salvage(&sealed.bytes, Some(&tail.bytes));
-    assert_eq!(whole, (all(1..=60), vec![], 0, None));
+    let intact = salvage(&sealed.bytes, Some(&tail.bytes));
+    assert_eq!(intact, (all(1..=60), vec![], 0, None));
     let mut without_last_commit = tail.bytes.clone();
     cut_bytes(&mut without_last_commit, 8);
     let torn = salvage(&sealed.bytes, Some(&without_last_commit));
@@ -30,7 +30,7 @@ fn a_repair_keeps_the_entries_before_the_damage_and_reports_missing_ones() {
     flipped[sealed.starts[1] + 22] ^= 1;
     let damaged = salvage(&flipped, Some(&tail.bytes));
     assert_eq!(damaged, (all(1..=10), vec![range(11, 60)], 1, None));
-    // A batch of the tail without its first frame header, followed by a complete batch.
+    // In the last segment, a batch has lost its first frame header. The next batch is intact.
     let mut holed = tail.bytes.clone();
     holed[tail.starts[1]..][..8].fill(0);
     let holed = salvage(&sealed.bytes, Some(&holed));
@@ -64,35 +64,36 @@ fn damage_in_deleted_entries_loses_nothing() {
     assert_eq!(salvage.state(&GroupId::Unnamed).bounds, Some(range(41, 60)));
 }
 
-/// A log of 19 batches. After the first one, `hopeless` batches have two wrong bytes. In the last
-/// batch but one, a frame header has a wrong byte that only the search through all values finds.
-fn with_hopeless_batches(hopeless: usize) -> Arc<dyn Fs> {
+/// A log whose sealed segment has 19 batches. The `uncorrectable` batches after the first each have
+/// two wrong bytes. The second-to-last batch has one wrong byte in a frame header, which can only
+/// be found by trying all byte values.
+fn with_uncorrectable_batches(uncorrectable: usize) -> Arc<dyn Fs> {
     let mut sealed = RawSegment::sealed(1, 0, &[20; 19]);
-    for start in &sealed.starts[1..=hopeless] {
+    for start in &sealed.starts[1..=uncorrectable] {
         sealed.bytes[start + 20] ^= 1;
         sealed.bytes[start + 22] ^= 1;
     }
     sealed.bytes[sealed.starts[17] + 1] ^= 0x33;
-    directory(&with_items(&sealed, &RawSegment::unsealed(381, 1, &[1])))
+    directory(&segment_list(&sealed, &RawSegment::unsealed(381, 1, &[1])))
 }
 
 #[test]
 fn small_batches_that_cannot_be_corrected_do_not_end_the_search() {
-    let fs = with_hopeless_batches(16);
+    let fs = with_uncorrectable_batches(16);
     let salvage = RaftWalSalvage::open(&fs, Path::new(DIR), None).expect("opened");
     assert_eq!((salvage.mended().len(), salvage.left_out().len()), (1, 0));
 }
 
 #[test]
 fn the_search_for_wrong_bytes_can_be_stopped() {
-    let (fs, clock) = (with_hopeless_batches(1), raftlog_vfs::sim::SimClock::new());
+    let (fs, clock) = (with_uncorrectable_batches(1), raftlog_vfs::sim::SimClock::new());
     let (options, stop) = (crate::OpenOptions::default(), &mut |_| ControlFlow::Break(()));
     let opened = crate::open::open_damaged(&fs, &clock, Path::new(DIR), &options, stop);
     assert!(matches!(opened, Err(StoreError::Stopped)));
 }
 
 #[test]
-fn only_failed_searches_use_up_the_limit_and_the_newest_segment_comes_first() {
+fn only_failed_searches_use_up_the_budget_and_the_newest_segment_is_searched_first() {
     let mut sealed = RawSegment::sealed(1, 0, &[20; 4]);
     let mut tail = RawSegment::unsealed(81, 1, &[20; 4]);
     sealed.bytes[sealed.starts[1] + 20] ^= 1;
@@ -101,7 +102,7 @@ fn only_failed_searches_use_up_the_limit_and_the_newest_segment_comes_first() {
     for start in &tail.starts[1..=2] {
         tail.bytes[start + 1] ^= 0x33;
     }
-    let fs = directory(&with_items(&sealed, &tail));
+    let fs = directory(&segment_list(&sealed, &tail));
     let (dir, watch) = (Path::new(DIR), &mut crate::unwatched);
     let salvage = RaftWalSalvage::open_limited(&fs, dir, None, None, 1, watch).expect("opened");
     assert_eq!(salvage.mended().len(), 2);

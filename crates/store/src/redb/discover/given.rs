@@ -1,6 +1,6 @@
-//! Finds the log in a redb file if the operator named its tables or its encoding. Everything that
-//! the operator left out is found by the contents of the tables. Record tables hold the records of
-//! a log: term, vote and similar values.
+//! Finds the log in a redb file when the operator has named its tables or its encoding. Whatever
+//! the operator left out is detected from the table contents. A record table holds a log's term,
+//! vote and similar values.
 
 use std::borrow::Cow;
 
@@ -26,7 +26,7 @@ struct Given<'t> {
     tables: &'t [Table],
     /// The schema of a known project, if the operator named one.
     project: Option<&'static Schema>,
-    /// The names of the tables with entries.
+    /// The log table names.
     logs: Option<Names>,
     /// The encoding of the entries.
     codec: Option<ValueCodec>,
@@ -52,14 +52,15 @@ pub(super) fn find_as_given(
 }
 
 impl Given<'_> {
-    /// Assigns a role to each table. `conf_name` is the table that the operator named for records.
+    /// Assigns a role to each table. `conf_name` is the record table that the operator named.
     fn assign(&self, conf_name: Option<&str>) -> Result<AssignedTables, StoreError> {
         let (schema, mut layout) = self.find_logs()?;
         // The schemas of known projects (including the default schema) name their record tables.
-        let names_records = self.project.is_some() || std::ptr::eq(schema, schemas::default());
+        let has_record_table_names =
+            self.project.is_some() || std::ptr::eq(schema, schemas::default());
         if let Some(name) = conf_name {
             layout.confs = vec![self.find_named_records(name)?].into();
-        } else if !names_records {
+        } else if !has_record_table_names {
             layout.confs = self.record_tables_of(schema, &layout.logs.names)?;
         }
         let assigned = AssignedTables::new(schema, layout, self.tables);
@@ -72,7 +73,7 @@ impl Given<'_> {
         Ok(assigned)
     }
 
-    /// Finds the tables with entries. Returns their schema, and a layout that names them.
+    /// Finds the log tables. Returns their schema, and a layout that names them.
     fn find_logs(&self) -> Result<(&'static Schema, Layout), StoreError> {
         let not_found = || {
             self.not_found(
@@ -124,8 +125,8 @@ impl Given<'_> {
     }
 
     /// Finds the tables that hold votes and other records of the logs called `names`. If a known
-    /// schema has logs of the same names, its record tables are taken. Otherwise they are found
-    /// by their contents.
+    /// schema uses the same log table names, its record tables are used. Otherwise the record
+    /// tables are detected from their contents.
     fn record_tables_of(
         &self,
         schema: &Schema,

@@ -1,6 +1,6 @@
-//! Finds out which tables of a redb file hold groups of the same store. A group is one Raft log.
+//! Determines which tables of a redb file hold groups of the same store. A group is one Raft log.
 //! Its entries are in one table, and its records (term, vote and similar values) in other tables.
-//! The names of these tables can contain the name of the group.
+//! The table names can contain the group name.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -8,7 +8,7 @@ use crate::StoreError;
 use crate::btree::PageBuffer;
 use crate::codec::ValueCodec;
 use crate::redb::discover::names::{
-    common_pattern, parts_of_name, pattern_around_group, pattern_beside_unnamed, possible_groups,
+    common_pattern, parts_of_name, pattern_around_group, pattern_from_unnamed, possible_groups,
     with_unnamed_group,
 };
 use crate::redb::discover::proof::{as_record_tables, is_log};
@@ -39,7 +39,7 @@ pub(super) fn logs_of_one_store(
     let Some(pattern) = pattern else { return Ok(None) };
     let pattern =
         with_unnamed_group(pattern, with_types_of(first, tables).map(|table| &*table.name));
-    // A table with few rows may fit several encodings, so take the one that fits all tables.
+    // A table with few rows may fit several encodings, so pick the one that fits all tables.
     let mut tried = HashSet::new();
     for (_, codec) in logs.iter().filter(|(_, codec)| tried.insert(*codec)) {
         let mut fits_all = true;
@@ -53,11 +53,11 @@ pub(super) fn logs_of_one_store(
     Ok(None)
 }
 
-/// The name or name pattern of the log tables, if only one table is proven to be a log.
+/// The log table name or name pattern for a file in which only one table is proven to be a log.
 ///
-/// There can still be other groups: another table of the same types may be a group without readable
-/// entries, or there are records of other groups. Then the result is the name pattern of all
-/// groups, so that records of other groups do not count as records of this log.
+/// The file may still hold other groups: a table of the same types may be a log without readable
+/// entries, or a group may have only records. In that case the returned pattern covers all groups,
+/// so that their records are not attributed to this log.
 pub(super) fn names_of_only_log(
     pages: &Pages,
     (log, codec): (&Table, ValueCodec),
@@ -75,8 +75,8 @@ pub(super) fn names_of_only_log(
         let are_both_groups = |names: &Names| are_groups(names) == [true, true];
         let is_any_a_group = |names: &Names| are_groups(names) != [false, false];
         let pattern_with_unnamed = || {
-            pattern_beside_unnamed(&log.name, &other.name)
-                .or_else(|| pattern_beside_unnamed(&other.name, &log.name))
+            pattern_from_unnamed(&log.name, &other.name)
+                .or_else(|| pattern_from_unnamed(&other.name, &log.name))
                 .filter(is_any_a_group)
         };
         common_pattern(&[&log.name, &other.name])
@@ -97,9 +97,9 @@ fn with_types_of<'t>(log: &'t Table, tables: &'t [Table]) -> impl Iterator<Item 
     tables.iter().filter(has_types)
 }
 
-/// Derives the name pattern of a log from record tables. In `log-eu`, the part `eu` is a group
-/// if there is a table like `vote-eu` with a term, and another one like `vote-us`. The other table
-/// then belongs to a group whose log does not exist.
+/// Derives the name pattern of a log from record tables. In `log-eu`, the part `eu` is a group if
+/// there is a table like `vote-eu` with a term, and another one like `vote-us`. The group `us` then
+/// has no log table.
 fn pattern_by_records(
     pages: &Pages,
     (log, codec): (&Table, ValueCodec),
@@ -125,14 +125,14 @@ fn pattern_by_records(
     Ok(group.and_then(|group| pattern_around_group(&log.name, |part| part == group)))
 }
 
-/// Every name that a group can have if one of the `tables` holds its records.
+/// Every possible group name that occurs in the name of a potential record table.
 pub(super) fn groups_with_records(tables: &[Table]) -> BTreeSet<&str> {
     let records = tables.iter().filter(|table| as_record_tables(table).is_some());
     records.flat_map(|table| possible_groups(&table.name)).map(|(_, group, _)| group).collect()
 }
 
-/// Whether a table whose name fits the pattern holds a group, even if nothing in it can be read.
-/// This is so if the name of the group is a number, or if the group has its own record table.
+/// Whether a table whose name fits the pattern holds a group, even if nothing in it can be read. It
+/// does if the group name is a number, or if the group has its own record table.
 pub(super) fn is_group(names: &Names, table: &Table, with_records: &BTreeSet<&str>) -> bool {
     let Some(GroupId::Named(group)) = names.group(&table.name) else { return false };
     let is_number = !group.is_empty() && group.bytes().all(|byte| byte.is_ascii_digit());

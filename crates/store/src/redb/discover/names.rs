@@ -1,6 +1,6 @@
-//! Finds the common pattern of table names, such as `log-{}` for `log-eu` and `log-us`. The part of
-//! a name at `{}` is the name of a group, which is one Raft log. A group can also be unnamed:
-//! `log`.
+//! Finds the common pattern of table names, such as `log-{}` for `log-eu` and `log-us`. `{}` stands
+//! for the name of a group, which is one Raft log. A table without a group name, such as `log`,
+//! belongs to the unnamed group.
 
 use std::borrow::Cow;
 
@@ -8,7 +8,7 @@ use crate::redb::layout::Names;
 
 /// Characters between the parts of a name.
 const SEPARATORS: [char; 3] = ['-', '.', '/'];
-/// Characters that may also stand before a number.
+/// Characters that may precede a number.
 const BEFORE_NUMBERS: [char; 5] = ['-', '.', '/', '_', ':'];
 /// How many separators of a name are considered. Only crafted files have more, and the number of
 /// possible groups grows with the square of the number of separators.
@@ -31,9 +31,9 @@ pub(super) fn common_pattern(names: &[&str]) -> Option<Names> {
     has_pattern.then(|| pattern(before, after))
 }
 
-/// Every way to split a name into the text before a group, the group, and the text after it. One of
-/// the texts may be empty. The longest groups come first: in `vote-eu-1` the group is `eu-1`, even
-/// if there is also a group `eu`.
+/// Every way to split a name into the text before a group, the group, and the text after it. The
+/// text on one side may be empty. The longest groups come first: in `vote-eu-1` the group is
+/// `eu-1`, even if there is also a group `eu`.
 pub(super) fn possible_groups(name: &str) -> Vec<(&str, &str, &str)> {
     let separators = || name.match_indices(BEFORE_NUMBERS).map(|(at, _)| at).take(SEPARATORS_MAX);
     let mut groups = Vec::new();
@@ -55,9 +55,9 @@ pub(super) fn pattern_around_group(name: &str, is_group: impl Fn(&str) -> bool) 
     groups.find(|(_, group, _)| is_group(group)).map(|(before, _, after)| pattern(before, after))
 }
 
-/// The pattern of two names, of which one belongs to the unnamed group: `logs` and `logs/7` have
-/// the pattern `logs/{}`.
-pub(super) fn pattern_beside_unnamed(unnamed: &str, named: &str) -> Option<Names> {
+/// Derives a pattern from the unnamed group's table and a named group's table: `logs` and `logs/7`
+/// have the pattern `logs/{}`.
+pub(super) fn pattern_from_unnamed(unnamed: &str, named: &str) -> Option<Names> {
     let rest = named.strip_prefix(unnamed).filter(|_| !unnamed.is_empty())?;
     let group = rest.strip_prefix(BEFORE_NUMBERS).filter(|group| !group.is_empty())?;
     let is_number = group.bytes().all(|byte| byte.is_ascii_digit());
@@ -144,9 +144,9 @@ mod tests {
     }
 
     #[test]
-    fn the_table_of_the_unnamed_group_has_the_common_name_without_a_group() {
+    fn the_unnamed_group_uses_the_table_name_without_a_suffix() {
         let found =
-            |unnamed, named| pattern_beside_unnamed(unnamed, named).map(|names| names.pattern());
+            |unnamed, named| pattern_from_unnamed(unnamed, named).map(|names| names.pattern());
         assert_eq!(found("logs", "logs/7").as_deref(), Some("logs/{}"));
         assert_eq!(found("logs", "logs-eu").as_deref(), Some("logs-{}"));
         assert_eq!(found("raft_log", "raft_log_2").as_deref(), Some("raft_log_{}"));
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn a_table_of_records_belongs_to_the_group_in_its_name() {
+    fn a_record_table_belongs_to_the_group_in_its_name() {
         let is_group = |name: &str| ["eu", "eu-1"].contains(&name);
         let names = |name| pattern_around_group(name, is_group).map(|names| names.pattern());
         assert_eq!(names("vote-eu").as_deref(), Some("vote-{}"));

@@ -5,10 +5,10 @@
 //! data can look the same. For example, a version, an id and a kind look like a term, an index and
 //! a variant.
 //!
-//! With a weak encoding, indexes must be consecutive, and terms must never fall. There must also be
-//! further evidence: either a vote or hard state that fits the log, or a table name that only a
-//! Raft log has, together with an entry that a new leader writes first. In the second case, several
-//! rows are needed if several encodings fit.
+//! With a weak encoding, indexes must be consecutive, and terms must never fall. One more piece of
+//! evidence is required. A vote or hard state that fits the log is enough. So is a Raft-specific
+//! table name together with an entry of the kind that a new leader writes first. If several
+//! encodings fit, the name only counts for a table with several rows.
 //!
 //! A damaged log must be recognised too, so an eighth of the rows may be damaged, or a single row
 //! if there are fewer than 16.
@@ -37,11 +37,12 @@ const PLAUSIBLE_TERM_END: u64 = 1 << 40;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Sample {
     pub(super) rows: usize,
-    /// Rows that are entries whose index is the key of the row.
+    /// Rows that decode as an entry whose index matches the row key.
     pub(super) entries: usize,
     /// Rows whose index follows that of the previous row.
     in_sequence: usize,
-    /// How many rows must at least be ignored so that all other terms are plausible and never fall.
+    /// The minimum number of rows to ignore so that the remaining terms are plausible and never
+    /// fall.
     terms_out_of_order: usize,
     /// Entries that a new leader writes first (blank entries and memberships), at the beginning of
     /// the log or of a term.
@@ -76,7 +77,7 @@ impl Terms {
     fn finish_group(&mut self, sample: &mut Sample) {
         sample.terms_out_of_order += self.seen - self.lowest_last.len();
         // Damage may make the last term too high. In a larger sample, the vote therefore only needs
-        // to reach the term before it.
+        // to reach the term of the second-to-last row.
         let last_sure = self.lowest_last.len().checked_sub(if self.seen < 8 { 1 } else { 2 });
         let reached = last_sure.and_then(|at| self.lowest_last.get(at)).copied();
         sample.term = sample.term.max(reached.unwrap_or_default());
@@ -85,8 +86,8 @@ impl Terms {
 }
 
 impl Sample {
-    /// Whether damage can explain this number of wrong rows. A single wrong row is always possible,
-    /// and otherwise at most one row in eight.
+    /// Whether damage can explain this number of wrong rows. One row in eight may be wrong, and a
+    /// single wrong row is always allowed.
     fn may_be_damage(self, wrong_rows: usize) -> bool {
         self.entries > 0 && wrong_rows <= (self.rows / 8).max(1)
     }
@@ -96,9 +97,9 @@ impl Sample {
         self.may_be_damage(self.rows - self.entries)
     }
 
-    /// Whether the rows are entries, in a table with the name and types of a known schema. If the
-    /// vote agrees, rows that do not decode count as damaged. A weak encoding needs a vote, or a
-    /// damaged page that may hold it, or a name that only a Raft log has (`is_named`).
+    /// Whether the sample proves a log, given that the table's name and types match a known schema.
+    /// If the vote agrees, rows that do not decode count as damaged. A weak encoding needs a vote,
+    /// or a damaged page that may hold it, or a name that only a Raft log has (`is_named`).
     pub(super) fn proves_known_log(
         self,
         codec: ValueCodec,
@@ -117,7 +118,7 @@ impl Sample {
         }
     }
 
-    /// Whether the rows are entries, in a table with any name.
+    /// Whether the sample proves a log, regardless of the table's name.
     fn proves_log(self, codec: ValueCodec) -> bool {
         if codec == ValueCodec::Raw || !self.is_mostly_entries() {
             return false;
@@ -176,7 +177,7 @@ pub(super) fn index_key(table: &Table) -> Option<KeyForm> {
         .filter(|key| matches!(key, U64 | Bytes | Array | Pair) && !table.definition.is_multimap)
 }
 
-/// Finds out which tables of a file are logs.
+/// Determines which tables of a file are logs.
 pub(super) struct Examiner<'p> {
     pages: &'p Pages,
     /// Each table that may hold votes and other records, with its description as a record table.
@@ -252,8 +253,8 @@ pub fn is_log(pages: &Pages, table: &Table, codec: ValueCodec) -> Result<bool, S
 /// Whether only a Raft log would have this name.
 pub(super) fn is_named_as_a_log(name: &str) -> bool {
     let words = words(name);
-    let of_a_log = ["log", "logs", "entries", "entry", "wal"];
-    words.contains("raft") && of_a_log.iter().any(|word| words.contains(*word))
+    let log_words = ["log", "logs", "entries", "entry", "wal"];
+    words.contains("raft") && log_words.iter().any(|word| words.contains(*word))
 }
 
 /// Whether only a table of a Raft node would have this name.
@@ -266,7 +267,8 @@ fn words(name: &str) -> BTreeSet<String> {
     name.split(|c: char| !c.is_ascii_alphanumeric()).map(str::to_ascii_lowercase).collect()
 }
 
-/// Describes a table as a record table; `None` if its key or value type rules that out.
+/// Treats a table as a record table (one that holds the term, vote and similar values); `None` if
+/// its key or value type rules that out.
 pub(super) fn as_record_tables(table: &Table) -> Option<RecordTables> {
     let (key, value) = (KeyForm::of(table)?, ValueForm::of(table)?);
     let is_text = key.is_text() || key == KeyForm::GroupText;
@@ -285,12 +287,13 @@ pub fn has_vote(
     Ok(votes.evidence("", Term(0)) == VoteEvidence::Agrees)
 }
 
-/// A summary of the votes and purge marks in record tables, decoded with one encoding.
+/// A summary of the votes and purge marks (ids of the last purged entry) in record tables, decoded
+/// with one encoding.
 #[derive(Default)]
 pub(super) struct Votes {
     /// The highest term in a vote or hard state.
     highest_term: Option<Term>,
-    /// The lowest term of a last purged entry.
+    /// The lowest term in any purge mark.
     lowest_purged_term: Option<Term>,
     has_record: bool,
     /// Names of the damaged tables.

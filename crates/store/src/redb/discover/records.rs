@@ -1,5 +1,5 @@
-//! Finds the tables of a redb file that hold the records of a log: term, vote and similar values of
-//! a node. Such tables are called record tables.
+//! Finds the record tables of a redb file, which hold a node's term, vote and similar values. Their
+//! rows become the log's stable keys: the key-value pairs kept alongside the entries.
 
 use std::collections::BTreeSet;
 
@@ -60,9 +60,10 @@ impl Candidate {
     }
 }
 
-/// Finds the tables that hold the records of logs with these names: one table for each group, if
-/// each group has its own. All but one have a label, which their stable keys get as a prefix. The
-/// table without a label is last, because it is the fallback for all other stable keys.
+/// Finds the record tables for the log tables named `logs`. Each result describes a single table,
+/// or a name pattern with one table per group. All results but one have a label, which is prefixed
+/// to their stable keys. The unlabelled one comes last, because it is the fallback for all other
+/// stable keys.
 pub(super) fn find_record_tables(
     pages: &Pages,
     tables: &[Table],
@@ -109,7 +110,7 @@ pub(super) fn find_record_tables(
     }
     let mut record_tables: Vec<RecordTables> = with_term.into_iter().chain(others).collect();
     // If no vote can be read, it may be in a damaged table. Damaged tables therefore count as
-    // record tables, so that this log is not taken for one that never had a vote.
+    // record tables, so that this log is not mistaken for one that never had a vote.
     if candidates.iter().all(|one| !one.has_term) {
         let damaged = candidates.iter().filter(|one| one.is_damaged);
         let damaged = damaged.filter(|one| !covers(&record_tables, &one.table.name));

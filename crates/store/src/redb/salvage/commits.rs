@@ -1,5 +1,5 @@
-//! Finds the commits that a damaged redb file still has, and the tables of the log in them. A
-//! commit is a finished transaction of the database. Each commit has a list of all tables.
+//! Finds the surviving commits of a damaged redb file, and the log's tables in them. A commit is a
+//! finished database transaction. Each commit has its own table list.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -21,29 +21,30 @@ use crate::redb::tables::{LOG_PAGE_NAME, TABLE_TREE, Table, read_tables, tables_
 use crate::{RedbSchema, StoreError, note};
 use raftlog_model::{Code, Fault, GroupId, LogIndex};
 
-/// Read limit for finding the newest version of each table, as a multiple of the file size. Logs
-/// and record tables each get this limit. It is needed because each version is read separately,
-/// although versions share most of their pages.
+/// Read limit for finding the newest version of each table, as a multiple of the file size. The
+/// limit applies separately to log tables and record tables (term, vote and similar values). It is
+/// needed because each version is read on its own, although versions share most of their pages.
 const READS_MAX: u64 = 16;
 
 pub struct FoundTables {
     /// The tables in which the log was found. They determine the schema and layout of this file.
     pub assigned: AssignedTables,
-    /// The tables of the newest commit that can be read.
+    /// The readable tables of the newest commit.
     pub newest: AssignedTables,
     /// The tables of an older commit.
     pub older: AssignedTables,
-    /// Damage in the newest list of tables.
+    /// Damage in the newest table list.
     pub faults: Vec<Fault>,
-    /// Groups that got new names, because their own ones are lost.
+    /// Groups that were renamed because their original names are lost.
     pub renamed_groups: BTreeSet<GroupId>,
-    /// Parts of the log, if the file holds only one log and the root page of its table is damaged.
+    /// The surviving subtrees of a log table whose root page is damaged. Only filled in if the file
+    /// holds a single log.
     pub parts: Vec<Table>,
     /// Whether the newest commit certainly uses these parts. This is known for a closed file, which
     /// records the pages that are in use.
     pub are_parts_in_use: bool,
-    /// Number of tables of the newest commit that were not found, or of which only an older state
-    /// was found.
+    /// How many of the newest commit's tables were not found, or were found only in an older
+    /// version.
     pub missing: u64,
 }
 
@@ -62,8 +63,8 @@ pub fn commits(header: &Header) -> Vec<Slot> {
 }
 
 /// Finds the tables of the log. Searches the commit `newest`, then the `previous` one, then older
-/// ones to which no commit slot refers any more. Returns a `Fault` if no table is left, and
-/// otherwise the same errors as for a sound file.
+/// commits that no slot refers to. Returns a `Fault` if no table is left, and otherwise the same
+/// errors as for a sound file.
 pub fn find_tables(
     pages: &Pages,
     newest: &Slot,
@@ -152,8 +153,8 @@ fn no_log_error(
     })
 }
 
-/// Finds the parts of the only log if its root page is damaged, and whether the newest commit
-/// certainly uses them.
+/// If the file holds a single log and its root page is damaged, finds the surviving subtrees. Also
+/// returns whether the newest commit is known to use them.
 fn parts_without_root(
     pages: &Pages,
     newest: &Slot,
@@ -171,7 +172,8 @@ fn parts_without_root(
     Ok((found.into_iter().map(|part| part.table).collect(), unlisted.in_use.is_some()))
 }
 
-/// Finds the log among `tables`. The inner error says why there is none; damage may be the reason.
+/// Finds the log among `tables`. The inner error explains why no log was found, which may be due to
+/// damage.
 fn find_log(
     pages: &Pages,
     tables: &[Table],
@@ -183,8 +185,7 @@ fn find_log(
     }
 }
 
-/// Assigns `tables` by the schema and layout of `like`, which was found in other tables of the
-/// file.
+/// Assigns roles to `tables`, using the schema and layout already detected for `like`.
 fn assign_like(
     pages: &Pages,
     like: &AssignedTables,
@@ -204,9 +205,9 @@ fn has_damaged_root(pages: &Pages, table: &Table, buffer: PageBuffer) -> Result<
 }
 
 /// Finds a log that damage may hide in the newest commit, which has these `tables` and `faults`.
-/// Searches the tables `older` of the previous commit first. Then it searches all lists of tables
-/// in the file, even if no commit refers to them any more: redb copies a page to change it and
-/// leaves the old copy. In this case `older` is set to the newest version of each table.
+/// First searches `older`, the previous commit's tables. Then searches every table list in the
+/// file, including the unreachable copies that copy-on-write leaves behind. If that second search
+/// succeeds, `older` is set to the newest version of each table.
 fn find_older_log(
     pages: &Pages,
     (tables, faults): (&[Table], &[Fault]),
@@ -225,7 +226,7 @@ fn find_older_log(
         return Ok(None);
     }
     let all = listed_tables(pages, &[])?;
-    // Damaged lists may have wrong names, so they are only searched if the others have no log.
+    // Damaged lists may have wrong names, so they are only searched if the sound lists have no log.
     for listed in [&listed_tables(pages, faults)?, &all] {
         // The longest readable version of a table is the best sample for finding its role.
         let buffer = PageBuffer::for_reads(READS_MAX);
@@ -261,7 +262,7 @@ fn newest_versions(
         if assigned.has_shared_tables() {
             split_groups(pages, &mut assigned, &log_buffer)?;
         }
-        // These values only grow in the life of a node. They are summed over all groups.
+        // These values never decrease over a node's lifetime. They are summed over all groups.
         let (mut last_terms, mut last_indexes, mut vote_terms, mut purged) =
             (0u64, 0u64, 0u64, 0u64);
         let (codec, record_tables) = (assigned.schema.codec, &assigned.layout.confs);
@@ -311,7 +312,7 @@ pub fn tables_in_page(pages: &Pages, page: &[u8], offset: u64) -> Vec<Table> {
     }
 }
 
-/// Every group of the newest commit, and of the previous one if the list of tables is damaged.
+/// Every group of the newest commit, and of the previous commit if the table list is damaged.
 pub fn groups(found: &FoundTables) -> BTreeSet<GroupId> {
     let older = Some(&found.older).filter(|_| !found.faults.is_empty());
     let all = older.into_iter().chain([&found.assigned, &found.newest]);
@@ -327,7 +328,7 @@ pub fn lost_tables_fault(count: u64) -> Fault {
     note(Code::R119, found)
 }
 
-/// The fault for a group that got a new name, because its own one is lost (R119).
+/// The fault for a group that was renamed because its original name is lost (R119).
 pub fn lost_name_fault(group: &GroupId, layout: &Layout) -> Fault {
     let table = layout.logs.names.table(group).unwrap_or_default();
     let found =

@@ -1,7 +1,7 @@
 //! Corrects a page or a commit slot in which a single byte is wrong.
 //!
-//! The parent of a page stores the page's 128-bit checksum. raftlog changes one byte after the
-//! other until the page matches this checksum, which proves the correction. If many pages are
+//! The parent of a page stores the page's 128-bit checksum. raftlog tries changing each byte in
+//! turn until the page matches this checksum, which proves the correction. If many pages are
 //! damaged or a page is long, raftlog only flips single bits, because trying all values of every
 //! byte would take too long. Only pages that the newest commit uses are corrected.
 
@@ -27,7 +27,7 @@ const ANY_BITS: bool = true;
 /// Reads the header. Corrects one wrong byte in each commit slot, and returns the offsets of the
 /// corrected bytes.
 pub fn read_header(bytes: &[u8]) -> (Option<Header>, Vec<u64>) {
-    let (mut bytes, mut mended) = (bytes.to_vec(), Vec::new());
+    let (mut bytes, mut corrected) = (bytes.to_vec(), Vec::new());
     for (slot, at) in SLOTS_AT.into_iter().enumerate() {
         let is_sound = |bytes: &[u8]| {
             let header = Header::read(bytes);
@@ -40,10 +40,10 @@ pub fn read_header(bytes: &[u8]) -> (Option<Header>, Vec<u64>) {
             continue;
         }
         if let Some(offset) = correct_byte(&mut bytes, at..at + SLOT_BYTES, ANY_BITS, is_sound) {
-            mended.push(offset as u64);
+            corrected.push(offset as u64);
         }
     }
-    (Header::read(&bytes), mended)
+    (Header::read(&bytes), corrected)
 }
 
 /// Corrects a wrong byte in `range`: flips one bit, or with `any_bits` several bits of one byte,
@@ -69,10 +69,10 @@ fn correct_byte(
     None
 }
 
-/// Corrects every page that `commit` uses and that has one wrong byte, until the limit for hashing
-/// is reached. Returns the locations of the corrected pages.
-pub fn mend(pages: &mut Pages, commit: &Slot) -> Result<Vec<Place>, StoreError> {
-    let (mut mended, mut tried) = (Vec::new(), BTreeSet::new());
+/// Corrects every page that `commit` uses and that has one wrong byte, until the hashing budget
+/// runs out. Returns the locations of the corrected pages.
+pub fn correct_pages(pages: &mut Pages, commit: &Slot) -> Result<Vec<Place>, StoreError> {
+    let (mut corrected, mut tried) = (Vec::new(), BTreeSet::new());
     let mut budget = HASHED_BYTES_MAX;
     loop {
         // A corrected page may lead to other damaged pages.
@@ -83,18 +83,18 @@ pub fn mend(pages: &mut Pages, commit: &Slot) -> Result<Vec<Place>, StoreError> 
             }
             if let Some((offset, bits)) = find_wrong_byte(pages, &damaged, &shape, &mut budget)? {
                 pages.correct(offset, bits);
-                mended.push(pages.page_place(damaged.page));
+                corrected.push(pages.page_place(damaged.page));
                 again = true;
             }
         }
         if !again {
-            return Ok(mended);
+            return Ok(corrected);
         }
     }
 }
 
-/// The damaged pages of the list of tables and of the tables, up to a limit. redb's own tables hold
-/// no part of a log, so they are left out.
+/// The damaged pages in the table list and in user tables, up to a fixed maximum. redb's own tables
+/// hold no part of a log, so they are left out.
 fn damaged_pages(pages: &Pages, commit: &Slot) -> Result<Vec<(Child, Shape)>, StoreError> {
     const PAGES_MAX: usize = 1_000;
     let mut found = Vec::new();
@@ -121,7 +121,7 @@ fn find_wrong_byte(
     budget: &mut u64,
 ) -> Result<Option<(u64, u8)>, StoreError> {
     let Ok(offset) = pages.locate(damaged.page) else { return Ok(None) };
-    // A page is skipped if hashing it once for each of its bytes would exceed the limit.
+    // A page is skipped if hashing it once for each of its bytes would exceed the budget.
     let size = damaged.page.size_bytes();
     if size.saturating_mul(size) > *budget {
         return Ok(None);
@@ -129,7 +129,7 @@ fn find_wrong_byte(
     let stored = pages.read(offset, size)?;
     let mut bytes = stored.clone();
     let mut hashed = 0;
-    // The checksum covers only the used bytes. Their number is computed from counts in the page,
+    // The checksum covers only the used bytes. That length is computed from counts in the page,
     // which may themselves be wrong.
     let used = used_bytes(&bytes, shape).filter(|used| *used <= stored.len());
     let can_try_all_values =

@@ -26,13 +26,13 @@ pub struct RedbDirectorySalvage {
     names: Names,
     files: Vec<StoreFile>,
     mended: Vec<Place>,
-    /// Damage in headers and in the sizes of files. A repair writes new files without this damage.
+    /// Faults in headers or file sizes. A repair writes new files without them.
     renewed: Vec<Fault>,
     beside: Beside,
     _locks: Vec<Option<Box<dyn Held>>>,
 }
 
-/// What is left of the file of a group.
+/// What is left of a group's file.
 enum Contents {
     /// A log, and the name of its group inside the file.
     Log(Box<RedbSalvage>, GroupId),
@@ -85,8 +85,8 @@ impl RedbDirectorySalvage {
     }
 }
 
-/// Recovers one file without looking at the others. If nothing is left, the inner error says why,
-/// unless the file is empty.
+/// Recovers one file independently of the others. If nothing is left, the inner error holds the
+/// reason, or `None` if the file is empty or has only empty tables.
 fn salvage_file(
     fs: &dyn Fs,
     file: &StoreFile,
@@ -119,14 +119,14 @@ fn check_log(
             );
             (what, Vec::new())
         }
-        [inside] => return Ok(Contents::Log(Box::new(salvage), inside.clone())),
+        [inner_group] => return Ok(Contents::Log(Box::new(salvage), inner_group.clone())),
         groups => (HOLDS_OTHER_GROUPS.to_owned(), groups.iter().map(describe_group).collect()),
     };
     Err(StoreError::Ambiguous { path: file.path.clone(), what, candidates, by: Choice::Path })
 }
 
-/// The state and the damage of a file in which no entry was found. `error` says why, unless the
-/// file is empty.
+/// The state and the damage of a file in which no entry was found. `error` is the reason, or `None`
+/// if the file is empty or has only empty tables.
 fn state_without_entry(
     fs: &dyn Fs,
     file: &StoreFile,
@@ -143,7 +143,7 @@ fn state_without_entry(
             match RedbStore::open_as_group(fs, &file.path, given, (group, names), Some(layout)) {
                 Ok(store) => {
                     return match error {
-                        // A file with other tables and no log is a database of another program.
+                        // A file with other tables and no log is another program's database.
                         Some(error) if store.holds_others() => Err(error),
                         _ => Ok((store.state(group)?, Salvaged::default())),
                     };
@@ -210,8 +210,8 @@ impl Salvage for RedbDirectorySalvage {
 
     fn state(&self, group: &GroupId) -> LogState {
         match self.members.get(group) {
-            Some(Contents::Log(salvage, inside)) => {
-                let state = salvage.state(inside);
+            Some(Contents::Log(salvage, inner_group)) => {
+                let state = salvage.state(inner_group);
                 let note = RedbNote::read(&state.note).in_files(Some(self.names.clone()));
                 LogState { note: note.write(), ..state }
             }
@@ -222,7 +222,7 @@ impl Salvage for RedbDirectorySalvage {
 
     fn salvaged(&self, group: &GroupId) -> &Salvaged {
         match self.members.get(group) {
-            Some(Contents::Log(salvage, inside)) => salvage.salvaged(inside),
+            Some(Contents::Log(salvage, inner_group)) => salvage.salvaged(inner_group),
             Some(Contents::NoEntry(found)) => &found.1,
             None => Salvaged::empty(),
         }
@@ -230,7 +230,7 @@ impl Salvage for RedbDirectorySalvage {
 
     fn entries(&self, group: &GroupId) -> Result<Entries<'_>, StoreError> {
         match self.members.get(group) {
-            Some(Contents::Log(salvage, inside)) => salvage.entries(inside),
+            Some(Contents::Log(salvage, inner_group)) => salvage.entries(inner_group),
             _ => Ok(Box::new(std::iter::empty())),
         }
     }

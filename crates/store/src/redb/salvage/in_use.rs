@@ -1,16 +1,15 @@
 //! Reads which pages of a redb file the newest commit uses. redb records this when it closes a
 //! file.
 //!
-//! redb divides a file into regions. Its own table `allocator_state` has one row for each region. A
-//! region consists of blocks. A block of order n has 2^n pages of 4,096 bytes. A free page lies in
-//! a free block of one order. A row contains
+//! redb divides a file into regions. The system table `allocator_state` has one row for each
+//! region. A region consists of blocks. A block of order n has 2^n pages of 4,096 bytes. A page is
+//! free if it is part of a free block of any order. A row contains
 //!
-//! - the order u8 of the largest blocks, and 3 bytes of padding;
-//! - the number of pages u32;
-//! - for each order, the end u32 of its bits in the row (redb 2 adds a second such list);
-//! - for each order, its bits: the number of layers u32, the end u32 of each layer, and the layers.
-//!   The last layer is the number of blocks u32 and one bit for each block, which is 0 if the block
-//!   is free.
+//! - the highest block order (u8), and 3 bytes of padding;
+//! - the page count (u32);
+//! - for each order, the end offset (u32) of its bitmap in the row (redb 2 adds a second list);
+//! - for each order, its bitmap: the layer count (u32), the end offset (u32) of each layer, and the
+//!   layers. The last layer holds the block count (u32) and one bit per block, where 0 means free.
 //!
 //! Another row names the transaction that wrote this table. The table is valid only for that
 //! commit.
@@ -29,18 +28,17 @@ pub struct InUse {
     regions: BTreeMap<u64, Region>,
 }
 
-/// The row of a region and, for each order, the number of blocks and the byte range of their
-/// bitmap.
+/// A region's row, with the block count and bitmap byte range for each order.
 struct Region {
     row: SharedBytes,
     orders: Vec<(u64, Range<usize>)>,
 }
 
-/// The first byte of the key of a row that describes a region, as redb 2 writes it.
+/// The first key byte of a region row in redb 2.
 const REGION_OF_REDB_2: u8 = 0;
-/// The same byte, as redb 3 writes it.
+/// The first key byte of a region row in redb 3.
 const REGION_OF_REDB_3: u8 = 3;
-/// The first byte of the key of the row with the transaction: as redb 2 and as redb 3 writes it.
+/// The first key byte of the transaction row, in redb 2 and redb 3 respectively.
 const TRANSACTION: [u8; 2] = [2, 5];
 
 impl InUse {
@@ -109,12 +107,12 @@ impl Region {
     }
 }
 
-/// The number of blocks of an order, and the byte range of their bitmap in the row. `layers` begins
-/// at `offset` in the row.
+/// The block count of one order, and the byte range of its bitmap in the row. `layers` begins at
+/// `offset` in the row.
 fn last_layer(layers: &[u8], offset: usize) -> Option<(u64, Range<usize>)> {
     let count = usize::try_from(u32_at(layers, 0)?).ok()?;
-    // The last layer begins where the previous one ends. A single layer begins after the number of
-    // layers and its own end.
+    // The last layer begins where the previous one ends. A single layer begins after the layer
+    // count and one end offset.
     let at = match count.checked_sub(2) {
         Some(previous) => {
             usize::try_from(u32_at(layers, previous.checked_mul(4)?.checked_add(4)?)?)

@@ -1,5 +1,5 @@
 //! Decides where a damaged log begins and ends, and which entries are missing. Each entry is one
-//! row of a table. redb records the number of rows, which often shows how many entries are lost.
+//! row of a table. redb records the row count, which often shows how many entries are lost.
 
 use crate::btree::Recovered;
 use crate::salvage::Salvaged;
@@ -10,7 +10,7 @@ use raftlog_model::{IndexRange, LogIndex};
 pub struct Begin {
     /// Entries before this index are left out.
     pub at: LogIndex,
-    /// Whether the log certainly begins here, if it had no holes before it was damaged.
+    /// Whether `at` is certain, assuming that the log had no holes before the damage.
     pub is_sure: bool,
 }
 
@@ -22,10 +22,9 @@ impl Recovered {
 
     /// Decides where the log begins if the record of the last purge is lost, and removes the
     /// entries before that index. Entries from `first_live` on belong to the log, because the
-    /// newest commit uses them. Earlier entries may have been purged. The recorded number of
-    /// `rows`, if it is known, limits how long the log can be. If nothing else limits where it
-    /// begins (`is_bounded` is `false`), only entries that reach `first_live` without a hole are
-    /// kept.
+    /// newest commit uses them. Earlier entries may have been purged. `rows` is the recorded row
+    /// count, if known, which caps the length of the log. If there is no other lower bound
+    /// (`is_bounded` is `false`), only entries that are contiguous with `first_live` are kept.
     pub fn find_begin(
         &mut self,
         first_live: Option<LogIndex>,
@@ -41,8 +40,8 @@ impl Recovered {
         let mut at = by_rows.unwrap_or_default();
         known.forget_damage_before(first_live.map_or(at, |first_live| at.min(first_live)));
         if !is_sure && !is_bounded {
-            // The lowest index from which entries reach `first_live`, or else `last`, without a
-            // hole.
+            // The start of the contiguous run that ends at `first_live` (or at `last`, if
+            // `first_live` is `None`).
             let mut reached = first_live.unwrap_or(last);
             for (range, _) in known.runs.iter().rev() {
                 if range.first() < reached && range.last().next() >= Some(reached) {
@@ -60,7 +59,7 @@ impl Recovered {
         Begin { at, is_sure }
     }
 
-    /// Reports the missing entries. `rows` is the recorded number of rows, if it is known.
+    /// Reports the missing entries. `rows` is the recorded row count, if known.
     pub fn report_missing(&self, rows: Option<u64>, salvaged: &mut Salvaged) {
         let known = &self.known;
         let (first, last) = (known.first(), known.last());
@@ -79,16 +78,16 @@ impl Recovered {
             let is_at_begin = first.is_none_or(|first| *from < first);
             salvaged.open_begin |= is_at_begin && hole_at_begin.is_none();
         }
-        // If data is unreadable and no missing entry was found, only the number of rows can show
-        // that entries are missing.
+        // If data is unreadable and no missing entry was found, only the row count can show that
+        // entries are missing.
         let needs_rows = !known.is_undamaged() && !self.may_be_older && salvaged.missing.is_empty();
         if let Some(rows) = rows.filter(|_| needs_rows) {
             self.report_missing_by_rows(rows, salvaged);
         }
     }
 
-    /// Reports the missing entries at the end of a log without holes. The number of `rows` shows
-    /// how many there are, if the beginning of the log is known.
+    /// Reports the missing entries at the end of a log without holes. If the start of the log is
+    /// known, the row count `rows` shows how many are missing.
     fn report_missing_by_rows(&self, rows: u64, salvaged: &mut Salvaged) {
         let Some(lost) = rows.checked_sub(self.entry_count()) else { return };
         let is_begin_known = self.known.first().is_some_and(|first| {
