@@ -233,8 +233,8 @@ fn evidence_for(pages: &Pages, assigned: &AssignedTables) -> Result<Evidence, St
     for (group, tables) in &assigned.groups {
         let (stable, _) =
             stable::read(pages, &tables.record_tables, (group, codec), buffer.clone())?;
-        // If no entries decode, a vote does not prove that this is a log. Only a term stored under a
-        // hashicorp/raft key does.
+        // If no entries decode, a vote does not prove that this is a log. Only a term stored under
+        // a hashicorp/raft key does.
         if (!has_other_rows || codec == ValueCodec::RaftLog)
             && has_record(&stable, codec, &assigned.layout.confs)
         {
