@@ -1,9 +1,10 @@
-//! Determines whether TiKV would start with the log of a region, which is one of its Raft groups.
-//! TiKV checks every region when it starts. If one check fails, TiKV does not start at all.
+//! Repeats the checks that TiKV runs at startup on the log of every region (Raft group). If any
+//! check fails, TiKV does not start at all.
 //!
-//! The members of a region and its last applied index are stored outside the log, in the column
-//! family `raft` of the database `db`. With `partitioned-raft-kv` they are stored in the log
-//! itself, under other keys. Keys are in hexadecimal, and values are protobuf messages:
+//! A region's members and last applied index are stored outside the log, in the `raft` column
+//! family of the RocksDB database `db`. The `partitioned-raft-kv` engine instead stores them in the
+//! log itself, under different keys. The table shows the keys of `db` in hexadecimal. The values
+//! are protobuf messages:
 //!
 //! | column family | key | value |
 //! |---|---|---|
@@ -24,15 +25,15 @@ use raftlog_model::{
 };
 use raftlog_vfs::Fs;
 
-/// The column family that contains the states of the regions.
+/// The column family that contains the region states.
 const REGIONS: &str = "raft";
-/// The column family that contains the data. Its first keys are TiKV's own.
+/// The column family that contains user data. TiKV's internal keys sort before that data.
 const DATA: &str = "default";
 /// The key of the StoreIdent in the column family `default`.
 const STORE_IDENT: &[u8] = &[1, 1];
-/// First byte of TiKV's own keys.
+/// First byte of TiKV's internal keys.
 const OWN_KEY_PREFIX: &[u8] = &[1];
-/// Exclusive upper bound of TiKV's own keys.
+/// Exclusive upper bound of TiKV's internal keys.
 const OWN_KEYS_END: &[u8] = &[2];
 /// TiKV creates a region as if an entry with this index and this term had been compacted. The first
 /// real entry has the next index.
@@ -45,13 +46,13 @@ pub struct Applied {
     pub apply: Option<ApplyState>,
     /// The members, and whether the region was removed from this store.
     pub region: RegionState,
-    /// If TiKV was installing a snapshot: the state that the log gets at the next start.
+    /// The state that the log will have after a restart, if TiKV was installing a snapshot.
     installed: Option<LocalState>,
 }
 
 impl Applied {
-    /// Reads these states from the keys of the region in the log, where only `partitioned-raft-kv`
-    /// stores them. `None` if they are not there.
+    /// Reads the apply state and the region state from a region's keys in the log. Returns `None`
+    /// if the apply state is absent: only `partitioned-raft-kv` stores these states in the log.
     pub fn in_log(keys: &BTreeMap<Vec<u8>, SharedBytes>) -> Option<Applied> {
         let apply = Some(ApplyState::newest(keys)?);
         let region = RegionState::newest(keys).unwrap_or_default();
@@ -59,10 +60,10 @@ impl Applied {
     }
 }
 
-/// What the database `db` contains about the store and its regions.
+/// The store and region metadata in TiKV's database `db`.
 #[derive(Debug, Default)]
 pub struct TikvDatabase {
-    /// Ids of the cluster and the store.
+    /// The cluster id and the store id.
     pub ident: Option<(u64, u64)>,
     /// The regions by number.
     pub regions: BTreeMap<u64, Applied>,
@@ -73,14 +74,14 @@ impl TikvDatabase {
     /// Reads the database in `dir`. The result is empty if there is no database.
     ///
     /// # Errors
-    /// When its files cannot be read. Damage and unsupported features are not errors but listed in
+    /// When its files cannot be read. Damage and unsupported features are only recorded in
     /// [`TikvDatabase::faults`], because the log can be read without this database.
     pub fn read(fs: &Arc<dyn Fs>, dir: &Path) -> Result<TikvDatabase, StoreError> {
         let mut database = TikvDatabase::default();
         if fs.metadata(&dir.join(CURRENT)).is_err() {
             return Ok(database);
         }
-        // The first bytes of the needed keys in a column family; `None` if no key of it is needed.
+        // The key prefix to read in each column family, or `None` to skip the family.
         let needed_prefix = |family: &str| match family {
             REGIONS => Some(OWN_KEY_PREFIX),
             DATA => Some(STORE_IDENT),
@@ -103,8 +104,8 @@ impl TikvDatabase {
                     }
                     Ok(row) => database.add_row(&row.key, row.value()),
                     Err(error @ StoreError::Unsupported { .. }) => {
-                        // The members are in the last row of a region. Without that row, a region
-                        // that was removed would seem to stop TiKV from starting.
+                        // A region's members are in its last row. Drop regions that lack that row,
+                        // or a removed region would appear to stop TiKV from starting.
                         if family == REGIONS {
                             database.regions.retain(|_, found| !found.region.members.is_empty());
                         }
@@ -163,11 +164,11 @@ pub enum LookedUp {
 /// Looks up an entry of a region.
 pub type Lookup<'l> = dyn Fn(u64) -> Result<LookedUp, StoreError> + 'l;
 
-/// The reason why TiKV does not start with this region (R118); `None` if it starts. `local` is the
-/// state in the log of the region, and `last` is the index of the last entry.
+/// Returns an R118 fault if this region would stop TiKV from starting. `local` is the state stored
+/// in the region's log, and `last` is the index of its last entry.
 ///
 /// # Errors
-/// When an entry cannot be looked up for another reason than damage.
+/// When an entry lookup fails for a reason other than damage.
 pub fn refusal(
     group: &GroupId,
     (local, last): (Option<LocalState>, Option<u64>),
@@ -203,8 +204,8 @@ pub fn refusal(
     Ok(Some(fault.in_group(group).at_index(LogIndex(index))))
 }
 
-/// Repeats the checks of TiKV's `EntryStorage::new`. Returns the index at which one fails, and the
-/// reason with TiKV's own message.
+/// Repeats the checks in TiKV's `EntryStorage::new`. If one fails, returns the offending index and
+/// a reason that quotes TiKV's own message.
 fn failed_check(
     local: &LocalState,
     apply: &ApplyState,
@@ -268,8 +269,8 @@ fn failed_check(
     Ok(None)
 }
 
-/// The fault for a region whose log ends at `last`, although its state names `recorded` as the last
-/// entry (R125). TiKV needs that entry when it starts.
+/// Returns an R125 fault if a region's actual last index, `last`, differs from the one `recorded`
+/// in its state. TiKV needs the recorded last entry at startup.
 pub fn wrong_last_entry(group: &GroupId, last: Option<u64>, recorded: u64) -> Option<Fault> {
     let last = last.filter(|last| recorded > 0 && *last != recorded)?;
     let missing = last.checked_add(1).map(LogIndex);

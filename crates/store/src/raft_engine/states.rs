@@ -1,6 +1,6 @@
-//! The keys that raft-engine stores beside the entries of a group, which TiKV calls a region. The
-//! values of TiKV's own keys are protobuf messages. The numbers in the last column are those of
-//! their fields. raftlog adds one key for data that TiKV has no key for.
+//! The keys that raft-engine stores alongside the entries of a Raft group (a "region" in TiKV). The
+//! values are protobuf messages, and the last column below gives their field numbers. raftlog adds
+//! one key of its own for data that TiKV does not store.
 //!
 //! | group | key | value |
 //! |---|---|---|
@@ -8,14 +8,13 @@
 //! | region | `03`, applied index (u64 BE) | RegionLocalState |
 //! | region | `04`, applied index (u64 BE) | RaftApplyState |
 //! | 0 | `01` | StoreIdent: 1 cluster, 2 store |
-//! | any | [`RAFTLOG_STATE`] | a message of raftlog, see below |
+//! | any | [`RAFTLOG_STATE`] | raftlog's own message, see below |
 //!
 //! TiKV stores the RegionLocalState, the RaftApplyState and the StoreIdent here only if its engine
 //! is `partitioned-raft-kv`. Otherwise they are in the database `db`.
 //!
 //! The message under [`RAFTLOG_STATE`] only exists in logs that raftlog wrote. Its fields are:
-//! 1 a mark if the group has no name, 2 last compacted entry, 3 snapshot, 4 term of the commit
-//! index.
+//! 1 set if the group is unnamed, 2 last compacted entry, 3 snapshot, 4 term at the commit index.
 
 use std::collections::BTreeMap;
 
@@ -36,33 +35,33 @@ const REGION_STATE: u8 = 3;
 /// The key of the StoreIdent, in group 0.
 pub const STORE_IDENT: &[u8] = &[1];
 
-/// Appends a field of a protobuf message that contains a number.
+/// Appends a protobuf varint field.
 pub fn put_number(out: &mut Vec<u8>, field: u64, number: u64) {
     put_varint(out, field << 3);
     put_varint(out, number);
 }
 
-/// Appends a field of a protobuf message that contains bytes or another message.
+/// Appends a length-delimited protobuf field: bytes or a nested message.
 pub fn put_bytes(out: &mut Vec<u8>, field: u64, bytes: &[u8]) {
     put_varint(out, field << 3 | 2);
     put_varint(out, bytes.len() as u64);
     out.extend_from_slice(bytes);
 }
 
-/// The numbers in the fields 1 to `N` of a message; `None` if the message is invalid.
+/// The numeric values of fields 1 to `N` of a message; `None` if the message is invalid.
 fn numbers<const N: usize>(message: &[u8]) -> Option<[Option<u64>; N]> {
     let mut numbers = [None; N];
     for field in fields(message) {
         if let (field @ 1.., Field::Number(number)) = field.ok()?
-            && let Some(place) = numbers.get_mut(usize::try_from(field - 1).ok()?)
+            && let Some(slot) = numbers.get_mut(usize::try_from(field - 1).ok()?)
         {
-            *place = Some(number);
+            *slot = Some(number);
         }
     }
     Some(numbers)
 }
 
-/// The message in the field `wanted` of another message.
+/// The message nested in field number `wanted`.
 fn inner_message(message: &[u8], wanted: u64) -> Option<&[u8]> {
     fields(message).flatten().find_map(|field| match field {
         (field, Field::Bytes(inner_message)) if field == wanted => Some(inner_message),
@@ -95,8 +94,7 @@ impl LocalState {
         inner_message(message, 1).unwrap_or_default()
     }
 
-    /// Encodes a RaftLocalState. A number of the HardState that is not known is left out, but a
-    /// zero is written.
+    /// Encodes a RaftLocalState. Unknown HardState fields are omitted, but zeros are written.
     pub fn write(&self) -> Vec<u8> {
         let (mut hard, mut out) = (Vec::new(), Vec::new());
         if let Some(term) = self.hard.term {
@@ -124,7 +122,7 @@ impl LocalState {
 pub struct ApplyState {
     /// Index of the last applied entry.
     pub applied: u64,
-    /// The last entry that TiKV no longer needs. It may be deleted already.
+    /// The last entry that TiKV no longer needs. It may already have been deleted.
     pub truncated: LogId,
     /// The newest entry that is known to be committed.
     pub commit: LogId,
@@ -155,7 +153,7 @@ pub struct RegionState {
     pub is_removed: bool,
     /// Whether TiKV was installing a snapshot of the region.
     pub is_installing: bool,
-    /// The address of a member names its store, as in `store 4`.
+    /// The region's peers. Each address identifies a store, as in `store 4`.
     pub members: Vec<Server>,
     /// During joint consensus, the ids of the old and of the new voters.
     pub joint: Option<[Vec<String>; 2]>,
@@ -195,26 +193,26 @@ impl RegionState {
     }
 }
 
-/// Among the keys that begin with `kind`, the value of the one with the highest index.
+/// The value with the highest applied index among the keys that begin with `kind`.
 fn newest(keys: &BTreeMap<Vec<u8>, SharedBytes>, kind: u8) -> Option<&SharedBytes> {
     let is_of_kind = |key: &Vec<u8>| key.first() == Some(&kind) && key.len() == 9;
     keys.iter().rfind(|(key, _)| is_of_kind(key)).map(|(_, value)| value)
 }
 
-/// Parses an index and a term in the fields 1 and 2.
+/// Parses an index (field 1) and a term (field 2).
 fn log_id(message: &[u8]) -> Option<LogId> {
     let [index, term] = numbers(message)?;
     let (index, term) = (LogIndex(index.unwrap_or_default()), Term(term.unwrap_or_default()));
     Some(LogId { index, term })
 }
 
-/// Parses a StoreIdent. Returns the ids of the cluster and the store.
+/// Parses a StoreIdent. Returns the cluster id and the store id.
 pub fn store_ident(message: &[u8]) -> Option<(u64, u64)> {
     let [cluster, store] = numbers(message)?;
     Some((cluster?, store?))
 }
 
-/// Data from the log of another program that TiKV has no key for.
+/// State that was migrated from another program's log and has no equivalent in TiKV.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ExtraState {
     /// Whether the group had no name.
@@ -225,7 +223,7 @@ pub struct ExtraState {
 }
 
 impl ExtraState {
-    /// Extracts this data from `state`.
+    /// Extracts the fields of `state` that TiKV does not store.
     pub fn of(state: &LogState, is_unnamed: bool) -> ExtraState {
         ExtraState {
             is_unnamed,
@@ -295,9 +293,9 @@ impl ExtraState {
     }
 }
 
-/// The snapshot that replaces the entries that TiKV no longer needs; `None` if TiKV needs all. The
-/// replaced entries may still be in the files, because the records of some compactions are lost
-/// when raft-engine removes old files.
+/// The snapshot that covers the entries TiKV has truncated; `None` if it has truncated none.
+/// Truncated entries may still be in the files, because some compaction records are lost when
+/// raft-engine removes old files.
 pub fn snapshot_of(apply: &ApplyState) -> Option<SnapshotNote> {
     let LogId { index, term } = apply.truncated;
     let note = SharedBytes::default();
@@ -317,8 +315,8 @@ pub fn state_of(keys: &BTreeMap<Vec<u8>, SharedBytes>, last: u64) -> LogState {
         if key == LOCAL_STATE
             && let Some(local) = LocalState::read(value)
         {
-            // If encoding the decoded fields gives other bytes, the value contains more than these
-            // fields. Then it is also kept as a stable key.
+            // A value that does not round-trip contains more than the decoded fields, so it is also
+            // kept as a stable key.
             let is_fully_decoded = LocalState { last, ..local.clone() }.write() == **value;
             state.hard = local.hard;
             if is_fully_decoded {
@@ -352,7 +350,7 @@ mod tests {
     }
 
     #[test]
-    fn state_without_a_key_in_tikv_is_kept() {
+    fn extra_state_round_trips() {
         let id = LogId { index: LogIndex(40), term: Term(3) };
         let snapshot = SnapshotNote {
             index: LogIndex(44),

@@ -1,4 +1,4 @@
-//! Distinguishes interrupted writes from damage if a file of raft-engine cannot be read to its end.
+//! Distinguishes interrupted writes from damage when a raft-engine file cannot be read to its end.
 //!
 //! A file consists of batches, and belongs to one of two queues. New entries go to append files.
 //! Before raft-engine removes old append files, it moves entries that are still needed to rewrite
@@ -12,9 +12,9 @@ use crate::raft_engine::replay::Stop;
 use crate::{StoreError, broken, note};
 use raftlog_model::{Code, Fault, Severity};
 
-/// Whether `batch`, the last one of a file, may be an interrupted write. The caller knows that its
-/// entries are damaged. raft-engine reuses append files, so a part that was not written may contain
-/// any old data. In a rewrite file, such a part contains zeros.
+/// Whether an interrupted write could explain the damaged entries in `batch`, the last batch of a
+/// file. raft-engine reuses append files, so their unwritten parts may contain any old data. The
+/// unwritten parts of a rewrite file contain zeros.
 pub fn may_be_torn(file: &LogFile, batch: &Batch) -> Result<bool, StoreError> {
     match file.name.queue {
         Queue::Append => Ok(true),
@@ -87,11 +87,10 @@ fn first_after_purge(files: &[LogFile]) -> Option<&LogFile> {
     appended.min_by_key(|file| file.name.number).filter(|file| file.name.number > 1)
 }
 
-/// Reports that all entries that were moved to rewrite files are missing (R116): there is no
-/// rewrite file, or the only one ends after its header. A crash cannot cause this, because the
-/// server syncs the moved entries before it removes the append files. `is_of_tikv` says whether
-/// TiKV wrote the log.
-pub fn missing_rewrite_files(files: &[LogFile], is_of_tikv: bool) -> Option<Fault> {
+/// Reports the loss of all moved entries (R116): there is no rewrite file, or the only one ends
+/// after its header. A crash cannot cause this, because the server syncs the moved entries before
+/// it removes the append files.
+pub fn missing_rewrite_files(files: &[LogFile], written_by_tikv: bool) -> Option<Fault> {
     let first = first_after_purge(files)?;
     let mut rewritten = files.iter().filter(|file| file.name.queue == Queue::Rewrite);
     let has_only_header = |file: &LogFile| {
@@ -102,7 +101,7 @@ pub fn missing_rewrite_files(files: &[LogFile], is_of_tikv: bool) -> Option<Faul
         (None, _) => {
             ("the .rewrite files are missing, with all entries that were moved into them", first)
         }
-        (Some(only), None) if is_of_tikv && has_only_header(only) => {
+        (Some(only), None) if written_by_tikv && has_only_header(only) => {
             let message = "the only .rewrite file is empty. The server had moved older entries \
                            into it, so entries are lost";
             (message, only)
@@ -114,22 +113,22 @@ pub fn missing_rewrite_files(files: &[LogFile], is_of_tikv: bool) -> Option<Faul
 }
 
 /// Reports that moved entries may be lost, because a rewrite file cannot be read to its end (R116).
-/// `end` is the result of [`end_fault`] for `file`. `is_of_tikv` says whether TiKV wrote the log.
+/// `end` is the result of [`end_fault`] for `file`.
 pub fn lost_moved_entries(
     files: &[LogFile],
     file: &LogFile,
     end: &Fault,
-    is_of_tikv: bool,
+    written_by_tikv: bool,
 ) -> Option<Fault> {
     let place = end.place.clone()?;
-    // Zeros after complete batches are usual, and so is a new file without batches. But the only
-    // rewrite file of TiKV is never empty: it holds at least the states of idle regions. Programs
-    // other than TiKV may have deleted everything that was in the removed files.
+    // Zeros after complete batches are normal, and so is a new file without batches. But if TiKV
+    // has a single rewrite file, that file holds at least the states of idle regions. Other
+    // programs may have had nothing to move.
     let is_only = files.iter().filter(|file| file.name.queue == Queue::Rewrite).count() == 1;
-    let is_empty = is_of_tikv && is_only && place.offset_bytes <= Header::BYTES_MAX as u64;
-    let is_cut = end.code == Code::R114 && (is_empty || end.severity > Severity::Info);
+    let is_empty = written_by_tikv && is_only && place.offset_bytes <= Header::BYTES_MAX as u64;
+    let is_truncated = end.code == Code::R114 && (is_empty || end.severity > Severity::Info);
     let first = first_after_purge(files)?.name.number;
-    if file.name.queue != Queue::Rewrite || !is_cut {
+    if file.name.queue != Queue::Rewrite || !is_truncated {
         return None;
     }
     let found = format!(

@@ -1,7 +1,7 @@
-//! Tests of the raft-engine reader. They build directories byte by byte. A region is a Raft group
-//! of TiKV. The files form two queues: new data goes to `.raftlog` files (the append queue), and
-//! old data that is still needed is moved to `.rewrite` files (the rewrite queue). Each file
-//! consists of batches.
+//! Tests the raft-engine reader on files that are built byte by byte. A region is TiKV's term for a
+//! Raft group. The files form two queues: new data goes to `.raftlog` files (the append queue), and
+//! old data that is still needed is moved to `.rewrite` files (the rewrite queue). Each file is a
+//! sequence of batches.
 
 use std::fs;
 use std::path::PathBuf;
@@ -17,7 +17,7 @@ use raftlog_model::{Code, GroupId, IndexRange, LogIndex, Severity};
 use raftlog_vfs::Fs;
 use raftlog_vfs::os::OsFs;
 
-/// Builds a batch: encoded entries, and items, which are operations on a region.
+/// Builds a batch, which consists of encoded entries and of items (operations on a region).
 #[derive(Clone, Default)]
 struct BatchBuilder {
     /// The encoded entries.
@@ -25,7 +25,6 @@ struct BatchBuilder {
     items: Vec<u8>,
     /// Number of items.
     count: u64,
-    /// Whether the entries are compressed.
     is_compressed: bool,
 }
 
@@ -63,7 +62,7 @@ impl BatchBuilder {
         self.item(region, &item)
     }
 
-    /// Removes a key of one byte.
+    /// Removes a single-byte key.
     fn delete(self, region: u64, key: u8) -> BatchBuilder {
         self.item(region, &[3, 2, 1, key])
     }
@@ -99,7 +98,7 @@ impl BatchBuilder {
     }
 }
 
-/// A temporary directory with files of raft-engine.
+/// A temporary directory with raft-engine files.
 struct Dir(tempfile::TempDir);
 
 impl Dir {
@@ -155,7 +154,7 @@ fn codes(store: &RaftEngineStore) -> Vec<(Code, Severity)> {
 }
 
 #[test]
-fn replaced_entries_of_the_append_queue_do_not_remove_entries_of_the_rewrite_queue() {
+fn replacing_entries_in_the_append_queue_keeps_those_in_the_rewrite_queue() {
     let dir = Dir::new(&[
         ("1.rewrite", &[batch().entries(7, 6..=20, 1)]),
         ("4.raftlog", &[batch().entries(7, 30..=32, 2)]),
@@ -294,10 +293,10 @@ fn a_single_wrong_bit_is_corrected() {
         ("2.raftlog", &[batch().entries(2, 1..=3, 1)]),
     ];
     let dir = Dir::new(&files);
-    let whole = fs::read(dir.file("1.raftlog")).unwrap();
-    // The bytes 61 to 68 hold the alignment. raftlog does not correct it, because it only matters
-    // if a batch cannot be read.
-    for at in (0..whole.len()).filter(|at| !(61..69).contains(at)) {
+    let original = fs::read(dir.file("1.raftlog")).unwrap();
+    // Bytes 61 to 68 hold the header's alignment field. raftlog does not correct that field,
+    // because it only matters if a batch cannot be read.
+    for at in (0..original.len()).filter(|at| !(61..69).contains(at)) {
         dir.change("1.raftlog", |bytes| bytes[at] ^= 1 << (at % 8));
         let salvage = dir.salvage();
         let group = GroupId::named("1");
@@ -306,7 +305,7 @@ fn a_single_wrong_bit_is_corrected() {
         assert_eq!(read, [1, 2, 3, 4, 5, 6], "byte {at}");
         assert_eq!(salvage.mended().len(), 1, "byte {at}");
         assert_eq!(salvage.salvaged(&group).dropped_total, 0, "byte {at}");
-        dir.change("1.raftlog", |bytes| bytes.clone_from(&whole));
+        dir.change("1.raftlog", |bytes| bytes.clone_from(&original));
     }
 }
 
@@ -323,12 +322,12 @@ fn the_terms_after_a_lost_batch_show_which_entries_may_have_been_replaced() {
     let range = |first, last| IndexRange::new(LogIndex(first), LogIndex(last)).unwrap();
     assert_eq!(of("1").missing, [range(1, 6)]);
     assert_eq!(of("2").open_end, Some(Some(LogIndex(4))));
-    // The lost batch may have replaced the entries 2 to 9.
+    // The lost batch may have replaced entries 2 to 9.
     assert_eq!((of("3").unchecked, &of("3").missing[..]), (8, &[][..]));
     assert_eq!(salvage.state(&GroupId::named("1")).bounds, Some(range(7, 8)));
 }
 
-/// A state of term 1 with the commit index `commit` and the last entry 6.
+/// An encoded RaftLocalState with term 1, commit index `commit` and last index 6.
 fn local_state(commit: u8) -> [u8; 8] {
     [0x0a, 4, 8, 1, 24, commit, 16, 6]
 }
@@ -342,9 +341,9 @@ fn apply_state(applied: u8, commit: u8) -> ([u8; 9], Vec<u8>) {
 }
 
 #[test]
-fn a_region_with_which_tikv_does_not_start_is_reported_with_the_reason() {
-    // The region, the commit index in its state, the applied index and the commit index in its
-    // apply state, and the reason why TiKV does not start.
+fn a_region_that_stops_tikv_from_starting_is_reported_with_the_reason() {
+    // `commit` goes into the local state, and `applied` and `applied_commit` into the apply state.
+    // `reason` is why TiKV would not start.
     for (region, commit, (applied, applied_commit), reason) in [
         (1, 6, (6, 6), None),
         (2, 4, (6, 6), None),
@@ -371,15 +370,15 @@ fn a_region_with_which_tikv_does_not_start_is_reported_with_the_reason() {
 }
 
 #[test]
-fn an_empty_rewrite_file_has_lost_entries_only_if_tikv_wrote_the_log() {
+fn an_empty_rewrite_file_means_lost_entries_only_if_tikv_wrote_the_log() {
     let entries = batch().entries(1, 3..=6, 1);
-    let of_tikv = entries.clone().put(1, b"R", &local_state(4));
+    let tikv_batch = entries.clone().put(1, b"R", &local_state(4));
     let zeros = (Code::R114, Severity::Info);
-    for (batch, lost) in [(entries, vec![]), (of_tikv, vec![(Code::R116, Severity::Error)])] {
+    for (batch, lost) in [(entries, vec![]), (tikv_batch, vec![(Code::R116, Severity::Error)])] {
         let dir = Dir::new(&[("1.rewrite", &[]), ("3.raftlog", &[batch])]);
         let store = dir.open();
         assert_eq!(codes(&store), lost, "{:?}", store.opening_faults());
-        // raft-engine allocates space in advance, and gives it back when it closes the file.
+        // raft-engine preallocates space and releases it when it closes the file.
         dir.change("1.rewrite", |bytes| bytes.resize(4096, 0));
         let store = dir.open();
         assert_eq!(codes(&store), [lost, vec![zeros]].concat(), "{:?}", store.opening_faults());

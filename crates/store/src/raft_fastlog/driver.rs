@@ -1,4 +1,4 @@
-//! The [`Driver`] that recognises, opens, repairs and writes files of tidwall/raft-fastlog.
+//! The [`Driver`] that recognises, opens, repairs and writes tidwall/raft-fastlog files.
 
 use std::path::Path;
 

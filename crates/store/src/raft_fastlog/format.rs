@@ -16,19 +16,22 @@
 //! | 17 | u64 | length of the data |
 //! | 25 | | data |
 //!
-//! tidwall/raft-fastlog has written this format from the beginning; the latest version is 0.1.0. An
-//! entry replaces an older one with the same index, and entries may come in any order. When a range
-//! is deleted, the running server also deletes its last index, but the loader, which reads the file
-//! at startup, does not. So after the next start, that entry exists again; it is called a ghost.
-//! The loader refuses a file that ends inside a record or with zeros. When the file exceeds 64 MiB,
-//! and later each time it has doubled, the server rewrites it as `<name>.shrink`: first the keys,
-//! then every entry in its own record and in no particular order, then everything that was appended
-//! in the meantime.
+//! Every version of tidwall/raft-fastlog up to the latest, 0.1.0, writes this format. An entry
+//! replaces an older one with the same index, and entries may come in any order.
 //!
-//! raftlog reads a file differently from the loader in three ways. It leaves out an interrupted
-//! write and zeros at the end, and reports them. It leaves out ghosts and reports them, unless the
-//! user asks for them with `--reading loader`. And it compares a length with the rest of the file
-//! before it uses the length.
+//! The running server treats a deleted range as inclusive. The loader, which reads the file at
+//! startup, excludes the last index, so that entry reappears after a restart as a "ghost". The
+//! loader refuses a file that ends inside a record or with zeros.
+//!
+//! When the file exceeds 64 MiB, and each time it doubles after that, the server rewrites it as
+//! `<name>.shrink`: first the keys, then every entry in its own record and in no particular order,
+//! then everything that was appended in the meantime.
+//!
+//! raftlog differs from the loader in three ways:
+//!
+//! - It reports and skips an interrupted write or zeros at the end of the file.
+//! - It reports ghosts, and skips them unless the user passes `--reading loader`.
+//! - It checks every length against the remaining file size before using it.
 
 use crate::codec::{kind_code, kind_of};
 use crate::sparse_index::StoredEntry;
@@ -50,7 +53,7 @@ pub const MARKERS: [u8; 4] = [SET, DELETE_KEY, ENTRIES, DELETE_RANGE];
 pub const NUMBER_BYTES: u64 = 8;
 /// Length of an entry without its data.
 pub const ENTRY_HEAD_BYTES: u64 = 25;
-/// Length of the header of a record with entries: the marker and the count.
+/// Length of an `ENTRIES` record's header: the marker and the count.
 pub const ENTRIES_HEAD_BYTES: u64 = 9;
 /// Length of a record that deletes a range.
 pub const DELETE_RANGE_BYTES: u64 = 17;
@@ -65,8 +68,8 @@ const TERM_AT: usize = 8;
 const KIND_AT: usize = 16;
 const DATA_LEN_AT: usize = 17;
 
-/// Parses everything before the data of an entry. `bytes` begin with the entry, which is at
-/// `offset_bytes` in the file. `None` if `bytes` are too short.
+/// Parses the entry header at the start of `bytes`. `offset_bytes` is the entry's file offset.
+/// Returns `None` if `bytes` is too short.
 pub fn read_entry(bytes: &[u8], offset_bytes: u64) -> Option<StoredEntry> {
     let (code, data_bytes) = (*bytes.get(KIND_AT)?, u64_at(bytes, DATA_LEN_AT)?);
     let data_at = offset_bytes.saturating_add(ENTRY_HEAD_BYTES);
@@ -105,7 +108,7 @@ pub fn put_entries_head(out: &mut Vec<u8>, count: u64) {
 /// Appends `entry` without its data.
 ///
 /// # Errors
-/// When the format has no number for its kind.
+/// When the format has no type code for the entry's kind.
 pub fn put_entry_head(out: &mut Vec<u8>, entry: &Entry) -> Result<(), FaultKind> {
     let code = kind_code(entry)?;
     put_number(out, entry.index.0);

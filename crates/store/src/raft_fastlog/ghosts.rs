@@ -1,5 +1,5 @@
-//! Reports ghosts (R104), and what they do to a server. A ghost is a deleted entry that exists
-//! again after a restart, because the loader of tidwall/raft-fastlog restores it.
+//! Reports ghosts (R104) and their effect on a server. A ghost is a deleted entry that reappears
+//! after a restart, because tidwall/raft-fastlog restores it while loading the file.
 //!
 //! On a healthy server, each compaction leaves one ghost before the start of the log. Such a ghost
 //! is harmless, so its fault is only a warning.
@@ -59,22 +59,22 @@ pub fn faults(
         });
     }
     if reading == Reading::Loader {
-        // The user reads the ghosts as a part of the log, so the general checks of a Raft log
-        // report the harm that they do.
+        // The ghosts are read as part of the log, so the general Raft log checks already report any
+        // harm they do.
         faults.iter_mut().for_each(|fault| fault.severity = Severity::Info);
     }
     Ok(faults)
 }
 
-/// Describes what the ghost with this index and term does to a server that opens the file. `meant`
-/// contains the indexes of the log without ghosts.
+/// Describes what the ghost with this index and term does to a server that opens the file. `bounds`
+/// is the index range of the log without ghosts.
 fn consequence(
     index: LogIndex,
     Term(term): Term,
-    meant: Option<IndexRange>,
+    bounds: Option<IndexRange>,
     ghosts: &Pieces,
 ) -> String {
-    let Some((first, last)) = meant.map(|meant| (meant.first(), meant.last())) else {
+    let Some((first, last)) = bounds.map(|bounds| (bounds.first(), bounds.last())) else {
         return format!(
             "the log is empty, but a server sees entry {index} and takes its term {term} for the \
              term of its last entry"

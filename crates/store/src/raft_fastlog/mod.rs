@@ -1,8 +1,8 @@
 //! The single-file log of tidwall/raft-fastlog, which Dkron Pro uses with `--fast`.
 //!
-//! The loader of raft-fastlog reads the file when the server starts. It restores some entries that
-//! the server had deleted; they are called ghosts (R104). raftlog can read a file with or without
-//! its ghosts. The format has no checksums (R128).
+//! At startup, raft-fastlog's loader reads the file and restores some entries that the server had
+//! deleted. These entries are called ghosts (R104). raftlog can read a file with or without its
+//! ghosts. The format has no checksums (R128).
 
 mod driver;
 mod format;
@@ -32,10 +32,10 @@ const ORDER: ByteOrder = ByteOrder::Little;
 /// Whether a raft-fastlog file is read with its ghosts. Other formats have no ghosts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Reading {
-    /// As the writing process had the log in memory: deleted entries stay deleted.
+    /// The log as the writer held it in memory: deleted entries stay deleted.
     #[default]
     Meant,
-    /// As the loader reads it after a restart, including ghosts.
+    /// The log as the loader reads it after a restart, including ghosts.
     Loader,
 }
 
@@ -43,7 +43,7 @@ impl Reading {
     /// Both readings.
     pub const ALL: [Reading; 2] = [Reading::Meant, Reading::Loader];
 
-    /// The word on the command line and in every output.
+    /// The name used on the command line and in all output.
     pub fn as_str(self) -> &'static str {
         match self {
             Reading::Meant => "meant",
@@ -52,7 +52,7 @@ impl Reading {
     }
 }
 
-/// What a file of raft-fastlog can hold.
+/// What a raft-fastlog file can hold.
 pub static PROFILE: Profile = Profile {
     format: Format::RaftFastlog,
     schema: "raft-fastlog",

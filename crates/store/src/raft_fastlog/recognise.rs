@@ -10,12 +10,12 @@ use crate::window::Source;
 const ITEMS_MAX: usize = 256;
 /// Every key that a Raft node sets is shorter than this.
 pub(super) const KEY_BYTES_MAX: u64 = 1 << 10;
-/// Indexes and terms that a server writes are lower than this.
+/// Exclusive upper bound on the indexes and terms that a real server writes.
 pub(super) const NUMBERS_END: u64 = 1 << 40;
 
-/// One line of evidence that `source` is a file of tidwall/raft-fastlog; `None` if it is not one.
+/// Returns one line of evidence that `source` is a tidwall/raft-fastlog file; `None` if it is not.
 ///
-/// The start of the file must contain something that hardly occurs by chance: an entry, a key with
+/// The start of the file must contain something unlikely to occur by chance: an entry, a key with
 /// its value, or a record with no entries, which raftlog writes for an empty log. The rest may be
 /// incomplete or damaged.
 ///
@@ -58,7 +58,7 @@ pub(super) fn recognise(source: &Source) -> Result<Option<String>, StoreError> {
     }))
 }
 
-/// Whether a server may have written an entry with this index, term and kind.
+/// Whether the entry's index, term and kind are plausible for a real server.
 pub(super) fn is_usual(entry: &StoredEntry) -> bool {
     (1..NUMBERS_END).contains(&entry.index)
         && entry.term < NUMBERS_END

@@ -1,5 +1,5 @@
-//! Reads the records of a raft-fastlog file in order, and skips the data of entries. An entry is
-//! not a record of its own: one record contains several entries.
+//! Reads the records of a raft-fastlog file in order, skipping entry payloads. An entry is not a
+//! record of its own: one record can contain several entries.
 
 use std::ops::{ControlFlow, Range};
 
@@ -16,8 +16,8 @@ use raftlog_model::bytes::{first_nonzero, u64_at};
 /// Maximum number of entries in one record. A server never appends more at once.
 const ENTRIES_MAX: u64 = 1 << 32;
 
-/// What one call of [`Records::step`] reads: a whole record, the start of a record with entries, or
-/// one of these entries.
+/// What one call of [`Records::step`] reads: a complete record, the header of a record that
+/// contains entries, or a single entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Item {
     /// A record that sets a key, with the file offsets of key and value.
@@ -39,18 +39,18 @@ pub enum Stop {
     End,
     /// The file ends inside a record or an entry, which needs at least `needed_bytes`.
     Short { needed_bytes: u64 },
-    /// A number exceeds what any file can contain.
+    /// A length or count is too large to be valid.
     TooLarge { what: &'static str, value: u64, limit: u64 },
-    /// Only zeros follow from `at` on.
+    /// The rest of the file, starting at `at`, is all zeros.
     Zeros { at: u64 },
-    /// A record should begin here, but no record begins with `byte`.
+    /// A record should begin here, but `byte` is not a record marker.
     NoRecord { byte: u8 },
 }
 
 /// The value that was read, or why reading stops. The outer error is an I/O error.
 type Step<T> = Result<Result<T, Stop>, StoreError>;
 
-/// A reading position in a file.
+/// A cursor over the records of a file.
 pub struct Records<'s> {
     window: Window<'s>,
     /// Where reading stops: the end of the file or of its complete records.
@@ -59,17 +59,17 @@ pub struct Records<'s> {
     at: u64,
     /// Start of the current record.
     record_at: u64,
-    /// Number of entries of the current record that were not read yet.
+    /// Number of unread entries in the current record.
     entries_left: u64,
-    /// The non-zero byte that [`Records::only_zeros_follow`] found last, as an offset.
-    not_zero_at: Option<u64>,
+    /// Offset of the non-zero byte that [`Records::only_zeros_follow`] found most recently.
+    nonzero_at: Option<u64>,
 }
 
 impl<'s> Records<'s> {
     /// Reads from the start of the file up to `end`.
     pub fn new(source: &'s Source, end: u64) -> Records<'s> {
         let window = Window::reading_ahead(source);
-        Records { window, end, at: 0, record_at: 0, entries_left: 0, not_zero_at: None }
+        Records { window, end, at: 0, record_at: 0, entries_left: 0, nonzero_at: None }
     }
 
     /// Offset of the next item.
@@ -82,12 +82,12 @@ impl<'s> Records<'s> {
         self.record_at
     }
 
-    /// Number of entries of the current record that were not read yet.
+    /// Number of unread entries in the current record.
     pub fn entries_left(&self) -> u64 {
         self.entries_left
     }
 
-    /// Continues at `at`. An entry begins there if `entries_left` is not 0, otherwise a record.
+    /// Seeks to `at`, which is the start of a record if `entries_left` is 0, or else of an entry.
     pub fn continue_at(&mut self, at: u64, entries_left: u64) {
         (self.at, self.record_at, self.entries_left) = (at, at, entries_left);
     }
@@ -120,8 +120,8 @@ impl<'s> Records<'s> {
         Ok(u64_at(self.window.at(offset, size_of::<u64>())?, 0))
     }
 
-    /// Reads the next entry of a record without its data, which may be incomplete. `None` if the
-    /// file ends before the data begins.
+    /// Peeks at the next entry's header without checking that its data is complete. Returns `None`
+    /// if the file ends inside the header.
     pub fn entry_head(&mut self) -> Result<Option<StoredEntry>, StoreError> {
         if self.end.saturating_sub(self.at) < ENTRY_HEAD_BYTES {
             return Ok(None);
@@ -208,8 +208,8 @@ impl<'s> Records<'s> {
 
     /// Whether only zeros follow up to `end`. Repeated calls do not read the same bytes again.
     fn only_zeros_follow(&mut self) -> Result<bool, StoreError> {
-        if self.not_zero_at.is_none_or(|at| at < self.at) {
-            // All bytes from here on that are already in memory, at least one.
+        if self.nonzero_at.is_none_or(|at| at < self.at) {
+            // Check the bytes that are already buffered first. There is at least one.
             let bytes = self.window.at(self.at, 1)?;
             let (next, skip) = (self.at.saturating_add(bytes.len() as u64), first_nonzero(bytes));
             let found = match skip {
@@ -218,9 +218,9 @@ impl<'s> Records<'s> {
                     self.window.source().nonzero_from(next, &mut |_| ControlFlow::Continue(()))?
                 }
             };
-            self.not_zero_at = found.filter(|at| *at < self.end);
+            self.nonzero_at = found.filter(|at| *at < self.end);
         }
-        Ok(self.not_zero_at.is_none())
+        Ok(self.nonzero_at.is_none())
     }
 
     /// The bytes in `range`.

@@ -1,6 +1,6 @@
 //! Applies all records of a raft-fastlog file in order. The result contains the valid entries, the
 //! ghosts, and the stable keys such as the current term. A ghost is a deleted entry that reappears
-//! after a restart, because the loader of raft-fastlog restores it.
+//! after a restart, because raft-fastlog's loader restores it.
 
 use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
@@ -16,7 +16,7 @@ use raftlog_model::{Code, Fault, FaultKind, GroupId, SharedBytes};
 const KEYS_MAX: usize = 1 << 16;
 /// Size limit for all kept keys and values together.
 const STABLE_BYTES_MAX: u64 = 64 << 20;
-/// Number of bytes after which the progress is reported again.
+/// Number of bytes between progress reports.
 const PROGRESS_BYTES: u64 = 1 << 20;
 
 /// The value of a stable key, and where it is stored.
@@ -56,8 +56,9 @@ pub struct Incomplete {
 }
 
 impl Incomplete {
-    /// How many of its entries are certainly whole. The last entry before zeros may lack its end.
-    pub fn whole_entry_count(&self) -> u64 {
+    /// The number of entries that are known to be intact. If zeros follow the last entry, it is not
+    /// counted, because its end may never have been written.
+    pub fn intact_entry_count(&self) -> u64 {
         let complete = self.entries.map_or(0, |(complete, _)| complete);
         complete.saturating_sub(u64::from(matches!(self.stop, Stop::Zeros { .. })))
     }
@@ -66,23 +67,20 @@ impl Incomplete {
 /// The result of reading all complete records of a file.
 #[derive(Debug, Default)]
 pub struct Replay {
-    /// The log without ghosts, as the process that wrote the file had it in memory. The flag
-    /// `--reading meant` shows it.
+    /// The log without ghosts, as the writer held it in memory. `--reading meant` shows this log.
     pub meant: Pieces,
-    /// The ghosts.
     pub ghosts: Pieces,
-    /// The stable keys.
     pub stable: BTreeMap<Vec<u8>, StoredKey>,
     pub counts: Counts,
     /// End of the complete records.
     pub end: u64,
     /// The incomplete record after the complete ones, if any.
     pub incomplete: Option<Incomplete>,
-    /// Faults of the stable keys.
+    /// Faults found in the stable keys.
     pub faults: Vec<Fault>,
     /// Size of all keys and values in `stable`.
     stable_bytes: u64,
-    /// Joins consecutive entries into pieces of `meant`.
+    /// Groups consecutive entries into the runs ("pieces") that `meant` stores.
     entries: Builder,
 }
 
@@ -163,7 +161,7 @@ impl Replay {
         }
     }
 
-    /// Applies a record. The entries of a record are added by [`Replay::read`].
+    /// Applies a record, except for its entries, which [`Replay::read`] adds.
     fn apply(
         &mut self,
         source: &Source,
@@ -246,7 +244,7 @@ impl Replay {
         Ok(())
     }
 
-    /// Reports once that too many stable keys exist to keep all of them.
+    /// Reports that the stable keys exceed the limits, unless that was already reported.
     fn report_too_many_keys(&mut self, source: &Source, record_at: u64, end: u64) {
         if !self.faults.is_empty() {
             return;

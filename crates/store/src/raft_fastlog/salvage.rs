@@ -1,10 +1,9 @@
-//! Recovers the records and entries of a damaged tidwall/raft-fastlog file that are still
-//! plausible.
+//! Recovers the plausible records and entries from a damaged tidwall/raft-fastlog file.
 //!
 //! The file is a sequence of records. Some records contain entries, others set or delete stable
-//! keys or delete entries. The format has no checksums, so damage only shows where a record or
-//! entry cannot follow the previous one. The previous one may be damaged too, so it is left out as
-//! well. Reading continues at the next record or entry that can be recognised.
+//! keys or delete entries. The format has no checksums, so damage is only detected when a
+//! record or entry is inconsistent with its predecessor. Either of the two may be damaged, so both
+//! are dropped. Reading resumes at the next recognisable record or entry.
 //!
 //! If the last record is incomplete, its complete entries are kept.
 //!
@@ -40,7 +39,7 @@ use raftlog_vfs::{Fs, OpenMode, Writers};
 pub struct RaftFastlogSalvage {
     store: RaftFastlogStore,
     salvaged: Salvaged,
-    /// Places of wrong entry counts that were corrected. The source itself does not change.
+    /// Locations of the entry counts that were corrected. The source itself does not change.
     mended: Vec<Place>,
     /// Reports the deleted entries that a server would see in the source, but not in the result.
     renewed: Vec<Fault>,
@@ -68,10 +67,10 @@ impl RaftFastlogSalvage {
             let view = mended.fs().as_ref();
             store = RaftFastlogStore::open_watched(view, path, reading, writers, watch)?;
         }
-        // If data is lost, the view also has changes that only replace this data. They correct
-        // nothing, so no place counts as corrected.
+        // If data was lost, some changes in the view merely mask it. In that case, report none of
+        // the changes as corrections.
         let mended_places = if lost.is_empty() { mended.places().to_vec() } else { Vec::new() };
-        let torn = keep_whole_entries(&mut mended, &store)?;
+        let torn = keep_complete_entries(&mut mended, &store)?;
         if torn.is_some() {
             let view = mended.view().as_ref();
             store = RaftFastlogStore::open_watched(view, path, reading, writers, watch)?;
@@ -156,7 +155,7 @@ fn replace_damage(
                 (previous_at, previous) = (at, Some(entry.clone()));
                 continue;
             }
-            Ok(item) if is_usual_record(item) => {
+            Ok(item) if is_plausible_record(item) => {
                 correct_entry_count(mended, path, record.take())?;
                 let has_entries = matches!(item, Item::Entries { .. });
                 record =
@@ -168,14 +167,13 @@ fn replace_damage(
             _ => {}
         }
         // The previous record or entry may be damaged too, so the search begins inside it. The
-        // search for a record starts at the first offset, and the search for an entry at the
-        // second.
+        // tuple holds the start offsets of the record search and of the entry search.
         let search_from = (previous_at + ENTRIES_HEAD_BYTES, previous_at + ENTRY_HEAD_BYTES);
         let next = find_next(source, search_from, progress)?;
         let may_be_torn = matches!(found, Err(Stop::Short { .. } | Stop::Zeros { .. }));
         let has_wrong_count = record.as_ref().is_some_and(|record| record.has_wrong_count);
         if next.is_none() && may_be_torn && !has_wrong_count {
-            // An interrupted write is not damage. `keep_whole_entries` recovers its entries.
+            // An interrupted write is not damage. `keep_complete_entries` recovers its entries.
             return Ok(lost);
         }
         let (end, is_entry) = next.map_or((size_bytes, false), |next| (next.at, next.is_entry));
@@ -214,7 +212,7 @@ fn replace_damage(
 
 /// Truncates the view after the complete entries of an incomplete last record. Returns the fault
 /// for the rest of the record; `None` if there are no such entries.
-fn keep_whole_entries(
+fn keep_complete_entries(
     mended: &mut Mended,
     store: &RaftFastlogStore,
 ) -> Result<Option<Fault>, StoreError> {
@@ -225,7 +223,7 @@ fn keep_whole_entries(
     };
     let mut records = Records::new(source, source.size_bytes);
     let first_at = incomplete.record_at + ENTRIES_HEAD_BYTES;
-    records.continue_at(first_at, incomplete.whole_entry_count());
+    records.continue_at(first_at, incomplete.intact_entry_count());
     let (mut kept, mut end, mut previous) = (0, first_at, None);
     while records.entries_left() > 0
         && let Ok(Item::Entry(entry)) = records.step()?
@@ -269,8 +267,8 @@ fn can_follow(entry: &StoredEntry, previous: Option<&StoredEntry>) -> bool {
     is_likely(entry) && previous.is_none_or(ascends)
 }
 
-/// Whether `item` is a record that a server writes.
-fn is_usual_record(item: &Item) -> bool {
+/// Whether `item` is a record that a real server could have written.
+fn is_plausible_record(item: &Item) -> bool {
     match item {
         Item::Entries { .. } => true,
         Item::Set { key, .. } => (1..=KEY_BYTES_MAX).contains(&(key.end - key.start)),
@@ -285,7 +283,7 @@ fn fill_with_no_ops(mended: &mut Mended, path: &Path, range: Range<u64>) -> Resu
     let mut at = range.start;
     while at < range.end {
         let left = range.end - at;
-        // Half of the maximum, so that the rest is long enough for another record.
+        // Split at half the maximum, so that the remainder is long enough for another record.
         let len = if left > DATA_BYTES_MAX { DATA_BYTES_MAX / 2 } else { left };
         let mut bytes = Vec::new();
         put_delete_key_head(&mut bytes, len.saturating_sub(ENTRIES_HEAD_BYTES));
@@ -295,8 +293,8 @@ fn fill_with_no_ops(mended: &mut Mended, path: &Path, range: Range<u64>) -> Resu
     Ok(())
 }
 
-/// Determines which entries may be missing because of the `lost` bytes. These bytes may also have
-/// deleted entries that are still in the file. Such entries are removed from `store`.
+/// Determines which entries may be missing because of the `lost` bytes. Those bytes may also have
+/// held deletion records, so entries that must have been deleted are removed from `store`.
 fn find_missing(store: &mut RaftFastlogStore, lost: &[Range<u64>]) -> Result<Salvaged, StoreError> {
     let mut salvaged = Salvaged::default();
     let (Some(first_lost), Some(last_lost)) = (lost.first(), lost.last()) else {
@@ -319,14 +317,14 @@ fn find_missing(store: &mut RaftFastlogStore, lost: &[Range<u64>]) -> Result<Sal
         if let Some(previous) = &previous {
             let previous_at = offset_of(previous);
             if head.term < previous.term && lost_between(at, previous_at) > 0 {
-                // The previous entry was written later, in a later term. Before that, the server
-                // deleted this entry, and the record of the deletion is lost.
+                // The entry with the lower index was written later, in a higher term. The server
+                // must have deleted this entry first, and the deletion record is lost.
                 add_run(&mut deleted, IndexRange::single(head.index));
                 continue;
             }
             if previous.term < head.term {
-                // The lost bytes may have contained newer versions of the last entries of the
-                // earlier term: as many as had room there, besides the missing entries.
+                // The lost bytes may have held replacements for the earlier term's last entries.
+                // Count how many would fit there in addition to the missing entries.
                 let room = lost_between(previous_at, at) / ENTRY_HEAD_BYTES;
                 let missing = head.index.0 - previous.index.0 - 1;
                 salvaged.unchecked += room.saturating_sub(missing).min(count);

@@ -12,8 +12,8 @@ use crate::{Record, RecordStatus, StoreError, indexes};
 /// How many bytes of a key are shown.
 const KEY_BYTES_SHOWN: u64 = 64;
 
-/// Calls `visit` for each record until `visit` breaks. `live` contains the valid entries. They
-/// include ghosts (deleted entries that reappear after a restart) if the user asked for them.
+/// Calls `visit` for each record until `visit` breaks. `live` contains the valid entries,
+/// including ghosts (deleted entries that reappear after a restart) if the user asked for them.
 /// `tail_status` is the status of the data after the complete records.
 pub fn scan(
     source: &Source,
@@ -76,20 +76,20 @@ fn read_entries(
 ) -> Result<String, StoreError> {
     let (mut first, mut last) = (u64::MAX, 0);
     let (mut is_live, mut is_replaced, mut has_ghost) = (record.entries == 0, false, false);
-    // `live` and `ghosts` store entries in pieces: neighbours with consecutive indexes. `entries`
-    // joins the entries of the file into the same pieces once more. So an entry is live if the
-    // piece in `live` that holds its index starts at the same position as the piece in `entries`.
-    let begin_of = |pieces: &Pieces, index| pieces.get(index).map(|(_, piece)| piece.spot());
+    // `live` and `ghosts` store pieces, which are runs of adjacent entries with consecutive
+    // indexes. `entries` rebuilds the same pieces during the scan. An entry is therefore live if
+    // its rebuilt piece starts at the same file position as the `live` piece for its index.
+    let piece_start = |pieces: &Pieces, index| pieces.get(index).map(|(_, piece)| piece.spot());
     for _ in 0..record.entries {
         let Ok(Item::Entry(entry)) = records.step()? else {
             break;
         };
         let spot = FilePosition { file: 0, offset_bytes: entry.offset_bytes };
         let _ended = entries.add(entry.index, spot, records.entries_left() + 1, ());
-        let (own_spot, live_spot) = (entries.spot(), begin_of(live, entry.index));
-        is_live |= live_spot == own_spot;
-        is_replaced |= live_spot.is_some() && live_spot != own_spot;
-        has_ghost |= begin_of(ghosts, entry.index) == own_spot;
+        let (own_start, live_start) = (entries.spot(), piece_start(live, entry.index));
+        is_live |= live_start == own_start;
+        is_replaced |= live_start.is_some() && live_start != own_start;
+        has_ghost |= piece_start(ghosts, entry.index) == own_start;
         (first, last) = (first.min(entry.index), last.max(entry.index));
     }
     record.range = indexes(first, last);

@@ -1,6 +1,6 @@
 //! Finds the next record or entry after damage in a tidwall/raft-fastlog file. The format has no
-//! checksums, so this looks for numbers that hardly occur together anywhere but at the start of a
-//! record or of an entry.
+//! checksums, so the search looks for combinations of values that are unlikely to occur except at
+//! the start of a record or entry.
 
 use std::ops::ControlFlow;
 
@@ -26,7 +26,7 @@ pub const KEYS: [&[u8]; 3] = [b"CurrentTerm", b"LastVoteTerm", b"LastVoteCand"];
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Next {
     pub at: u64,
-    /// Whether an entry begins there, not a record.
+    /// True if an entry begins at `at`, false if a record does.
     pub is_entry: bool,
 }
 
@@ -59,8 +59,7 @@ pub fn find_next(
     Ok(None)
 }
 
-/// Whether these bytes are the start of a record as a server writes it. `left` is the number of
-/// bytes left in the file.
+/// Whether `bytes` starts with a plausible record. `left` is the number of bytes left in the file.
 pub fn begins_record(bytes: &[u8], left: u64) -> bool {
     match bytes.split_first() {
         Some((&ENTRIES, rest)) => {
@@ -90,9 +89,8 @@ pub fn begins_record(bytes: &[u8], left: u64) -> bool {
     }
 }
 
-/// Whether an entry begins at `begin`, and is followed by the entry with the next index, in the
-/// same record or in the next one. `head` are the bytes at `begin`, and `ahead` reads the next
-/// entry.
+/// Whether two entries with consecutive indexes start at `begin`. The second entry may be in the
+/// next record. `head` holds the bytes at `begin`, and `ahead` is used to read the second entry.
 fn begins_entry(head: &[u8], begin: u64, ahead: &mut Window<'_>) -> Result<bool, StoreError> {
     let Some(entry) = read_entry(head, begin).filter(is_likely) else { return Ok(false) };
     let end = begin.saturating_add(entry.len_bytes);
@@ -111,7 +109,7 @@ pub fn is_likely(entry: &StoredEntry) -> bool {
     is_usual(entry) && (1..TERM_END).contains(&entry.term)
 }
 
-/// Whether a server can have deleted the entries from `first` to `last`.
+/// Whether `first..=last` is a plausible range for a server to delete.
 pub fn is_deletion(first: u64, last: u64) -> bool {
     (1..=last).contains(&first) && last < NUMBERS_END
 }

@@ -1,4 +1,4 @@
-//! Writes a file of raft-fastlog: first the keys, then the entries in index order. The file
+//! Writes a raft-fastlog file: first the keys, then the entries in index order. The file
 //! contains no deletions, so no deleted entry comes back when a server restarts.
 
 use crate::codec::stable_to_store;
@@ -11,7 +11,7 @@ use raftlog_vfs::VfsFile;
 
 /// Maximum number of entries in a record.
 const RECORD_ENTRIES: usize = 1_000;
-/// How many bytes are collected before they are written.
+/// The buffer is flushed when it reaches this size.
 const WRITE_BYTES: usize = 1 << 20;
 /// Data of at least this size is written directly, without copying it into the buffer.
 const DIRECT_BYTES: usize = 256 << 10;
@@ -20,7 +20,7 @@ const DIRECT_BYTES: usize = 256 << 10;
 pub struct RaftFastlogSink {
     partial: Partial,
     file: Box<dyn VfsFile>,
-    /// Bytes that are not written yet. They belong at offset `at`.
+    /// Buffered bytes, to be written at file offset `at`.
     bytes: Vec<u8>,
     at: u64,
     has_group: bool,
@@ -127,7 +127,7 @@ impl LogSink for RaftFastlogSink {
     fn seal(mut self: Box<Self>) -> Result<Sealed, StoreError> {
         if self.at == 0 && self.bytes.is_empty() {
             // An empty file could not be recognised as raft-fastlog, so write a record with no
-            // entries. The loader of raft-fastlog accepts such a record.
+            // entries. raft-fastlog itself accepts such a record.
             put_entries_head(&mut self.bytes, 0);
         }
         self.flush()?;

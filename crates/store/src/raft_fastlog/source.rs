@@ -28,11 +28,11 @@ pub struct RaftFastlogStore {
     /// The valid entries. They include the ghosts if `reading` is [`Reading::Loader`].
     pub(super) entries: Pieces,
     stable: StableMap,
-    /// Faults of the end of the file and of the stable keys.
+    /// Faults found at the end of the file and in the stable keys.
     pub(super) faults: Vec<Fault>,
-    /// Faults for ghosts, with the severity that they have for a server.
+    /// Faults for ghosts, with severities that reflect their effect on a server.
     ghost_faults: Vec<Fault>,
-    /// `faults`, and `ghost_faults` with the severity `Info`.
+    /// All of `faults`, followed by `ghost_faults` downgraded to `Info`.
     opening_faults: Vec<Fault>,
     /// Describes the processes that use the file.
     writers: String,
@@ -44,7 +44,7 @@ impl RaftFastlogStore {
     /// that use it.
     ///
     /// # Errors
-    /// `NotFound` for an empty file, and errors of reading the file. Damage is not an error:
+    /// `NotFound` for an empty file, and any I/O error. Damage is not an error:
     /// [`Store::opening_faults`] returns it.
     pub fn open(
         fs: &dyn Fs,
@@ -55,10 +55,10 @@ impl RaftFastlogStore {
         RaftFastlogStore::open_watched(fs, path, reading, writers, &mut unwatched)
     }
 
-    /// As [`RaftFastlogStore::open`]. `watch` is called with the progress.
+    /// Like [`RaftFastlogStore::open`], but reports progress to `watch`.
     ///
     /// # Errors
-    /// As [`RaftFastlogStore::open`], and `Stopped` by `watch`.
+    /// The errors of [`RaftFastlogStore::open`], and `Stopped` if `watch` cancels.
     pub fn open_watched(
         fs: &dyn Fs,
         path: &Path,
@@ -113,7 +113,7 @@ impl RaftFastlogStore {
         })
     }
 
-    /// Names the chosen reading, and the processes that use the file, one line each.
+    /// Returns two lines: whether ghosts are included, and which processes use the file.
     pub fn evidence(&self) -> Vec<String> {
         let ghosts = self.replay.ghosts.entry_count();
         let reading = match (self.reading, ghosts) {
@@ -213,8 +213,8 @@ impl Store for RaftFastlogStore {
         &self.opening_faults
     }
 
-    /// Opening the file has read every record, and nothing else can be checked. So both levels
-    /// report the faults that were found then.
+    /// Reports the faults found when the file was opened, whatever the level. Opening reads every
+    /// record, and nothing else can be checked.
     fn check(
         &self,
         _level: Level,

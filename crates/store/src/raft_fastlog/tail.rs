@@ -2,7 +2,7 @@
 //! zeros, or damage.
 //!
 //! The format has no checksums, so this is a heuristic. An interrupted write leaves the start of a
-//! record, or zeros where the system had not written yet. Anything else is damage: an invalid
+//! record, or zeros where data never reached the disk. Anything else is damage: an invalid
 //! marker, an impossible length, or complete records or entries after the incomplete one.
 
 use std::ops::ControlFlow;
@@ -63,7 +63,7 @@ fn zeros_fault(incomplete: &Incomplete, zero_bytes: u64) -> Fault {
     let what = match incomplete.entries {
         Some((_, count)) => format!(
             "{} of the {count} entries in the last record are certainly whole; {}",
-            incomplete.whole_entry_count(),
+            incomplete.intact_entry_count(),
             left_out(incomplete)
         ),
         None => "the record before them may be incomplete".to_owned(),
@@ -73,7 +73,7 @@ fn zeros_fault(incomplete: &Incomplete, zero_bytes: u64) -> Fault {
 
 /// The part of a message that says what happens to the incomplete record.
 fn left_out(incomplete: &Incomplete) -> &'static str {
-    match incomplete.whole_entry_count() {
+    match incomplete.intact_entry_count() {
         0 => "the record is left out",
         _ => "the record is left out, but `raftlog repair` saves its whole entries",
     }

@@ -132,7 +132,7 @@ fn a_sink_refuses_entries_that_the_format_cannot_hold() {
     assert_eq!(fs.list(Path::new("/")).expect("list"), Vec::<std::path::PathBuf>::new());
 }
 
-/// A server deletes a whole range. After a restart, the last entry of the range reappears.
+/// A running server deletes a range inclusively, but its last entry reappears after a restart.
 #[test]
 fn only_the_last_entry_of_a_deleted_range_is_restored_by_the_loader() {
     let five: Vec<_> = (1..=5).map(|index| (index, 1, 1)).collect();
@@ -225,7 +225,7 @@ fn a_rewritten_file_is_read_in_index_order() {
 }
 
 #[test]
-fn the_opening_of_a_large_file_can_be_stopped() {
+fn opening_a_large_file_can_be_stopped() {
     let fs = disk_with_log(&encode_record(&[(1, 1, 2 << 20), (2, 1, 1)]));
     let (path, writers) = (Path::new(LOG), Writers::Unknown);
     let mut stop = |_| ControlFlow::Break(());

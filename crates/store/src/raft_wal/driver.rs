@@ -1,4 +1,4 @@
-//! The [`Driver`] that recognises, opens, repairs and writes directories of hashicorp/raft-wal.
+//! The [`Driver`] that recognises, opens, repairs and writes hashicorp/raft-wal directories.
 
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -116,8 +116,8 @@ impl Driver for RaftWalDriver {
     fn salvage(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Salvage>, StoreError> {
         let (fs, path) = (opening.fs, &opening.description.store);
         let lock = opening.lock_if_there(&path.join(META_FILE))?;
-        // The last index of the newest snapshot, which the log continues; 0 without a snapshot.
-        // `None` if the directory of the snapshots is not known.
+        // The newest snapshot's last index: 0 if there is no snapshot, `None` if the snapshot
+        // directory is unknown.
         let snapshot = match Snapshots::beside(fs, opening.description)? {
             Some(snapshots) if snapshots.in_view() => {
                 let checked = snapshots.check(Level::Full, &mut |_| ControlFlow::Continue(()))?;

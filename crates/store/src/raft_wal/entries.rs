@@ -15,21 +15,21 @@ use crate::window::Source;
 use crate::{Located, StoreError};
 use raftlog_model::{Code, Fault, FaultKind, IndexRange, LogIndex, Place};
 
-/// An entry, or the fault in its place.
+/// An entry, or the reason it cannot be read.
 type Item = Result<Located, StoreError>;
 
 /// The entries of `segments` whose indexes are in `range`.
 pub fn entries(segments: &[Segment], range: IndexRange) -> impl Iterator<Item = Item> + Send {
-    let (mut segments, mut reading) = (segments.iter(), None);
+    let (mut segments, mut reader) = (segments.iter(), None);
     until_disk_error(from_fn(move || {
         loop {
-            match &mut reading {
+            match &mut reader {
                 None => match start_reading(segments.next()?, range) {
-                    Ok(started) => reading = started,
+                    Ok(started) => reader = started,
                     Err(error) => return Some(Err(error)),
                 },
                 Some(current) => match SegmentReader::next(current).transpose() {
-                    None => reading = None,
+                    None => reader = None,
                     item => return item,
                 },
             }
@@ -51,9 +51,9 @@ fn start_reading(
     let survey = segment.survey.get();
     let ordinal = wanted.first().0.saturating_sub(segment.name.base);
     let begin = survey.map(|survey| survey.batch_before(ordinal)).unwrap_or_default();
-    let mut reading = SegmentReader::new(segment, file, wanted, begin)?;
-    reading.end = survey.map(|survey| survey.end);
-    Ok(Some(reading))
+    let mut reader = SegmentReader::new(segment, file, wanted, begin)?;
+    reader.end = survey.map(|survey| survey.end);
+    Ok(Some(reader))
 }
 
 /// Reads the wanted entries of a segment.
@@ -62,13 +62,13 @@ pub struct SegmentReader<'s> {
     file: &'s Source,
     frames: Frames<'s>,
     wanted: IndexRange,
-    /// End of the last valid batch; `None` if the segment was not read completely before.
+    /// End of the last valid batch; `None` if the segment has not been read in full yet.
     end: Option<u64>,
     /// The current batch.
     batch: Option<Batch>,
     /// Offset of the next frame in the current batch.
     at: u64,
-    /// Number of entries of the segment before the next entry.
+    /// Zero-based position of the next entry within the segment.
     ordinal: u64,
     /// Whether the last batch has been read.
     is_done: bool,
@@ -101,7 +101,7 @@ impl<'s> SegmentReader<'s> {
 
     /// The bytes after the batch that ends at `at`; `None` if nothing was written there.
     pub fn unread(&mut self, at: u64) -> Result<Option<Place>, StoreError> {
-        // The first eight bytes of every written frame contain a byte that is not zero.
+        // A frame header, which is eight bytes long, is never all zeros once it has been written.
         let is_written = self.frames.window.at(at, 8)?.iter().take(8).any(|byte| *byte != 0);
         Ok(is_written.then(|| self.file.rest(at)))
     }
@@ -120,7 +120,7 @@ impl<'s> SegmentReader<'s> {
                 return Ok(None);
             };
             let payload_at = self.at.saturating_add(FRAME_HEAD_BYTES);
-            // `max` only guards against an endless loop: a batch has no frame with the length 0.
+            // `max` only guards against an endless loop: a batch has no zero-length frames.
             self.at = self.at.saturating_add(head.frame_bytes().max(FRAME_HEAD_BYTES));
             let FrameHeader::Entry(payload_bytes) = head else {
                 continue;
@@ -149,7 +149,7 @@ impl<'s> SegmentReader<'s> {
         if self.is_done || next > last {
             return Ok(false);
         }
-        // A sealed segment ends with its index frame. Bytes after this frame are old and invalid.
+        // A sealed segment ends with its index frame. Any bytes after that frame are stale.
         let is_sealed = !self.segment.is_tail() && self.segment.index_start != 0;
         if let Some(batch) = previous.filter(|batch| is_sealed && batch.index.is_some()) {
             return self.end_at(batch.end(), next);
@@ -185,8 +185,8 @@ impl<'s> SegmentReader<'s> {
         Err(fault.at_index(LogIndex(first_in_batch.max(first))).into())
     }
 
-    /// Stops reading at `at`, where the valid batches end. If the segment is sealed, its last index
-    /// is known, and the entries from `next` to this index are missing.
+    /// Stops reading at `at`, where the valid batches end. For a sealed segment, whose last index
+    /// is known, returns a fault for the missing entries from `next` onwards.
     fn end_at(&mut self, at: u64, next: u64) -> Result<bool, StoreError> {
         self.is_done = true;
         let Some(max) = self.segment.max else { return Ok(false) };

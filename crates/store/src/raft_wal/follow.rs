@@ -1,17 +1,15 @@
 //! Reads new entries of a hashicorp/raft-wal directory while a server still writes to it.
 //!
-//! The entries are stored in several files, the segments. The file `wal-meta.db` contains the list
-//! of segments. This list shows which segments are complete (sealed), which are new, and which
-//! entries were deleted. The transaction number of `wal-meta.db` shows whether the list has
-//! changed.
+//! Entries are stored in segment files. The segment list in `wal-meta.db` records which segments
+//! are complete (sealed), which are new, and which entries were deleted. The transaction number of
+//! `wal-meta.db` shows whether the list has changed.
 //!
-//! raft-wal never overwrites an entry. To replace entries, it begins a new segment with the index
-//! of the first replaced entry. A segment consists of batches. A batch is complete when its
-//! checksum matches.
+//! raft-wal never overwrites an entry. To replace entries, it begins a new segment at the first
+//! replaced index. A segment consists of batches. A batch is complete when its checksum matches.
 //!
 //! `wal-meta.db` stays open, so that no other file can get the same identity (device and inode).
-//! The log was replaced if the path leads to a file with another identity, or if the transaction
-//! number is lower than before.
+//! The log counts as replaced if the path now refers to a different file, or if the transaction
+//! number has decreased.
 
 use std::io::ErrorKind;
 use std::ops::ControlFlow;
@@ -36,7 +34,7 @@ use raftlog_vfs::{Fs, OpenMode, VfsFile};
 /// Maximum number of attempts to read a list that changes while it is being read.
 pub const LIST_READS_MAX: u32 = 5;
 
-/// A reading position in a directory that a writer still extends.
+/// A cursor in a directory that a server is still appending to.
 pub struct RaftWalFollower {
     fs: Arc<dyn Fs>,
     dir: PathBuf,
@@ -52,15 +50,15 @@ pub struct RaftWalFollower {
     batch: Position,
     /// Index of the next entry.
     next: u64,
-    /// How often the next batch was read and had a wrong checksum.
-    damaged_looks: u32,
+    /// How many times the next batch has failed its checksum.
+    checksum_failures: u32,
     /// Data after the last valid batch of the current segment, if any.
     unread: Option<Place>,
 }
 
 /// How reading a segment ended.
 enum Stop {
-    /// Everything written so far was read, and more may follow. `has_new` says whether there were
+    /// Everything written so far was read, and more may follow. `has_new` is true if there were
     /// new entries.
     AtEnd { has_new: bool },
     /// The segment is sealed and was read completely.
@@ -74,7 +72,7 @@ impl RaftWalFollower {
     /// was not readable.
     pub fn new(store: &RaftWalStore, fs: &Arc<dyn Fs>) -> Option<RaftWalFollower> {
         let last = store.segments.last()?;
-        // A restarted server cuts the log where damage begins, and writes new batches there.
+        // A restarted server truncates the log where damage begins, and writes new batches there.
         let batch = last.survey.get().map(|survey| match survey.gaps.first() {
             Some(gap) => gap.before,
             None => Position { offset: survey.end, ordinal: survey.entries },
@@ -96,12 +94,12 @@ impl RaftWalFollower {
             segment: last.name,
             batch,
             next: next.max(last.min),
-            damaged_looks: 0,
+            checksum_failures: 0,
             unread: None,
         })
     }
 
-    /// Reads the list of segments if it has changed. Returns false if the log was replaced.
+    /// Rereads the segment list if it has changed. Returns false if the log was replaced.
     fn read_list(&mut self) -> Result<bool, StoreError> {
         let path = self.dir.join(META_FILE);
         let identity = metadata(self.fs.as_ref(), &path)?.map(|found| found.identity);
@@ -138,9 +136,8 @@ impl RaftWalFollower {
         Ok(true)
     }
 
-    /// Moves to the segment that holds the next entry. Returns the indexes that were deleted before
-    /// they could be read, and the item of the segment in the list. `None` if there is no such
-    /// segment.
+    /// Moves to the segment that holds the next entry. Returns any indexes that were deleted before
+    /// they could be read, and the segment's metadata. Returns `None` if there is no such segment.
     fn next_segment(&mut self) -> Option<(Option<IndexRange>, SegmentInfo)> {
         let holds_next = |info: &&SegmentInfo| !info.is_sealed() || info.max_index >= self.next;
         let info = self.infos.iter().find(holds_next)?.clone();
@@ -148,7 +145,8 @@ impl RaftWalFollower {
         let deleted = first.checked_sub(1).and_then(|last| indexes(self.next, last));
         self.next = self.next.max(first);
         if self.segment != info.name() {
-            (self.segment, self.batch, self.damaged_looks) = (info.name(), Position::default(), 0);
+            (self.segment, self.batch, self.checksum_failures) =
+                (info.name(), Position::default(), 0);
         }
         Some((deleted, info))
     }
@@ -161,8 +159,8 @@ impl RaftWalFollower {
     ) -> Result<Stop, StoreError> {
         let path = self.dir.join(self.segment.file_name());
         let file = match Source::open(self.fs.as_ref(), &path) {
-            // raft-wal writes the list before it creates or removes the file of a segment. So the
-            // file may be missing for a moment.
+            // raft-wal updates the list before it creates or removes a segment file, so the file
+            // may be missing for a moment.
             Err(StoreError::Io(error)) if error.source.kind() == ErrorKind::NotFound => {
                 return Ok(Stop::AtEnd { has_new: false });
             }
@@ -181,14 +179,14 @@ impl RaftWalFollower {
                 Err(StoreError::Fault(fault)) => Some(Err(*fault)),
                 found => found?.map(Ok),
             };
-            // If `reading` has moved to another batch, the batch before it was read to its end.
+            // Once `reading` has moved on to another batch, the previous batch is fully read.
             if let Some(end) = batch_end.filter(|end| reading.next_position() != Some(*end)) {
                 self.batch = end;
             }
             match found {
                 Some(Ok(located)) => {
                     self.next = located.entry.index.0.saturating_add(1);
-                    (has_new, self.damaged_looks) = (true, 0);
+                    (has_new, self.checksum_failures) = (true, 0);
                     if visit(&GroupId::Unnamed, Ok(located)).is_break() {
                         return Ok(Stop::ByVisitor);
                     }
@@ -217,13 +215,13 @@ impl RaftWalFollower {
         fault: Fault,
         visit: &mut FollowVisit<'_>,
     ) -> Option<Stop> {
-        self.damaged_looks = self.damaged_looks.saturating_add(1);
+        self.checksum_failures = self.checksum_failures.saturating_add(1);
         // When the server restarts, it overwrites a damaged batch in the last segment.
-        if segment.is_tail() || self.damaged_looks < LOOKS_BEFORE_DAMAGE {
+        if segment.is_tail() || self.checksum_failures < LOOKS_BEFORE_DAMAGE {
             self.unread = fault.place;
             return Some(Stop::AtEnd { has_new: false });
         }
-        self.damaged_looks = 0;
+        self.checksum_failures = 0;
         let next = match (reading.next_position(), segment.max) {
             (Some(position), _) => segment.index_of(position.ordinal),
             (None, Some(max)) => max.saturating_add(1),

@@ -7,8 +7,8 @@
 //! | 4 | 3 | zero |
 //! | 7 | u8 | version 0 |
 //! | 8 | u64 | index of the first entry in the file |
-//! | 16 | u64 | number of the segment |
-//! | 24 | u64 | codec: the number of the encoding of entries |
+//! | 16 | u64 | segment number |
+//! | 24 | u64 | codec: identifies the entry encoding |
 //!
 //! | frame: offset | size | content |
 //! |---|---|---|
@@ -18,14 +18,13 @@
 //! | 8 | length | payload; a commit has none |
 //! | | 0 to 7 | zeros up to a multiple of 8 |
 //!
-//! The header contains the index of the first entry; each further entry has the next index. A
-//! sealed segment, to which raft-wal no longer writes, ends with the index frame. This frame
-//! contains the offset of each entry's frame as a u32. The checksum in a commit covers everything
-//! after the previous commit, or after the start of the file.
+//! Entries are numbered consecutively from the index in the header. A sealed (finished) segment
+//! ends with the index frame, which holds the offset of each entry frame as a u32. A commit's
+//! checksum covers everything since the previous commit, or since the start of the file.
 
 use raftlog_model::bytes::u64_at;
 
-/// Bytes of a segment's header.
+/// Length of a segment header.
 pub const HEADER_BYTES: u64 = 32;
 /// Length of a frame header.
 pub const FRAME_HEAD_BYTES: u64 = 8;
@@ -33,13 +32,13 @@ pub const FRAME_HEAD_BYTES: u64 = 8;
 pub const OFFSET_BYTES: u64 = 4;
 /// The only entry codec that raftlog reads and writes.
 pub const CODEC: u64 = 1;
-/// Largest payload of a frame that raft-wal can read.
+/// Largest frame payload that raft-wal can read.
 pub const PAYLOAD_BYTES_MAX: u64 = 64 << 20;
 /// Size at which raft-wal begins a new segment by default.
 pub const SEGMENT_BYTES_USUAL: u64 = 64 << 20;
 /// The first bytes of every segment: magic number, zeros, version.
 pub const BEGINNING: [u8; 8] = [0x0d, 0x6b, 0xeb, 0x58, 0, 0, 0, 0];
-/// Suffix of a segment's name. raft-wal expects that every file with this suffix is a segment.
+/// Suffix of segment file names. raft-wal assumes that every file with this suffix is a segment.
 pub const SUFFIX: &str = ".wal";
 
 const ENTRY: u8 = 1;
@@ -51,7 +50,7 @@ const COMMIT: u8 = 3;
 pub struct SegmentName {
     /// Index of the first entry in the file.
     pub base: u64,
-    /// Number of the segment, which is never reused.
+    /// The segment number, which is never reused.
     pub id: u64,
 }
 
@@ -95,8 +94,8 @@ impl Header {
     }
 }
 
-/// The version of a segment that a newer raft-wal wrote, which raftlog cannot read; `None` for
-/// version 0 and for other files.
+/// Returns the format version if a segment is too new for raftlog to read. Returns `None` for
+/// version 0 and for files that are not segments.
 pub fn later_version(bytes: &[u8]) -> Option<u8> {
     let (version, rest) = bytes.first_chunk::<8>()?.split_last()?;
     (BEGINNING.starts_with(rest) && *version != 0).then_some(*version)
@@ -106,7 +105,7 @@ pub fn later_version(bytes: &[u8]) -> Option<u8> {
 pub enum FrameHeader {
     /// An entry, with the length of its payload.
     Entry(u32),
-    /// The offsets of all entries of the segment, with the total length of these offsets.
+    /// The table of the segment's entry offsets, with its length in bytes.
     Index(u32),
     /// The end of a batch, with its checksum.
     Commit(u32),
@@ -174,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn segment_headers_and_frame_heads_are_read_as_they_were_written() {
+    fn segment_and_frame_headers_round_trip() {
         let header = Header { name: SegmentName { base: 1, id: 0 }, codec: CODEC };
         let mut bytes = Vec::new();
         header.write(&mut bytes);

@@ -8,7 +8,7 @@ use crate::window::{Source, Window};
 use raftlog_model::bytes::crc32c_resumed;
 use raftlog_model::{Code, Fault, FaultKind, Place};
 
-/// The checksum of a batch is computed in parts of this size, to limit the memory.
+/// Batch checksums are computed in chunks of this size, to limit memory use.
 const CHECKSUM_PART_BYTES: usize = 1 << 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,8 +17,8 @@ pub struct EntryFrame {
     pub ordinal: u64,
     pub payload_at: u64,
     pub payload_bytes: u32,
-    /// Start of the batch. The read buffer must keep the bytes from there on, because the checksum
-    /// of the batch is computed after its entries were read.
+    /// Start of the batch. The read buffer must retain everything from this offset, because the
+    /// batch checksum is computed after the entries have been read.
     pub keep_from: u64,
 }
 
@@ -83,7 +83,7 @@ impl Batch {
         Position { offset: self.end(), ordinal: self.next_ordinal() }
     }
 
-    /// Start of the first frame. The first batch of a file begins with the header of the segment.
+    /// Start of the first frame. The first batch of a file begins with the segment header.
     pub fn frames_at(&self) -> u64 {
         self.start.max(HEADER_BYTES)
     }
@@ -105,7 +105,7 @@ pub enum Stop {
     /// Nothing was written here: the bytes are zero, or the file ends.
     Unwritten,
     UnknownType(u8),
-    /// The frame would have this length, which exceeds the rest of the file.
+    /// The frame claims this length, which would extend past the end of the file.
     PastEnd(u64),
 }
 
@@ -116,8 +116,8 @@ pub struct End {
     pub commit_end: u64,
     /// End of the last complete frame.
     pub at: u64,
-    /// End of the header of the last complete frame. If the length in this header is wrong, the
-    /// next frame may begin here.
+    /// End of the last complete frame's header. If the length in that header is wrong, the next
+    /// frame may begin as early as this.
     pub head_end: u64,
     pub stop: Stop,
     /// Number of entries after the last commit, including an incomplete one.
@@ -126,7 +126,7 @@ pub struct End {
     pub has_index: bool,
 }
 
-/// A reading position in a segment.
+/// A cursor over the batches of a segment.
 pub struct Frames<'s> {
     pub window: Window<'s>,
     /// Where the next batch begins.
@@ -191,8 +191,8 @@ impl<'s> Frames<'s> {
         Ok(Err(End { commit_end: start, at, head_end, stop, entries, has_index }))
     }
 
-    /// The header of the frame at `at`; `None` if the file ends before it. The bytes from `keep` on
-    /// stay in memory, unless there are too many.
+    /// The header of the frame at `at`; `None` if the file ends before it. Bytes from offset `keep`
+    /// onwards stay buffered, unless there are too many.
     #[inline]
     pub fn head(&mut self, keep: u64, at: u64) -> Result<Option<FrameHeader>, StoreError> {
         let bytes = self.window.at_keeping(keep, at, 8)?;

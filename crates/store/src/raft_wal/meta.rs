@@ -1,7 +1,6 @@
-//! Reads `wal-meta.db`, a BoltDB file in each directory of hashicorp/raft-wal. The bucket
-//! `wal-meta` contains the list of segments, which are the files with the entries. The list is JSON
-//! under the key `m`. The bucket `stable` contains the stable keys, such as the current term and
-//! the vote.
+//! Reads `wal-meta.db`, the BoltDB file in every hashicorp/raft-wal directory. Its `wal-meta`
+//! bucket lists the segments (the files that hold the entries) as JSON under the key `m`. Its
+//! `stable` bucket contains the stable keys, such as the current term and the vote.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -17,18 +16,17 @@ use crate::{StoreError, io_error, note};
 use raftlog_model::{Code, Fault, FaultKind, LogIndex, Place, StableMap};
 use raftlog_vfs::{Fs, OpenMode};
 
-/// The bucket that contains the list of segments.
+/// The bucket that contains the segment list.
 pub const META_BUCKET: &[u8] = b"wal-meta";
-/// The only key in this bucket.
+/// The only key in [`META_BUCKET`].
 pub const META_KEY: &[u8] = b"m";
-/// The bucket of the stable keys.
+/// The bucket that contains the stable keys.
 pub const STABLE_BUCKET: &[u8] = b"stable";
-/// Go's zero time: the seal time of a segment to which raft-wal still writes.
+/// Go's zero time: the seal time of a segment that is still being written.
 pub const ZERO_TIME: &str = "0001-01-01T00:00:00Z";
 
-/// The list of segments, with the field names and the field order of raft-wal. raft-wal always
-/// writes all fields, so a missing field is damage and does not mean zero. No checksum covers the
-/// list.
+/// The segment list, with raft-wal's field names and field order. raft-wal always writes every
+/// field, so a missing field indicates damage rather than zero. No checksum covers the list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct State {
@@ -46,14 +44,14 @@ pub struct State {
 pub struct SegmentInfo {
     #[serde(rename = "ID")]
     pub id: u64,
-    /// Index of the first entry in the file of the segment.
+    /// Index of the first entry in the segment file.
     pub base_index: u64,
     /// First index that is not deleted.
     pub min_index: u64,
     /// Last index that is not deleted; 0 until the segment is sealed.
     pub max_index: u64,
     pub codec: u64,
-    /// Where the offsets of all entries begin in the file; 0 until the segment is sealed.
+    /// File offset of the table of entry offsets; 0 until the segment is sealed.
     pub index_start: u64,
     pub create_time: String,
     /// When the segment was sealed; [`ZERO_TIME`] until then.
@@ -63,7 +61,7 @@ pub struct SegmentInfo {
 }
 
 impl SegmentInfo {
-    /// The item of a new segment in the list.
+    /// The metadata of a newly created segment.
     pub fn unsealed(name: SegmentName) -> SegmentInfo {
         SegmentInfo {
             id: name.id,
@@ -76,7 +74,6 @@ impl SegmentInfo {
         }
     }
 
-    /// The first index and the number of the segment.
     pub fn name(&self) -> SegmentName {
         SegmentName { base: self.base_index, id: self.id }
     }
@@ -92,7 +89,7 @@ pub struct MetaDb {
     pub path: Arc<Path>,
     /// The pages of the file and its newest valid commit; `None` if they cannot be read.
     pub pages: Option<(Pages, Metas)>,
-    /// The list of segments; empty if it cannot be read.
+    /// The segment list; empty if it cannot be read.
     pub state: State,
     /// Why the list cannot be read (R119). During a repair, this also reports that the list is
     /// older than the segments (R116).
@@ -100,7 +97,7 @@ pub struct MetaDb {
     pub stable: StableMap,
     /// Whether every stable key could be read.
     pub is_stable_complete: bool,
-    /// Position of the list of segments, if there is one.
+    /// Location of the segment list, if there is one.
     pub list_at: Option<Place>,
     pub faults: Vec<Fault>,
     /// During a repair: errors in the list that were corrected. `state` contains the
@@ -133,8 +130,8 @@ impl MetaDb {
 /// Reads the file at `path`.
 ///
 /// # Errors
-/// `NotFound` if the buckets of raft-wal are missing, and `Fault` (R119) if the damage leaves
-/// nothing to read. A damaged list of segments is not an error: [`MetaDb::list_fault`] reports it.
+/// `NotFound` if raft-wal's buckets are missing, and `Fault` (R119) if the damage leaves
+/// nothing to read. A damaged segment list is not an error: [`MetaDb::list_fault`] reports it.
 pub fn read_meta(fs: &dyn Fs, path: &Path) -> Result<MetaDb, StoreError> {
     let file = fs.open(path, OpenMode::Read).map_err(io_error("open", path))?;
     let size_bytes = file.size().map_err(io_error("access", path))?;
@@ -180,9 +177,9 @@ pub fn read_meta(fs: &dyn Fs, path: &Path) -> Result<MetaDb, StoreError> {
 
 impl MetaDb {
     /// Corrects the list if the segments in `dir` prove that it is wrong. No checksum covers the
-    /// list, and a single wrong digit makes raft-wal ignore a whole segment. `snapshot` is the last
-    /// index of the newest snapshot, or 0 if there is none; `None` if it is not known where the
-    /// snapshots are.
+    /// list, and a single wrong digit makes raft-wal ignore a whole segment. `snapshot` is the
+    /// newest snapshot's last index: 0 if there is no snapshot, `None` if the snapshot directory is
+    /// unknown.
     pub fn correct_list(
         &mut self,
         fs: &dyn Fs,
@@ -254,7 +251,7 @@ impl MetaDb {
     }
 }
 
-/// The list of segments and its position; `None` if the directory was never used.
+/// The segment list and its location; `None` if the directory was never used.
 fn read_list(pages: &Pages, root: &Root) -> Result<Option<(State, Place)>, StoreError> {
     let mut walk = Walk::new(pages, root.clone());
     while let Some(visit) = walk.step() {

@@ -1,13 +1,14 @@
-//! Reads and writes directories of hashicorp/raft-wal, which Consul, Nomad and Vault use. A
+//! Reads and writes hashicorp/raft-wal directories, which Consul, Nomad and Vault use. A
 //! directory holds the segments (the files with the entries) and `wal-meta.db`, a BoltDB file that
 //! lists them.
 //!
-//! `format` describes the bytes of a segment, and `frames` reads them. A segment consists of
-//! batches. Every batch ends with a commit, which contains a checksum. raft-wal verifies only the
-//! last checksum of a segment, and raftlog verifies all. The last segment, to which raft-wal still
-//! writes, is called the tail. raftlog shows the batches of the tail that raft-wal would keep when
-//! it starts (module `tail`), and also undamaged batches after damage. `survey` reads a segment
-//! completely, and `entries` reads entries by index.
+//! A segment consists of batches, and every batch ends with a commit frame that holds a checksum.
+//! raft-wal verifies only a segment's last checksum, while raftlog verifies all of them. The last
+//! segment, which is still being written, is called the tail. From the tail, raftlog shows the
+//! batches that raft-wal would keep at startup, plus any intact batches after damage (see `tail`).
+//!
+//! `format` describes the segment layout, and `frames` parses it. `survey` summarises a whole
+//! segment, and `entries` reads entries by index.
 
 mod driver;
 mod entries;
@@ -33,13 +34,13 @@ pub use salvage::RaftWalSalvage;
 pub use sink::RaftWalSink;
 pub use source::RaftWalStore;
 
-/// The file with the list of segments.
+/// The file that holds the segment list.
 pub const META_FILE: &str = "wal-meta.db";
 
 /// Byte order of the integers under stable keys, such as the current term.
 const ORDER: ByteOrder = ByteOrder::Little;
 
-/// What a directory of raft-wal can hold.
+/// What a raft-wal directory can hold.
 pub static PROFILE: Profile = Profile {
     format: Format::RaftWal,
     schema: "raft-wal",
@@ -61,7 +62,7 @@ pub static PROFILE: Profile = Profile {
     // raft-wal uses index 0 for "no entry".
     index_min: 1,
     index_usual_min: INDEX_USUAL_MIN,
-    // The size limit of raft-wal includes the index, the term and other fields that are encoded
+    // raft-wal's size limit includes the index, the term and other fields that are encoded
     // with each payload.
     entry_bytes_max: format::PAYLOAD_BYTES_MAX - WAL_OVERHEAD_BYTES,
     memberships: &HASHICORP_MEMBERSHIPS,

@@ -1,11 +1,11 @@
 //! Recovers the provably correct entries from a damaged hashicorp/raft-wal directory. An
-//! interrupted write at the end is cut off, as raft-wal itself would do. The result is one run of
+//! interrupted write at the end is discarded, as raft-wal itself would do. The result is one run of
 //! entries without a hole, because the format cannot store holes.
 //!
-//! If damage leaves several runs, the one that continues the node's newest snapshot is used, or the
-//! first one if there is no snapshot. After the repair, the server appends the entry after its
-//! newest snapshot, and raft-wal refuses an entry that does not follow the last one. So a log that
-//! ended before the snapshot would never accept an entry again.
+//! If damage leaves several runs, the repair keeps the run that continues from the node's newest
+//! snapshot, or the first run if there is no snapshot. A log that ended before the snapshot would
+//! never accept an entry again: the server would resume at the index after the snapshot, and
+//! raft-wal refuses any append that leaves a hole.
 
 mod correct;
 
@@ -31,16 +31,16 @@ use raftlog_vfs::{Fs, Held};
 const LOSS_CODES: [Code; 6] =
     [Code::R114, Code::R115, Code::R116, Code::R119, Code::R120, Code::R122];
 
-/// A damaged directory of raft-wal, opened for repair.
+/// A damaged raft-wal directory, opened for repair.
 pub struct RaftWalSalvage {
     store: RaftWalStore,
     state: LogState,
     salvaged: Salvaged,
-    /// The indexes of the result; `None` if it is empty.
+    /// The indexes of the recovered entries; `None` if there are none.
     recovered: Option<IndexRange>,
-    /// Places of wrong bytes that were corrected. The source itself does not change.
+    /// Locations of the corrupt bytes that were corrected. The source itself does not change.
     mended: Vec<Place>,
-    /// The warning that the search for wrong bytes reached its limit.
+    /// The warning that the search for corrupt bytes reached its limit.
     unsearched: Option<Fault>,
     /// Keeps the server from writing while the log is read.
     _lock: Option<Box<dyn Held>>,
@@ -60,12 +60,12 @@ impl RaftWalSalvage {
         RaftWalSalvage::open_behind(fs, dir, None, lock)
     }
 
-    /// As [`RaftWalSalvage::open`], for a log that continues a snapshot. `snapshot` is the last
-    /// index of the node's newest snapshot, or 0 without one; `None` if it is not known where the
-    /// snapshots are.
+    /// Like [`RaftWalSalvage::open`], for a log that continues from a snapshot. `snapshot` is the
+    /// last index of the node's newest snapshot: 0 if there is no snapshot, `None` if the snapshot
+    /// directory is unknown.
     ///
     /// # Errors
-    /// As [`RaftWalSalvage::open`].
+    /// The same as [`RaftWalSalvage::open`].
     pub fn open_behind(
         fs: &Arc<dyn Fs>,
         dir: &Path,
@@ -75,8 +75,8 @@ impl RaftWalSalvage {
         RaftWalSalvage::open_watched(fs, dir, snapshot, lock, &mut unwatched)
     }
 
-    /// As [`RaftWalSalvage::open_behind`]. `watch` sees the progress of the search for wrong bytes,
-    /// and can stop it.
+    /// Like [`RaftWalSalvage::open_behind`], but reports the progress of the search for corrupt
+    /// bytes to `watch`, which can cancel it.
     pub(super) fn open_watched(
         fs: &Arc<dyn Fs>,
         dir: &Path,
@@ -87,7 +87,7 @@ impl RaftWalSalvage {
         RaftWalSalvage::open_limited(fs, dir, snapshot, lock, SEARCH_BYTES_MAX, watch)
     }
 
-    /// As [`RaftWalSalvage::open_watched`], with `search_bytes` instead of [`SEARCH_BYTES_MAX`].
+    /// Like [`RaftWalSalvage::open_watched`], with `search_bytes` instead of [`SEARCH_BYTES_MAX`].
     pub(super) fn open_limited(
         fs: &Arc<dyn Fs>,
         dir: &Path,
@@ -131,8 +131,8 @@ impl RaftWalSalvage {
         let state = store.state(&GroupId::Unnamed)?;
         let known = KnownFaults::of(&checked.faults);
         let mut salvaged = Salvaged::default();
-        // Term and vote are in the same file as the list of segments. So they are too old if the
-        // list is older than a segment (R116), or if an older commit of the file was read (R123).
+        // The term and vote are in the same file as the segment list, so they are stale if the list
+        // is older than a segment (R116), or if an older BoltDB commit was read (R123).
         let is_list_older =
             store.meta.list_fault.as_ref().is_some_and(|fault| fault.code == Code::R116);
         let is_commit_older = checked.faults.iter().any(|fault| fault.code == Code::R123);

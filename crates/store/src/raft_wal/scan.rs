@@ -1,5 +1,5 @@
-//! Lists every record of a hashicorp/raft-wal directory: the list of segments, and each segment
-//! frame by frame. The tail is the last segment, to which raft-wal still writes.
+//! Lists every record of a hashicorp/raft-wal directory: the segment list, then each segment frame
+//! by frame. The tail is the last segment, which is still being written.
 //!
 //! A survey is the result of reading a whole segment once: the end of its last valid batch, and its
 //! gaps, which are damaged ranges with readable batches after them.
@@ -40,7 +40,7 @@ fn scan_segment(
 ) -> Result<ControlFlow<()>, StoreError> {
     let survey = || survey_once(segment, &mut |_| Continue(()));
     let (is_tail, header) = (segment.is_tail(), segment.header(file)?);
-    // raft-wal cuts off what follows the last valid batch of the tail.
+    // raft-wal discards everything after the tail's last valid batch.
     let valid_end =
         if is_tail { survey()?.map_or(u64::MAX, |survey| survey.end) } else { u64::MAX };
     if header != HeaderState::Unwritten || !is_tail {
@@ -64,8 +64,8 @@ fn scan_segment(
         let End { commit_end, at, .. } = match frames.next(|_, _| Ok(()))? {
             Ok(batch) => {
                 let flow = scan_batch(segment, &mut frames, &batch, valid_end, visit)?;
-                // A sealed segment ends with the index frame, which has the offsets of all entries.
-                // Bytes after this frame are left from an older write.
+                // A sealed segment ends with the index frame, which holds the entry offsets. Any
+                // bytes after that frame are left over from an older write.
                 let is_last = batch.index.is_some() && !is_tail && segment.index_start != 0;
                 if flow.is_break() || is_last {
                     return Ok(flow);

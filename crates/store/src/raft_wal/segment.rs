@@ -1,5 +1,5 @@
-//! A segment of a hashicorp/raft-wal log: its item in the list of segments, and its file. The tail
-//! is the last segment, to which raft-wal still writes. All others are sealed.
+//! A segment of a hashicorp/raft-wal log: its metadata from the segment list, and its file. The
+//! tail is the last segment, which is still being written. All others are sealed.
 
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
@@ -18,9 +18,9 @@ use crate::window::{Source, Window};
 use crate::{StoreError, indexes, note};
 use raftlog_model::{Code, Fault, FaultKind, IndexRange, LogIndex, Place, Severity, Term};
 
-/// The list records when a segment was created and sealed. If the file was last written at most one
-/// minute after such a step, the write is attributed to that step.
-const SAME_STEP_NS: i128 = 60_000_000_000;
+/// The list records when a segment was created and sealed. A file modification within one minute
+/// of either event is attributed to that event.
+const MTIME_TOLERANCE_NS: i128 = 60_000_000_000;
 
 /// A segment in the list.
 pub struct Segment {
@@ -29,10 +29,10 @@ pub struct Segment {
     pub min: u64,
     /// Last index that is not deleted; `None` for the tail.
     pub max: Option<u64>,
-    /// A sealed segment ends with the offsets of all its entries. This is where they begin,
-    /// according to the list; 0 if the list has no such offset.
+    /// Start of the table of entry offsets that ends a sealed segment, according to the list; 0 if
+    /// the list does not record it.
     pub index_start: u64,
-    /// Size of its file, according to the list. raft-wal allocates the whole size at once.
+    /// The file size according to the list. raft-wal preallocates the whole file.
     pub recorded_bytes: u64,
     pub file: Option<Source>,
     /// The path of the file, which may be missing.
@@ -40,8 +40,8 @@ pub struct Segment {
     /// Whether raft-wal may have crashed before it created the file. This is possible for the
     /// first segment of a log that no node has used yet.
     pub is_unused: bool,
-    /// Nanoseconds from the sealing of the segment to the last write to its file, if known. For the
-    /// tail, the time is measured from its creation.
+    /// The file's modification time minus the segment's seal time (for the tail, its creation
+    /// time), if known.
     pub written_after_ns: Option<i128>,
     /// The result of reading the segment completely; empty until then.
     pub survey: OnceLock<Survey>,
@@ -65,7 +65,7 @@ pub enum HeaderState {
 }
 
 impl Segment {
-    /// The segment for an item of the list. `file` is `None` if it is missing.
+    /// Creates a segment from its metadata. `file` is `None` if the file is missing.
     pub fn new(info: &SegmentInfo, path: Arc<Path>, file: Option<Source>) -> Segment {
         Segment {
             name: info.name(),
@@ -86,12 +86,12 @@ impl Segment {
         self.max.is_none()
     }
 
-    /// The first live index.
+    /// The first index that is not deleted.
     pub fn first_live(&self) -> u64 {
         self.min.max(self.name.base)
     }
 
-    /// The live indexes. For the tail they are only known after it was read.
+    /// The indexes that are not deleted. For the tail, they are unknown until it has been read.
     pub fn live(&self) -> Option<IndexRange> {
         let last = match self.max {
             Some(max) => max,
@@ -105,7 +105,7 @@ impl Segment {
         self.name.base.saturating_add(ordinal)
     }
 
-    /// A place in the file, even if the file is missing.
+    /// A byte range in the segment file, which need not exist.
     pub fn place(&self, offset_bytes: u64, len_bytes: u64) -> Place {
         Place { file: Arc::clone(&self.path), offset_bytes, len_bytes }
     }
@@ -136,17 +136,17 @@ impl Segment {
 
     /// Whether the file times show that this tail, which is empty now, once had entries.
     ///
-    /// raft-wal creates the file of a tail when the `previous` segment is sealed, and next writes
-    /// to it when an entry arrives. So a later write means that there was an entry. This holds
-    /// under two conditions:
-    /// - The file times are original. A copy of the log is recognised because the previous segment
-    ///   was also written long after it was sealed.
-    /// - The previous segment was sealed because it was full, and not because entries at its end
-    ///   were deleted. The index frame of a full segment ends with the last live entry.
+    /// raft-wal creates the tail file when it seals the `previous` segment, and does not write to
+    /// it again until an entry arrives. A later modification time therefore implies an entry, under
+    /// two conditions:
+    /// - The file times are original. In a copy of the log, the previous segment also appears to
+    ///   have been written long after it was sealed.
+    /// - The previous segment was sealed because it was full, not because it was truncated. The
+    ///   index frame of a full segment ends with the last live entry.
     fn had_entries(&self, previous: &Segment) -> Result<bool, StoreError> {
         let is_original =
-            previous.written_after_ns.is_some_and(|after| after.abs() <= SAME_STEP_NS);
-        let was_written = self.written_after_ns.is_some_and(|after| after > SAME_STEP_NS);
+            previous.written_after_ns.is_some_and(|after| after.abs() <= MTIME_TOLERANCE_NS);
+        let was_written = self.written_after_ns.is_some_and(|after| after > MTIME_TOLERANCE_NS);
         let index_at = previous.index_start.checked_sub(FRAME_HEAD_BYTES);
         let (true, Some(file), Some(max), Some(index_at)) =
             (is_original && was_written, &previous.file, previous.max, index_at)
@@ -171,7 +171,7 @@ impl Segment {
         let Some(file) = &self.file else { return Ok(None) };
         let is_empty = last.is_none() && !survey.has_only_header;
         let (found, severity) = if first > base && last.is_none_or(|last| last < first) {
-            // When raft-wal deletes entries at the beginning, it always leaves at least one.
+            // When raft-wal deletes the first entries of a segment, it always leaves at least one.
             let left = last.map_or("its file has no entry".to_owned(), |last| {
                 format!("its file ends with entry {last}")
             });
@@ -203,7 +203,7 @@ impl Segment {
         Ok(Some(fault.as_severity(severity)))
     }
 
-    /// Reads and checks the header in `file`, the file of this segment.
+    /// Reads and checks the header of this segment's `file`.
     ///
     /// # Errors
     /// When the file cannot be read, and `Unsupported` for a later version of the format.

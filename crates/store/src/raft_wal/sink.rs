@@ -1,7 +1,6 @@
 //! Writes a directory that hashicorp/raft-wal can open, append to and truncate. It contains
 //! segments, which are the files with the entries, and `wal-meta.db`, which lists the segments. All
-//! segments but the last one are sealed: they end with an index, which contains the offsets of
-//! their entries.
+//! segments but the last one are sealed: they end with an index of their entry offsets.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -25,12 +24,12 @@ use raftlog_vfs::{OpenMode, VfsFile};
 const WRITE_BYTES: usize = 512 << 10;
 /// Approximate size of a batch, which has one checksum. A single wrong bit damages the whole batch.
 const BATCH_BYTES: usize = 16 << 10;
-/// Maximum number of entries in a segment. This limits the memory for their offsets.
+/// Maximum number of entries in a segment. This bounds the memory used for their offsets.
 const ENTRIES_MAX: usize = 4 << 20;
 /// The segment sizes that raft-wal accepts.
 const SEGMENT_BYTES: std::ops::RangeInclusive<u64> = (64 << 10)..=(1 << 31) - 1;
 
-/// A directory of raft-wal that is being written.
+/// A raft-wal directory that is being written.
 pub struct RaftWalSink {
     partial: Partial,
     segment_bytes: u64,
@@ -38,7 +37,7 @@ pub struct RaftWalSink {
     /// Stable keys and their values, sorted.
     stable: Vec<(Vec<u8>, Vec<u8>)>,
     last: Option<LogIndex>,
-    /// The items of the sealed segments for the list in `wal-meta.db`.
+    /// Metadata of the sealed segments, for the list in `wal-meta.db`.
     sealed: Vec<SegmentInfo>,
     open: Option<OpenSegment>,
     /// Total size of the sealed segments.
@@ -49,14 +48,14 @@ pub struct RaftWalSink {
 struct OpenSegment {
     file: Box<dyn VfsFile>,
     path: PathBuf,
-    /// The item of this segment for the list in `wal-meta.db`.
+    /// This segment's metadata, for the list in `wal-meta.db`.
     info: SegmentInfo,
-    /// Bytes that are not written yet. They belong at offset `at`.
+    /// Buffered bytes, to be written at file offset `at`.
     buffer: Vec<u8>,
     at: u64,
     /// Start of the current batch in `buffer`.
     batch_at: usize,
-    /// The frame of the newest entry, which belongs after `buffer`. It is kept apart because the
+    /// The frame of the newest entry, which follows `buffer`. It is held back because the
     /// last entry of the log gets a batch of its own.
     newest: Vec<u8>,
     /// The offsets of all entries in `buffer` and before it.
@@ -79,7 +78,7 @@ impl OpenSegment {
         }
     }
 
-    /// Adds the newest entry to the batch, or to the next one if the batch is large enough.
+    /// Adds the newest entry to the current batch, or starts a new batch if that one is full.
     fn add_newest(&mut self) -> Result<(), StoreError> {
         if self.buffer.len().saturating_sub(self.batch_at) >= BATCH_BYTES {
             self.commit();
@@ -108,8 +107,8 @@ impl OpenSegment {
         Ok(())
     }
 
-    /// Writes the remaining bytes and syncs the file. The file gets the size that raft-wal gives
-    /// to every segment, because a shorter file looks like an incomplete copy.
+    /// Writes the remaining bytes and syncs the file. Like raft-wal, this extends the file to the
+    /// full segment size, because a shorter file looks like an incomplete copy.
     fn finish(&mut self, segment_bytes: u64) -> Result<(), StoreError> {
         self.write()?;
         if self.at < segment_bytes {
@@ -145,8 +144,7 @@ impl RaftWalSink {
         })
     }
 
-    /// The time at which a file was last changed. For a file that was just written, this is the
-    /// current time.
+    /// A file's modification time. For a file that was just written, this is the current time.
     fn modified_time(&self, path: &Path) -> Result<String, StoreError> {
         let found = self.partial.target().fs().metadata(path).map_err(io_error("access", path))?;
         let time = jiff::Timestamp::from_nanosecond(found.modified_unix_ns).unwrap_or_default();
@@ -223,8 +221,8 @@ impl RaftWalSink {
             return Err(invalid(too_large(len_bytes)));
         }
         let head = FrameHeader::Entry(u32::try_from(len_bytes).unwrap_or(u32::MAX)).bytes();
-        if let Some(place) = frame.first_chunk_mut() {
-            *place = head;
+        if let Some(slot) = frame.first_chunk_mut() {
+            *slot = head;
         }
         pad(frame);
         self.open = Some(open);
@@ -318,9 +316,8 @@ impl LogSink for RaftWalSink {
                 open
             }
             // An empty log gets a segment with only a header, which shows that no entries were
-            // lost. raft-wal itself writes a header only together with the first batch. It
-            // will overwrite the header written here, or replace the segment if the first entry has
-            // another index.
+            // lost. raft-wal itself writes a header only together with the first batch. It will
+            // overwrite this header, or replace the segment if the first index differs.
             None => {
                 let mut open = self.begin_segment(PROFILE.index_min)?;
                 Header { name: open.info.name(), codec: CODEC }.write(&mut open.buffer);

@@ -29,13 +29,13 @@ use raftlog_model::{
 };
 use raftlog_vfs::{FileKind, Fs, Held, Metadata};
 
-/// A directory of raft-wal, opened read-only. Unless it was opened with
+/// A raft-wal directory, opened read-only. Unless it was opened with
 /// [`RaftWalStore::open_live`], no other process writes to it at the same time.
 pub struct RaftWalStore {
     fs: Arc<dyn Fs>,
     pub(super) meta: MetaDb,
     pub(super) segments: Vec<Segment>,
-    /// Faults of the list of segments and of the tail.
+    /// Faults found in the segment list and in the tail.
     faults: Vec<Fault>,
     files: Vec<StoreFile>,
     /// Device and inode of `wal-meta.db`; `None` if the file was replaced while it was read.
@@ -49,8 +49,10 @@ impl RaftWalStore {
     /// supports it.
     ///
     /// # Errors
-    /// `Fault` (R119) if the list of segments is damaged, or is empty although there are entries,
-    /// `Unsupported` for entries in an application's own codec, `Io` if a file cannot be read.
+    /// - `Fault` (R119) if the segment list is damaged, or is empty although there are entries.
+    /// - `Unsupported` for entries in an application's own codec.
+    /// - `Io` if a file cannot be read.
+    ///
     /// Damaged segments are not an error: [`Store::opening_faults`] and [`Store::check`] report
     /// them.
     pub fn open(
@@ -65,10 +67,10 @@ impl RaftWalStore {
         }
     }
 
-    /// Opens the remains of a damaged directory. If the list of segments is unreadable, or is empty
-    /// although there are entries, a list is built from the file names, and [`MetaDb::list_fault`]
-    /// reports this. `snapshot` is the last index of the newest snapshot, or 0 without one; `None`
-    /// if it is not known where the snapshots are.
+    /// Opens a damaged directory. If the segment list is unreadable, or is empty although there are
+    /// entries, it is rebuilt from the file names and [`MetaDb::list_fault`] is set. `snapshot` is
+    /// the newest snapshot's last index: 0 if there is no snapshot, `None` if the snapshot
+    /// directory is unknown.
     pub(super) fn open_damaged(
         fs: &Arc<dyn Fs>,
         dir: &Path,
@@ -77,7 +79,7 @@ impl RaftWalStore {
         let unreadable = |fault| (MetaDb::unreadable(&dir.join(META_FILE), fault), None);
         let (mut meta, identity) = match read_meta_with_identity(fs.as_ref(), dir) {
             Err(StoreError::Fault(fault)) => unreadable(*fault),
-            // `wal-meta.db` does not have the buckets of raft-wal.
+            // `wal-meta.db` lacks raft-wal's buckets.
             Err(StoreError::NotFound { reason, .. }) => unreadable(note(Code::R119, reason)),
             found => found?,
         };
@@ -141,11 +143,11 @@ impl RaftWalStore {
         Ok(RaftWalStore { fs, meta, segments, faults, files, identity, _lock })
     }
 
-    /// As [`RaftWalStore::open`], while another process still writes. The list of segments is read
-    /// again if it changes in the meantime.
+    /// Like [`RaftWalStore::open`], for a log that another process is still writing. Retries if the
+    /// segment list changes in the meantime.
     ///
     /// # Errors
-    /// As [`RaftWalStore::open`].
+    /// The same as [`RaftWalStore::open`].
     pub fn open_live(fs: &Arc<dyn Fs>, dir: &Path) -> Result<RaftWalStore, StoreError> {
         let path = dir.join(META_FILE);
         if is_missing(fs.as_ref(), &path) {
@@ -158,11 +160,11 @@ impl RaftWalStore {
             if let Ok(store) = &mut opened
                 && let Some(tail) = store.tail().map(|tail| Arc::clone(&tail.path))
             {
-                // The other process may just be creating the tail, so a missing or empty tail
+                // The other process may be about to create the tail, so a missing or empty tail
                 // (R116) is not a fault.
-                let is_of_tail = |place: &Place| place.file == tail;
+                let is_in_tail = |place: &Place| place.file == tail;
                 store.faults.retain(|fault| {
-                    fault.code != Code::R116 || !fault.place.as_ref().is_some_and(is_of_tail)
+                    fault.code != Code::R116 || !fault.place.as_ref().is_some_and(is_in_tail)
                 });
             }
             reads += 1;
@@ -177,7 +179,7 @@ impl RaftWalStore {
         }
     }
 
-    /// The segment to which raft-wal still writes.
+    /// The segment that is still being written.
     pub(super) fn tail(&self) -> Option<&Segment> {
         self.segments.iter().find(|segment| segment.is_tail())
     }
@@ -248,8 +250,8 @@ pub(super) fn survey_once<'s>(
     Ok(survey(segment, progress)?.map(|survey| segment.survey.get_or_init(|| survey)))
 }
 
-/// Opens the segment for an item of the list. `previous` and `next` are its neighbours. An index
-/// that is also in the previous segment belongs to that segment.
+/// Opens the segment that `info` describes. `previous` and `next` are its neighbours. Where it
+/// overlaps the previous segment, the previous segment wins.
 pub(super) fn open_segment(
     fs: &dyn Fs,
     open: &Arc<OpenFiles>,
@@ -258,8 +260,7 @@ pub(super) fn open_segment(
     (previous, next): (Option<&Segment>, Option<&SegmentInfo>),
 ) -> Result<Segment, StoreError> {
     let path: Arc<Path> = Arc::from(dir.join(info.name().file_name()));
-    // raft-wal allocates the whole file at once, so an empty file was truncated and is treated as
-    // missing.
+    // raft-wal preallocates segment files, so an empty one was truncated. Treat it as missing.
     let is_written = |found: &Metadata| found.kind == FileKind::File && found.size_bytes > 0;
     let found = metadata(fs, &path)?.filter(is_written);
     let file = found.as_ref().map(|found| open.source(Arc::clone(&path), found.size_bytes));
@@ -291,8 +292,8 @@ fn tail_faults(segments: &[Segment], meta: &MetaDb) -> Result<Vec<Fault>, StoreE
     Ok(survey.faults.iter().cloned().chain(lost).collect())
 }
 
-/// Finds contradictions in the list of segments (R116), and lists that raft-wal refuses or reads
-/// wrongly (R121). `place` is the location of the list.
+/// Finds contradictions in the segment list (R116), and anything in it that raft-wal refuses or
+/// misreads (R121). `place` is the location of the list.
 fn list_faults(state: &State, place: Option<&Place>) -> Vec<Fault> {
     let infos = state.segments.as_deref().unwrap_or_default();
     let name = |info: &SegmentInfo| info.name().file_name();
@@ -345,8 +346,8 @@ fn list_faults(state: &State, place: Option<&Place>) -> Vec<Fault> {
     found.into_iter().map(fault).collect()
 }
 
-/// Reports files that the list does not name. The segments in `newer` are left out, because another
-/// fault reports them.
+/// Reports files that are not in the segment list. The segments in `newer` are skipped, because
+/// another fault reports them.
 fn stray_files(
     fs: &dyn Fs,
     dir: &Path,
@@ -472,9 +473,9 @@ impl Store for RaftWalStore {
                 None => None,
             };
         let known = KnownFaults::of(&self.faults);
-        let of_segments = surveys.iter().flat_map(|survey| &survey.faults).cloned();
-        let of_pages = pages.iter().flat_map(|pages| &pages.faults).cloned();
-        let new = of_segments.chain(of_pages).filter(|fault| !known.has(fault));
+        let segment_faults = surveys.iter().flat_map(|survey| &survey.faults).cloned();
+        let page_faults = pages.iter().flat_map(|pages| &pages.faults).cloned();
+        let new = segment_faults.chain(page_faults).filter(|fault| !known.has(fault));
         checked.faults.extend(new.map(|fault| fault.in_group(&GroupId::Unnamed)));
         let sum = |of: fn(&Survey) -> u64| {
             surveys.iter().map(|survey| of(survey)).fold(0, u64::saturating_add)

@@ -13,19 +13,19 @@ use crate::{HeadPiece, LocatedHead, StoreError, broken, indexes, note};
 use raftlog_model::bytes::crc32c_resumed;
 use raftlog_model::{Code, EntryHead, Fault, FaultKind, HeadRun, IndexRange, LogIndex};
 
-/// The position of a batch is added to the sparse index `marks` if it is at least this many entries
-/// after the previous mark.
+/// A batch gets a mark in the sparse index if it is at least this many entries after the previous
+/// mark.
 const MARK_ENTRIES: u64 = 256;
 /// A batch also gets a mark if it is at least this many bytes after the previous mark.
 const MARK_BYTES: u64 = 256 << 10;
-/// Maximum number of pieces that are kept for a segment. A segment with more pieces is read again
+/// Maximum number of [`Piece`]s cached per segment. A segment with more pieces is read again
 /// whenever its entries are needed.
 const PIECES_MAX: usize = 16 << 10;
-/// Maximum number of faults of a segment that are reported individually.
+/// Maximum number of individually reported faults per segment.
 const FAULTS_MAX: usize = 4 << 10;
-/// After this number of gaps ([`Gap`]), the rest of a segment is not read.
+/// After this many [`Gap`]s, the rest of a segment is not read.
 const GAPS_MAX: usize = 1 << 10;
-/// The search for batches after damage ends when it has read this many times the size of the file.
+/// Read budget of the search for batches after damage, as a multiple of the file size.
 const SEARCH_READS_MAX: u64 = 4;
 
 /// The metadata of one entry or of a run of entries, or the fault that makes them unreadable.
@@ -36,7 +36,7 @@ pub struct Gap {
     pub fault: Fault,
     /// The end of the last batch before the damage, where another batch should begin.
     pub before: Position,
-    /// Where the next batch that can be read begins.
+    /// Where the next readable batch begins.
     pub next: Position,
 }
 
@@ -59,19 +59,20 @@ pub struct Survey {
     pub pieces: Option<Vec<Piece>>,
     pub gaps: Vec<Gap>,
     pub faults: Vec<Fault>,
-    /// The written bytes after the last valid batch of the tail, which raft-wal cuts off.
+    /// In the tail (the last segment), the bytes written after the last valid batch. raft-wal
+    /// discards them.
     pub torn: Range<u64>,
     /// Whether the file has only a header. raftlog writes an empty log in this form.
     pub has_only_header: bool,
 }
 
 impl Survey {
-    /// The last index in the file, whose first entry has the index `base`.
+    /// The last index in the file, given that the first is `base`.
     pub fn last(&self, base: u64) -> Option<u64> {
         base.checked_add(self.entries)?.checked_sub(1).filter(|last| *last >= base)
     }
 
-    /// The last mark at or before the entry with this ordinal.
+    /// The last mark at or before the entry at this zero-based position in the file.
     pub fn batch_before(&self, ordinal: u64) -> Position {
         let count = self.marks.partition_point(|mark| mark.ordinal <= ordinal);
         self.marks.get(..count).and_then(<[_]>::last).copied().unwrap_or_default()
@@ -83,7 +84,7 @@ impl Survey {
     }
 }
 
-/// Adds a piece, or joins it with the last one if both are runs that continue each other.
+/// Adds a piece. A run that continues the previous run is merged into it.
 #[inline]
 fn push(pieces: &mut Option<Vec<Piece>>, piece: Piece) {
     let Some(list) = pieces else { return };
@@ -157,7 +158,7 @@ struct Surveyor<'s> {
     offsets_checksum: u32,
     /// How many bytes may still be read to find batches after damage.
     budget: u64,
-    /// Number of faults above [`FAULTS_MAX`].
+    /// Number of faults beyond the first [`FAULTS_MAX`].
     more_faults: u64,
 }
 
@@ -171,9 +172,9 @@ struct ReadBatch {
 }
 
 impl Surveyor<'_> {
-    /// Reads all batches, and accepts all but the last one. Returns the last batch, and why no
-    /// further batch can be read (no [`End`] if the index frame ends the segment). `None` if
-    /// `progress` asks to stop.
+    /// Reads all batches, and accepts all but the last one. Returns the last batch and an [`End`]
+    /// that describes why reading stopped. The `End` is absent if the index frame ends the segment.
+    /// Returns `None` if `progress` asks to stop.
     #[allow(clippy::type_complexity)]
     fn read_batches(
         &mut self,
@@ -212,7 +213,7 @@ impl Surveyor<'_> {
                 self.check_index(frames, &batch, index)?;
             }
             last = Some(ReadBatch { batch, pieces, live_entries, live_bytes });
-            // The index frame ends a sealed segment. Bytes after it are left from an older write.
+            // The index frame ends a sealed segment. Anything after it is from an older write.
             if batch.index.is_some() && !segment.is_tail() && segment.index_start != 0 {
                 return Ok(Some((last, None)));
             }
@@ -277,13 +278,13 @@ impl Surveyor<'_> {
         Ok(())
     }
 
-    /// Adds a fault for data that raft-wal refuses or reads wrongly (R121).
+    /// Adds a fault for data that raft-wal refuses or misreads (R121).
     fn add_misread(&mut self, found: String, offset_bytes: u64, len_bytes: u64) {
         self.add_fault(note(Code::R121, found).at(self.segment.place(offset_bytes, len_bytes)));
     }
 
-    /// Checks the end of a sealed segment. Returns whether more batches follow after damage. If so,
-    /// `frames` continues with them.
+    /// Checks the end of a sealed segment. If it is damaged but more batches follow, moves `frames`
+    /// to them and returns true.
     fn end_sealed(
         &mut self,
         frames: &mut Frames<'_>,
@@ -316,7 +317,7 @@ impl Surveyor<'_> {
             return Ok(false);
         }
         let start = self.segment.index_start;
-        // A missing offset of the index frame is reported when the list of segments is read.
+        // A missing index frame offset is reported when the segment list is read.
         if start == 0 || index.is_some_and(|index| index.at == start) {
             return Ok(false);
         }
@@ -383,8 +384,8 @@ impl Surveyor<'_> {
         broken(Code::R115, message, expected, Some(found)).at(self.file.rest(at))
     }
 
-    /// Keeps as much of the end of the tail as raft-wal does when it starts. But if more batches
-    /// follow after damage, returns true, and `frames` continues with them.
+    /// Checks the end of the tail, keeping what raft-wal would keep at startup. If the tail is
+    /// damaged but more batches follow, moves `frames` to them and returns true.
     fn end_tail(
         &mut self,
         frames: &mut Frames<'_>,
@@ -437,7 +438,7 @@ pub fn batch_fault(segment: &Segment, file: &Source, batch: &Batch) -> Fault {
     if batch.entries > 0 { fault.at_index(LogIndex(first)) } else { fault }
 }
 
-/// Reads an entry without its contents, or returns the fault.
+/// Decodes an entry's metadata, or returns the fault that prevents it.
 #[inline]
 fn decode_piece(
     window: &mut Window<'_>,
@@ -485,7 +486,7 @@ fn decode_piece(
     Ok(Ok(HeadPiece::One(LocatedHead { head, faults: vec![fault] })))
 }
 
-/// The fault for an entry whose index differs from its position (R120).
+/// The fault for an entry whose stored index does not match its position in the file (R120).
 pub fn wrong_index(index: LogIndex, inside: LogIndex, file: &Source, frame: EntryFrame) -> Fault {
     let kind = FaultKind::Field {
         what: "index inside the entry",

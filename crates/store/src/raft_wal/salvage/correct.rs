@@ -1,7 +1,7 @@
-//! Corrects a hashicorp/raft-wal log with single wrong bytes. A segment consists of batches of
-//! frames, and each batch ends with a commit, which contains a checksum. If a batch has one wrong
-//! byte, the checksum proves which one. The list of segments in `wal-meta.db` has no checksum. A
-//! wrong character in it is found by trying replacements until the JSON parses.
+//! Corrects single-byte errors in a hashicorp/raft-wal log. A segment consists of batches of
+//! frames, and each batch ends with a commit frame that holds a checksum. If a batch has one wrong
+//! byte, the checksum identifies it. The segment list in `wal-meta.db` has no checksum, so a wrong
+//! character there is found by trying replacements until the JSON parses.
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -26,21 +26,21 @@ const CHECKSUM_AT: u64 = 4;
 const BATCH_BYTES_MAX: usize = 64 << 10;
 /// How many frame headers of a batch are searched for a wrong byte.
 const HEADS_MAX: usize = 64;
-/// How many bytes the failed searches for a wrong frame header may check, in a whole log. One
-/// search computes the checksum of its batch up to 50,000 times.
+/// Byte budget, per log, for unsuccessful searches for a wrong frame header. A single search
+/// checksums its batch up to 50,000 times.
 pub const SEARCH_BYTES_MAX: u64 = 16 << 30;
-/// Every try of a search counts as at least this many bytes.
+/// Minimum number of bytes charged to the budget for each candidate that a search tries.
 const TRY_BYTES_MIN: usize = 256;
-/// Longest list of segments that is corrected.
+/// Longest segment list that can be corrected.
 const LIST_BYTES_MAX: usize = 64 << 10;
-/// How many characters before the position of the parser's error are searched for the wrong one.
+/// How far back from a JSON parse error to search for the wrong character.
 const CHARACTERS_BEFORE: usize = 400;
 
 /// Limits the searches for a wrong frame header, so that a badly damaged log does not take hours.
 pub struct Budget {
     /// How many more bytes failed searches may check.
     bytes_left: u64,
-    /// The first batch that was not searched, and the number of all such batches.
+    /// The first batch that was not searched, and the total number of such batches.
     skipped: Option<(Place, u64)>,
 }
 
@@ -61,7 +61,7 @@ impl Budget {
     }
 }
 
-/// Corrects the meta pages of the `wal-meta.db` at `path`, and the list of segments in it.
+/// Corrects the meta pages of the `wal-meta.db` at `path`, and the segment list in it.
 pub fn mend_list(mended: &mut Mended, path: &Path) -> Result<(), StoreError> {
     if mended.fs().symlink_metadata(path).is_err() {
         return Ok(());
@@ -92,27 +92,27 @@ pub fn mend_list(mended: &mut Mended, path: &Path) -> Result<(), StoreError> {
 }
 
 /// Finds a single wrong character in `list`. Returns its position and the right character. If a
-/// digit is wrong, every other digit is possible. Then this returns the lowest one, and the number
-/// is corrected later from the contents of the segments.
+/// digit was corrupted, several replacements parse. In that case this returns the lowest digit,
+/// and the number is corrected later from the segment contents.
 fn wrong_character(list: &mut [u8]) -> Option<(usize, u8)> {
     let error = serde_json::from_slice::<State>(list).err()?;
     let end = error.column().saturating_add(1).min(list.len());
     for at in end.saturating_sub(CHARACTERS_BEFORE)..end {
-        let own = *list.get(at)?;
-        for right in (b' '..=b'~').filter(|right| *right != own) {
+        let original = *list.get(at)?;
+        for right in (b' '..=b'~').filter(|right| *right != original) {
             *list.get_mut(at)? = right;
             // Go writes no spaces. A space could also hide an error in the following characters.
             if right != b' ' && serde_json::from_slice::<State>(list).is_ok() {
                 return Some((at, right));
             }
         }
-        *list.get_mut(at)? = own;
+        *list.get_mut(at)? = original;
     }
     None
 }
 
-/// Corrects the batches with a single wrong byte in the segment at `path`. `progress` gets the
-/// offset of each batch.
+/// Corrects the batches with a single wrong byte in the segment at `path`. `progress` is called
+/// with the offset of each batch.
 pub fn mend_segment(
     mended: &mut Mended,
     path: &Path,
@@ -137,12 +137,12 @@ pub fn mend_segment(
                     budget.skipped.get_or_insert((place, 0)).1 += 1;
                     None
                 }
-                None => wrong_head(&mut frames, position.offset, &mut budget.bytes_left)?,
+                None => wrong_header_byte(&mut frames, position.offset, &mut budget.bytes_left)?,
                 wrong => wrong,
             },
-            // This search is not counted. Few of its tries reach a commit and need a checksum, and
-            // if it fails, the segment ends here.
-            Err(_) => wrong_head(&mut frames, position.offset, &mut 0)?,
+            // This search is not charged to the budget. Few candidates reach a commit and need a
+            // checksum, and if the search fails, the segment ends here.
+            Err(_) => wrong_header_byte(&mut frames, position.offset, &mut 0)?,
         };
         // If this byte was corrected before, the batch has more than one wrong byte.
         match (wrong.filter(|(offset, _)| corrected.insert(*offset)), batch) {
@@ -171,11 +171,11 @@ fn wrong_byte(batch: &Batch) -> Option<(u64, u8)> {
     Some((batch.commit_at.checked_sub(from_end.checked_add(1)?)?, bits))
 }
 
-/// Finds a single wrong byte in the header of a frame, in the batch at `start`. Returns its offset
-/// and the bits to flip. Such a byte hides where the next frame and the commit begin. So this tries
-/// each value of each byte, until the batch ends with a commit that has the right checksum.
-/// A search that fails subtracts the bytes that it checked from `bytes_left`.
-fn wrong_head(
+/// Finds a single wrong byte in a frame header of the batch at `start`. Returns its offset and the
+/// bits to flip. Such a byte hides where the next frame and the commit begin, so this tries every
+/// value of every header byte until the batch ends in a commit with a matching checksum. A failed
+/// search subtracts the number of bytes it checked from `bytes_left`.
+fn wrong_header_byte(
     frames: &mut Frames<'_>,
     start: u64,
     bytes_left: &mut u64,
@@ -186,21 +186,21 @@ fn wrong_head(
     if bytes.iter().skip(first).take(HEAD_BYTES).all(|byte| *byte == 0) {
         return Ok(None);
     }
-    let searched: Vec<usize> = heads(&bytes, first).take(HEADS_MAX).collect();
+    let searched: Vec<usize> = frame_offsets(&bytes, first).take(HEADS_MAX).collect();
     let mut checked_bytes = 0;
     for at in searched.into_iter().flat_map(|head| head..head + HEAD_BYTES) {
-        let Some(own) = bytes.get(at).copied() else {
+        let Some(original) = bytes.get(at).copied() else {
             break;
         };
         for bits in 1..=u8::MAX {
-            bytes.get_mut(at).into_iter().for_each(|byte| *byte = own ^ bits);
-            let end = heads(&bytes, first).last().unwrap_or_default();
+            bytes.get_mut(at).into_iter().for_each(|byte| *byte = original ^ bits);
+            let end = frame_offsets(&bytes, first).last().unwrap_or_default();
             checked_bytes += end.max(TRY_BYTES_MIN) as u64;
             if end > first && is_sound(&bytes, end) {
                 return Ok(Some((start.saturating_add(at as u64), bits)));
             }
         }
-        bytes.get_mut(at).into_iter().for_each(|byte| *byte = own);
+        bytes.get_mut(at).into_iter().for_each(|byte| *byte = original);
     }
     *bytes_left = bytes_left.saturating_sub(checked_bytes);
     Ok(None)
@@ -208,7 +208,7 @@ fn wrong_head(
 
 /// The offsets of a batch's frames, starting with `first`. The last offset is that of the commit,
 /// or of bytes that are not a frame.
-fn heads(bytes: &[u8], first: usize) -> impl Iterator<Item = usize> {
+fn frame_offsets(bytes: &[u8], first: usize) -> impl Iterator<Item = usize> {
     std::iter::successors(Some(first), |at| {
         let head = FrameHeader::read(bytes.get(*at..)?.first_chunk()?);
         let continues = matches!(head, FrameHeader::Entry(_) | FrameHeader::Index(_));
