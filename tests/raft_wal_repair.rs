@@ -1,8 +1,8 @@
-//! Runs `repair` on damaged logs of hashicorp/raft-wal. The new log must contain only entries
-//! of the original, and raft-wal must be able to open it and to append to it.
+//! Runs `repair` on damaged hashicorp/raft-wal logs. The new log must contain only entries from the
+//! original, and raft-wal must be able to open it and append to it.
 //!
-//! A log consists of segments, which are files of fixed size. `wal-meta.db` has the list of the
-//! segments, the term and the vote.
+//! A log consists of fixed-size segment files. `wal-meta.db` stores the segment list, the term and
+//! the vote.
 
 use std::fs;
 use std::path::PathBuf;
@@ -30,15 +30,15 @@ struct CopiedLog {
 /// What `repair` printed, and the contents of the new log, if there is one.
 struct Outcome {
     code: i32,
-    said: Value,
+    report: Value,
     repaired: Option<Content>,
 }
 
 impl CopiedLog {
     fn of(bundled: &Bundled) -> CopiedLog {
         let dir = tempfile::tempdir().expect("directory");
-        let whole = unpacked(bundled, dir.path());
-        let path = shortened_copy(&whole, &dir.path().join("damaged"));
+        let full_size = unpacked(bundled, dir.path());
+        let path = shortened_copy(&full_size, &dir.path().join("damaged"));
         let original = inspected(&path);
         CopiedLog { path, out: dir.path().join("repaired"), original, _dir: dir }
     }
@@ -61,13 +61,13 @@ impl CopiedLog {
 
     fn repair(&self) -> Outcome {
         let before = contents(&self.path);
-        let words = ["repair", text(&self.path), "--out", text(&self.out), "--json"];
-        let (code, out, err) = result_of(&raftlog(words));
+        let arguments = ["repair", text(&self.path), "--out", text(&self.out), "--json"];
+        let (code, out, err) = result_of(&raftlog(arguments));
         assert!(before == contents(&self.path), "the source was changed");
-        let said: Value = serde_json::from_str(&out).unwrap_or_else(|e| panic!("{e}: {err}"));
-        assert_eq!(said["exit_code"], code);
+        let report: Value = serde_json::from_str(&out).unwrap_or_else(|e| panic!("{e}: {err}"));
+        assert_eq!(report["exit_code"], code);
         let repaired = self.out.is_dir().then(|| {
-            // One fixture has a current term that is too low.
+            // Allow `WRONG_HARD_STATE`, because one fixture's current term is too low.
             let (code, out, err) = result_of(&raftlog(["verify", "--json", text(&self.out)]));
             let verdict: Value = serde_json::from_str(&out).expect("JSON");
             let codes = verdict["findings"].as_array().expect("findings").iter();
@@ -78,16 +78,15 @@ impl CopiedLog {
             assert!(codes.is_empty() && code == 0 || codes == [WRONG_HARD_STATE], "{out}{err}");
             inspected(&self.out)
         });
-        Outcome { code, said, repaired }
+        Outcome { code, report, repaired }
     }
 
-    /// Asserts that the new log has the first `entries` entries of the original, and its term and
-    /// vote.
+    /// Asserts that the new log has the original's term, vote and first `entries` entries.
     fn assert_first_entries(&self, outcome: &Outcome, entries: usize) {
         let repaired = outcome.repaired.as_ref().expect("a new log");
         assert_eq!(repaired.entries, self.original.entries[..entries]);
         assert_eq!(repaired.stable, self.original.stable);
-        assert_eq!(outcome.said["result"]["entries"], entries as u64);
+        assert_eq!(outcome.report["result"]["entries"], entries as u64);
     }
 }
 
@@ -97,7 +96,7 @@ fn a_sound_log_is_copied_completely_and_raft_wal_appends_to_it() {
     for name in names.into_iter().skip(quick_or_ci(3, 0)) {
         let copy = CopiedLog::of(named(name));
         let outcome = copy.repair();
-        assert_eq!(outcome.code, 0, "{name}: {}", outcome.said);
+        assert_eq!(outcome.code, 0, "{name}: {}", outcome.report);
         copy.assert_first_entries(&outcome, copy.original.entries.len());
         let (code, out, _) = result_of(&raftlog(["diff", text(&copy.path), text(&copy.out)]));
         assert_eq!(code, 0, "{name}: {out}");
@@ -111,17 +110,16 @@ fn a_sound_log_is_copied_completely_and_raft_wal_appends_to_it() {
 #[test]
 fn a_torn_tail_is_cut_from_the_copy_and_reported() {
     let torn = CopiedLog::of(&TWO_SEGMENTS);
-    // The last write of this log added only entry 401.
+    // The last write to this log added only entry 401.
     torn.change_segment(1, |bytes| {
         bytes.truncate(bytes.len() - 8);
-        // raft-wal creates segments with their full size. A shorter file would be an incomplete
-        // copy.
+        // raft-wal preallocates segments, so a shorter file would look like an incomplete copy.
         bytes.resize(64 << 10, 0);
     });
     let outcome = torn.repair();
-    assert_eq!(outcome.code, 3, "{}", outcome.said);
+    assert_eq!(outcome.code, 3, "{}", outcome.report);
     torn.assert_first_entries(&outcome, 400);
-    let result = &outcome.said["result"];
+    let result = &outcome.report["result"];
     assert_eq!((&result["holes_total"], &result["open_end"]), (&0.into(), &false.into()));
     let cut = &result["dropped"][0];
     assert!(cut["reason"].as_str().is_some_and(|reason| reason.contains("entry 401")), "{result}");
@@ -151,8 +149,8 @@ fn the_entries_before_damage_in_the_middle_are_saved() {
     let (dry_code, dry, _) = result_of(&raftlog(dry));
     assert!(!damaged.out.exists());
     let outcome = damaged.repair();
-    assert_eq!((outcome.code, dry_code), (4, 4), "{}", outcome.said);
-    let result = &outcome.said["result"];
+    assert_eq!((outcome.code, dry_code), (4, 4), "{}", outcome.report);
+    let result = &outcome.report["result"];
     let first = result["holes"][0]["first"].as_u64().expect("a hole");
     assert_eq!(result["holes"][0]["last"], 401);
     assert!((2..=400).contains(&first), "{result}");
@@ -170,26 +168,26 @@ fn a_missing_segment_costs_only_its_own_entries() {
     let segments = damaged.segments();
     fs::remove_file(&segments[1]).expect("removed");
     let outcome = damaged.repair();
-    // `repair` must report the loss, because raft-wal would silently begin a new segment.
-    assert_eq!(outcome.code, 4, "{}", outcome.said);
-    assert_eq!(outcome.said["result"]["open_end"], true);
+    // `repair` must report the loss, because raft-wal would silently start a new segment.
+    assert_eq!(outcome.code, 4, "{}", outcome.report);
+    assert_eq!(outcome.report["result"]["open_end"], true);
     damaged.assert_first_entries(&outcome, 200);
     let damaged = CopiedLog::of(&TWO_SEGMENTS);
     fs::remove_file(&damaged.segments()[0]).expect("removed");
     let outcome = damaged.repair();
-    assert_eq!(outcome.code, 4, "{}", outcome.said);
-    let result = &outcome.said["result"];
+    assert_eq!(outcome.code, 4, "{}", outcome.report);
+    let result = &outcome.report["result"];
     assert_eq!((&result["holes"][0]["last"], &result["first_index"]), (&200.into(), &201.into()));
     assert_eq!(result["entries"], 201);
 }
 
 #[test]
-fn without_a_list_of_segments_the_entries_are_recovered_but_not_the_vote() {
+fn without_the_segment_list_the_entries_are_recovered_but_not_the_vote() {
     let damaged = CopiedLog::of(&TWO_SEGMENTS);
     let meta = damaged.path.join("wal-meta.db");
     let mut bytes = fs::read(&meta).expect("metadata");
-    // In each step, less is left of the database: only its two meta pages, a shorter file, an empty
-    // file, and at last nothing.
+    // Each step leaves less of the database: only its two meta pages, then a truncated file, then
+    // an empty file, and finally no file.
     bytes[2 * 4096..].fill(0);
     let steps = [
         ("pages", Some(&bytes[..])),
@@ -203,11 +201,11 @@ fn without_a_list_of_segments_the_entries_are_recovered_but_not_the_vote() {
             None => fs::remove_file(&meta).expect("removed"),
         }
         let out = damaged.out.with_extension(name);
-        let words = ["repair", text(&damaged.path), "--out", text(&out), "--json"];
-        let (code, said, err) = result_of(&raftlog(words));
-        assert_eq!(code, 4, "{name}: {said}{err}");
-        let said: Value = serde_json::from_str(&said).expect("JSON");
-        let result = &said["result"];
+        let arguments = ["repair", text(&damaged.path), "--out", text(&out), "--json"];
+        let (code, report, err) = result_of(&raftlog(arguments));
+        assert_eq!(code, 4, "{name}: {report}{err}");
+        let report: Value = serde_json::from_str(&report).expect("JSON");
+        let result = &report["result"];
         assert_eq!((&result["entries"], &result["state"]), (&401.into(), &"lost".into()), "{name}");
         let repaired = inspected(&out);
         assert!(
@@ -218,12 +216,12 @@ fn without_a_list_of_segments_the_entries_are_recovered_but_not_the_vote() {
 }
 
 #[test]
-fn a_lost_end_is_reported_although_the_first_entries_are_missing_too() {
+fn a_lost_tail_is_reported_even_if_the_first_entries_are_missing_too() {
     let damaged = CopiedLog::of(&TWO_SEGMENTS);
     damaged.change_segment(0, |bytes| bytes.truncate(40));
     damaged.change_segment(1, |bytes| bytes.truncate(30_000));
     let outcome = damaged.repair();
-    let result = &outcome.said["result"];
+    let result = &outcome.report["result"];
     assert_eq!((outcome.code, &result["holes"][0]["last"]), (4, &200.into()), "{result}");
     assert_eq!(result["open_end"], true, "{result}");
 }

@@ -1,6 +1,6 @@
 //! Checks the README and the pages in `docs/`: their commands parse, their tables are correct, and
-//! their links are not broken. Runs the examples of the README and the scripts of `docs/migrate.md`
-//! as they are printed. `doc_examples.rs` runs examples of the pages.
+//! their links are not broken. Also runs the README examples and the scripts in `docs/migrate.md`
+//! verbatim. `doc_examples.rs` runs the examples in `docs/`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -19,7 +19,7 @@ fn page(name: &str) -> String {
     fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(name)).expect(name)
 }
 
-/// The code blocks of one language on a page, in their order.
+/// A page's code blocks in the given language, in order.
 pub fn blocks(name: &str, language: &str) -> Vec<String> {
     let fence = format!("```{language}\n");
     let page = page(name);
@@ -29,7 +29,7 @@ pub fn blocks(name: &str, language: &str) -> Vec<String> {
         .collect()
 }
 
-/// Runs a script of a page. Sets the variables that the page tells its reader to set.
+/// Runs a script from the docs, with the environment variables that the reader is told to set.
 fn run_script(script: &str, data: &Path, backups: &Path) -> Output {
     let binary = Path::new(env!("CARGO_BIN_EXE_raftlog"));
     let path = format!(
@@ -51,8 +51,8 @@ fn run_script(script: &str, data: &Path, backups: &Path) -> Output {
 }
 
 #[test]
-fn the_scripts_that_convert_a_log_and_go_back_run_as_they_are_printed() {
-    let [convert, go_back] = &blocks("docs/migrate.md", "sh")[..] else { panic!("two scripts") };
+fn the_conversion_and_rollback_scripts_run_verbatim() {
+    let [convert, rollback] = &blocks("docs/migrate.md", "sh")[..] else { panic!("two scripts") };
     let temp = tempfile::tempdir().expect("temporary directory");
     let (data, backups) = (temp.path().join("data"), temp.path().join("backups"));
     fs::create_dir_all(data.join("raft/snapshots")).expect("data directory");
@@ -66,7 +66,7 @@ fn the_scripts_that_convert_a_log_and_go_back_run_as_they_are_printed() {
     assert_eq!(fs::read(backups.join("node.redb")).expect("old log"), original);
     assert!(!data.join("raft/raft.db").exists());
 
-    let (code, out, err) = result_of(&run_script(go_back, &data, &backups));
+    let (code, out, err) = result_of(&run_script(rollback, &data, &backups));
     assert_eq!(code, 0, "{out}\n{err}");
     let old = backups.join("node.redb");
     let new = data.join("raft/raft.db");
@@ -74,10 +74,10 @@ fn the_scripts_that_convert_a_log_and_go_back_run_as_they_are_printed() {
     assert_eq!(code, 0, "{out}\n{err}");
 }
 
-/// The script copies the old log to `BACKUPS`, which is often on another disk. There the copy is
-/// only safe after a sync.
+/// The script copies the old log to `BACKUPS`, which is often on another disk. That copy is not
+/// durable until it is synced.
 #[test]
-fn the_script_that_converts_a_log_removes_no_log_without_a_safe_copy() {
+fn the_conversion_script_keeps_the_old_log_if_its_copy_cannot_be_synced() {
     let convert = &blocks("docs/migrate.md", "sh")[0];
     let temp = tempfile::tempdir().expect("temporary directory");
     let (data, backups) = (temp.path().join("data"), temp.path().join("backups"));
@@ -128,7 +128,7 @@ fn ack_word(ack: Ack) -> &'static str {
     }
 }
 
-/// What a failure may lose, in the words of the page.
+/// What a failure may lose, worded as in `docs/durability.md`.
 fn loss_words(loss: Loss) -> String {
     match loss {
         Loss::Nothing => "nothing".to_owned(),
@@ -140,7 +140,7 @@ fn loss_words(loss: Loss) -> String {
                 if !age.fixed.is_zero() {
                     parts.push(format!("{} ms", age.fixed.as_millis()));
                 }
-                // The page explains the times F and W.
+                // `docs/durability.md` defines the durations F and W.
                 if age.flushes > 0 {
                     parts.push(format!("{}F", age.flushes));
                 }
@@ -159,7 +159,7 @@ fn loss_words(loss: Loss) -> String {
 }
 
 #[test]
-fn the_table_of_promises_is_what_the_engine_computes() {
+fn the_durability_table_matches_what_the_engine_computes() {
     let mut expected = Vec::new();
     for level in [Durability::High, Durability::Mid, Durability::Low] {
         for strategy in Strategy::ALL {
@@ -187,7 +187,7 @@ fn the_table_of_promises_is_what_the_engine_computes() {
     assert_eq!(shown, expected, "\n{}\n", expected.join("\n"));
 }
 
-/// Removes the duration at the end of a line, because it differs in each run.
+/// Removes the duration at the end of a line, because it varies from run to run.
 pub fn without_time(line: &str) -> &str {
     match line.strip_suffix(" ms").or_else(|| line.strip_suffix(" s")) {
         Some(time) => time.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.'),
@@ -262,7 +262,7 @@ fn links_between_pages_are_not_broken() {
     }
 }
 
-/// The words of a command line. Ends before a pipe, a redirection or a comment.
+/// Splits a command line into words, stopping at a pipe, a redirection or a comment.
 fn shell_words(line: &str) -> Vec<String> {
     let (mut words, mut word, mut quote) = (Vec::new(), None::<String>, None);
     let mut rest = line.chars().peekable();
@@ -291,10 +291,10 @@ fn every_command_in_the_pages_and_in_help_parses() {
     pages.push((examples.into(), page(examples)));
     let mut commands = 0;
     for (path, text) in pages {
-        let mut is_block = path.ends_with("examples.txt");
+        let mut in_code_block = path.ends_with("examples.txt");
         for line in text.lines() {
-            is_block ^= line.starts_with("```");
-            let Some(line) = line.strip_prefix("    ").or(is_block.then_some(line)) else {
+            in_code_block ^= line.starts_with("```");
+            let Some(line) = line.strip_prefix("    ").or(in_code_block.then_some(line)) else {
                 continue;
             };
             let line = line.trim_start().trim_start_matches("$ ");
@@ -322,11 +322,11 @@ fn the_tables_of_exit_codes_and_snapshot_commands_are_complete() {
     let exit_codes = page("docs/exit-codes.md");
     for exit in Exit::ALL {
         let (code, name) = (exit.code().to_string(), exit.name());
-        let is_its_row = |line: &str| {
+        let is_row_for_exit = |line: &str| {
             let cells: Vec<&str> = line.split('|').map(str::trim).collect();
             cells.len() > 3 && cells[1].split(", ").any(|one| one == code) && cells[2] == name
         };
-        assert!(exit_codes.lines().any(is_its_row), "docs/exit-codes.md: {code} {name}");
+        assert!(exit_codes.lines().any(is_row_for_exit), "docs/exit-codes.md: {code} {name}");
     }
     let backup = page("docs/backup.md");
     let (_, table) = backup.split_once("## While the server runs").expect("a section");

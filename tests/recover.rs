@@ -1,5 +1,5 @@
-//! Tests `recover`, for clusters that lost most of their voters. It says which node to keep and
-//! what is lost, and writes the file that lets this node start alone: `peers.json`.
+//! Tests `recover`, the command for clusters that lost their quorum. It reports which node to keep
+//! and what will be lost, and writes the `peers.json` that lets that node start alone.
 
 use std::fs;
 use std::path::Path;
@@ -20,8 +20,8 @@ fn the_most_complete_node_is_kept_and_gets_its_peers_json() {
     assert_eq!((code, out.as_str()), (12, ""), "{err}");
     assert!(err.contains("no recovery is needed"), "{err}");
 
-    // The directory of a Dkron node does not prove its id, so `--member` has to name it. With a
-    // wrong id, no leader could be elected.
+    // A Dkron data directory does not prove the node's id, so `--member` is required. With a wrong
+    // id, no leader could be elected.
     let (code, _, err) = result_of(&raftlog(["recover", text(&n2)]));
     assert!(code == 12 && err.contains("The members are n1, n2, n3"), "{err}");
     let (code, out, err) = result_of(&raftlog(["recover", text(&n2), "--member", "n2"]));
@@ -30,11 +30,11 @@ fn the_most_complete_node_is_kept_and_gets_its_peers_json() {
     assert!(out.contains("entries that only the 2 missing voters have"), "{out}");
     let peers = n2.join("raft/peers.json");
     assert!(!peers.exists(), "nothing is written unasked");
-    let (code, said) = run_json(&["recover", text(&n2), "--member", "n2", "--write"]);
-    assert_eq!(code, 0, "{said:#}");
-    assert_eq!(said["result"]["peers"]["written"], true);
+    let (code, report) = run_json(&["recover", text(&n2), "--member", "n2", "--write"]);
+    assert_eq!(code, 0, "{report:#}");
+    assert_eq!(report["result"]["peers"]["written"], true);
     let written = fs::read_to_string(&peers).expect("written");
-    assert_eq!(written, said["result"]["peers"]["text"].as_str().expect("text"));
+    assert_eq!(written, report["result"]["peers"]["text"].as_str().expect("text"));
     let written: Value = serde_json::from_str(&written).expect("JSON");
     assert_eq!(written, json!([{"id": "n2", "address": "127.0.0.1:16870", "non_voter": false}]));
     // `inspect` confirms that the server will use the written file.
@@ -42,7 +42,7 @@ fn the_most_complete_node_is_kept_and_gets_its_peers_json() {
     assert!(out.contains("takes its membership from peers.json (servers: 1, voters: 1)"), "{out}");
     let (code, _, err) = result_of(&raftlog(["recover", text(&n2), "--member", "n2", "--write"]));
     assert!(code == 12 && err.contains("already has a peers.json"), "{err}");
-    assert_eq!(fs::read_to_string(&peers).expect("there"), said["result"]["peers"]["text"]);
+    assert_eq!(fs::read_to_string(&peers).expect("there"), report["result"]["peers"]["text"]);
     let (code, _, err) = result_of(&raftlog(["recover", text(&n3), "--member", "n9"]));
     assert!(code == 12 && err.contains("n9 is not a member; the members are n1, n2, n3"), "{err}");
     assert!(!err.contains("say which member the node is"), "{err}");
@@ -63,7 +63,7 @@ fn a_damaged_node_must_be_repaired_before_the_recovery() {
     assert_eq!((code, out.as_str()), (12, ""), "{err}");
     assert!(err.contains("cannot be read and may hold newer entries"), "{err}");
     assert!(err.contains("raftlog repair "), "{err}");
-    // A node whose damaged log stops its server cannot be the one to keep.
+    // A node cannot be kept if its log is too damaged for the server to start.
     let log = n1.join("raft/raft.db");
     let mut bytes = fs::read(&log).expect("log");
     bytes[5 * 4096..6 * 4096].fill(0);
@@ -71,7 +71,7 @@ fn a_damaged_node_must_be_repaired_before_the_recovery() {
     let (code, out, err) = result_of(&raftlog(["recover", text(&n1), "--member", "n1"]));
     assert!(code == 12 && out.is_empty(), "{out}{err}");
     assert!(!n1.join("raft/peers.json").exists());
-    // If the log of n1 is repaired, n1 and n3 are a majority.
+    // Once n1's log is repaired, n1 and n3 are a majority.
     let n3 = temp.path().join("dkron-3node/n3");
     let (code, out, err) = result_of(&raftlog(["recover", text(&n1), text(&n3), "--member", "n3"]));
     assert!(code == 12 && out.is_empty() && err.contains("Correct that first"), "{out}{err}");
@@ -92,16 +92,16 @@ fn repair_is_not_suggested_for_a_node_without_its_log() {
     assert_eq!(code, 0, "{out}{err}");
 }
 
-/// The id of a Nomad server is in a file. `--member` cannot override it.
+/// A Nomad server stores its id in a file, and `--member` cannot override that id.
 #[test]
-fn a_nomad_server_is_identified_by_its_files_and_gets_two_files() {
+fn a_nomad_server_is_identified_by_its_node_id_and_gets_peers_json_and_peers_info() {
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-3node-tailcut", temp.path());
     let dir = temp.path().join("nomad-3node-wal-tailcut/s2");
     let (code, _, err) = result_of(&raftlog(["recover", text(&dir), "--member", "somebody"]));
     assert!(code == 12 && err.contains("say that it is"), "{err}");
-    let (code, said) = run_json(&["recover", text(&dir), "--write"]);
-    assert_eq!(code, 0, "{said:#}");
+    let (code, report) = run_json(&["recover", text(&dir), "--write"]);
+    assert_eq!(code, 0, "{report:#}");
     let id = fs::read_to_string(dir.join("server/node-id")).expect("an id");
     let written = fs::read_to_string(dir.join("server/raft/peers.json")).expect("written");
     assert!(written.contains(id.trim()), "{written}");
@@ -112,7 +112,7 @@ fn a_nomad_server_is_identified_by_its_files_and_gets_two_files() {
 }
 
 #[test]
-fn recover_names_the_flag_of_etcd_and_refuses_unknown_programs() {
+fn recover_suggests_force_new_cluster_for_etcd_and_refuses_unknown_programs() {
     let (code, out, err) = result_of(&raftlog([
         "recover",
         text(&support::etcd::unpacked("etcd34-3node-a1-overwrite")),
@@ -124,8 +124,8 @@ fn recover_names_the_flag_of_etcd_and_refuses_unknown_programs() {
     assert!(code == 15 && err.contains("Dkron, Consul, Nomad"), "{code} {err}");
 }
 
-/// `recover` tells the operator to move the data directories of all other nodes away. A directory
-/// that is not a node of this cluster must not be among them.
+/// `recover` tells the operator to move the data directories of all other nodes away. That advice
+/// must never include a directory that is not a node of this cluster.
 #[test]
 fn recover_refuses_a_node_of_another_cluster_and_a_copy() {
     let temp = tempfile::tempdir().expect("directory");
@@ -136,8 +136,8 @@ fn recover_refuses_a_node_of_another_cluster_and_a_copy() {
     }
     support::etcd::unpack(support::etcd::SNAP, &a);
     let [member, copy] = [&a, &b].map(|dir| dir.join(support::etcd::OVERWRITE));
-    let stranger = a.join(support::etcd::SNAP);
-    for (other, why) in [(&stranger, "belongs to cluster"), (&copy, "If it is a copy")] {
+    let other_cluster = a.join(support::etcd::SNAP);
+    for (other, why) in [(&other_cluster, "belongs to cluster"), (&copy, "If it is a copy")] {
         let (code, out, err) = result_of(&raftlog(["recover", text(&member), text(other)]));
         assert_eq!((code, out.as_str()), (12, ""), "{err}");
         let names_other = err.contains(&format!("{}: ", text(other)));
@@ -154,8 +154,8 @@ fn recover_says_that_it_does_not_support_tikv() {
     assert!(code == 15 && err.contains("raftlog can recover clusters of"), "{out}{err}");
 }
 
-/// Servers that are started without their logs begin empty ones. Two of them could elect a leader
-/// that lacks the committed entries of the third node.
+/// A server that starts without its log creates an empty one. Two such servers could elect a leader
+/// that lacks the third node's committed entries.
 #[test]
 fn nodes_that_lost_their_logs_must_not_elect_a_leader() {
     let temp = tempfile::tempdir().expect("directory");
@@ -172,23 +172,23 @@ fn nodes_that_lost_their_logs_must_not_elect_a_leader() {
         fs::copy(temp.path().join("fresh.db"), node.join("raft/raft.db")).expect("a new log");
     }
     for [one, other] in [[n2, n3], [n1, n2]] {
-        let (code, said) = run_json(&["compare", text(one), text(other)]);
-        let may_lead = &said["result"]["groups"][0]["may_lead"];
-        assert_eq!((code, may_lead), (1, &json!([])), "{said:#}");
-        assert_eq!(said["result"]["nodes"][1]["why_not"]["kind"], "empty", "{said:#}");
+        let (code, report) = run_json(&["compare", text(one), text(other)]);
+        let may_lead = &report["result"]["groups"][0]["may_lead"];
+        assert_eq!((code, may_lead), (1, &json!([])), "{report:#}");
+        assert_eq!(report["result"]["nodes"][1]["why_not"]["kind"], "empty", "{report:#}");
     }
-    let (code, said) = run_json(&["verify", text(n2)]);
-    let finding = (&said["findings"][0]["code"], &said["findings"][0]["severity"]);
-    assert_eq!((code, finding), (1, (&json!(NO_TERM), &json!("error"))), "{said:#}");
+    let (code, report) = run_json(&["verify", text(n2)]);
+    let finding = (&report["findings"][0]["code"], &report["findings"][0]["severity"]);
+    assert_eq!((code, finding), (1, (&json!(NO_TERM), &json!("error"))), "{report:#}");
     // The node with all entries is the one to keep.
     let all = ["recover", text(n1), text(n2), text(n3), "--member", "n1"];
     let (_, _, err) = result_of(&raftlog(all));
     assert!(err.contains(&format!("raftlog backup {} NEW3.tar.gz", text(n3))), "{err}");
-    let (code, said) = run_json(&all);
-    assert_eq!((code, &said["result"]["keep"]), (0, &json!(text(n1))), "{said:#}");
+    let (code, report) = run_json(&all);
+    assert_eq!((code, &report["result"]["keep"]), (0, &json!(text(n1))), "{report:#}");
 }
 
-/// A log of d-engine does not contain the members of its cluster.
+/// A d-engine log does not record the cluster membership.
 #[test]
 fn a_log_without_members_does_not_show_whether_its_cluster_can_start() {
     let temp = tempfile::tempdir().expect("directory");
@@ -215,7 +215,7 @@ fn suggested_commands_keep_the_group_and_the_redb_flags() {
 
 /// Without the sync, a power cut could leave an empty `peers.json`.
 #[test]
-fn peers_json_is_synced_before_it_gets_its_name() {
+fn peers_json_is_synced_before_it_is_renamed_into_place() {
     let temp = tempfile::tempdir().expect("directory");
     unpack("dkron-3node", temp.path());
     let arguments = ["recover", "dkron-3node/n2", "--member", "n2", "--write"];

@@ -1,5 +1,5 @@
-//! Tests redb files in which damage hides which table is the log. raftlog must report if a vote or
-//! a group may be lost, and must correct a single wrong bit.
+//! Tests redb files in which damage hides which table is the log. raftlog must report any vote or
+//! group that may be lost, and must correct a single flipped bit.
 
 use std::path::{Path, PathBuf};
 
@@ -11,8 +11,7 @@ use crate::support::redb_builder::{
 };
 use crate::support::{run_json, text};
 
-/// The pages of one kind that belong to the newest commit: the offset of each, and the number of
-/// its bytes in use.
+/// The offset and used length of each page of this kind in the newest commit.
 fn pages(path: &Path, kind: &str) -> Vec<(usize, usize)> {
     let number = |value: &Value| usize::try_from(value.as_u64().expect("number")).expect("small");
     let records = support::inspect_records(path, &[0, 3]).into_iter();
@@ -21,7 +20,7 @@ fn pages(path: &Path, kind: &str) -> Vec<(usize, usize)> {
         .collect()
 }
 
-/// Copies a file and changes bytes of the copy.
+/// Copies a file and applies `change` to the copy.
 fn changed(dir: &Path, from: &Path, change: impl FnOnce(&mut Vec<u8>)) -> PathBuf {
     let mut bytes = std::fs::read(from).expect("file");
     change(&mut bytes);
@@ -30,7 +29,7 @@ fn changed(dir: &Path, from: &Path, change: impl FnOnce(&mut Vec<u8>)) -> PathBu
     path
 }
 
-/// Copies a file, and fills the first page of this kind with zeros.
+/// Copies a file, and zeroes the first page of this kind in the copy.
 fn without_page(dir: &Path, from: &Path, kind: &str) -> PathBuf {
     let (at, _) = pages(from, kind)[0];
     changed(dir, from, |bytes| bytes[at..at + 4096].fill(0))
@@ -39,7 +38,7 @@ fn without_page(dir: &Path, from: &Path, kind: &str) -> PathBuf {
 /// Repairs a file. Returns the exit code, the JSON and the path of the new file.
 fn repaired(path: &Path, flags: &[&str]) -> (i32, Value, PathBuf) {
     let out = path.with_extension("repaired");
-    // Remove the new file of an earlier call, if there is one.
+    // Remove any output from an earlier call.
     let _ = std::fs::remove_file(&out);
     let command = [&["repair", text(path), "--out", text(&out)][..], flags].concat();
     let (code, value) = run_json(&command);
@@ -77,8 +76,8 @@ fn a_log_in_known_tables_is_found_even_if_the_vote_is_damaged() {
     // A snapshot contains no vote, so the report must not say that a snapshot covers the loss.
     std::fs::remove_file(&out).expect("remove");
     let command = ["repair", text(&broken), "--out", text(&out)];
-    let (_, words, _) = support::result_of(&support::raftlog(command));
-    assert!(words.contains("term and vote are lost") && !words.contains("covers"), "{words}");
+    let (_, report, _) = support::result_of(&support::raftlog(command));
+    assert!(report.contains("term and vote are lost") && !report.contains("covers"), "{report}");
 }
 
 #[test]
@@ -109,7 +108,7 @@ fn if_damage_hides_the_log_the_error_names_the_flags_to_use() {
 }
 
 #[test]
-fn unreadable_rows_next_to_a_vote_are_no_empty_log() {
+fn unreadable_rows_next_to_a_vote_are_not_mistaken_for_an_empty_log() {
     let dir = tempfile::tempdir().expect("directory");
     let rows: Rows = (1..30).map(|index| (index, vec![0xc1, 7, 7, 7])).collect();
     for (number, meta) in ["raft_meta", "meta", "raft_state"].into_iter().enumerate() {
@@ -123,7 +122,7 @@ fn unreadable_rows_next_to_a_vote_are_no_empty_log() {
     }
 }
 
-/// The name, the number of entries and the term of each group.
+/// Each group's name, entry count and term.
 fn groups(path: &Path, flags: &[&str]) -> Vec<(Value, Value, Value)> {
     let (_, shown) = run_json(&[&["inspect", text(path)], flags].concat());
     let groups = shown["result"]["groups"].as_array().unwrap_or_else(|| panic!("{shown}"));
@@ -199,10 +198,10 @@ fn one_wrong_bit_in_any_page_is_corrected() {
 }
 
 #[test]
-fn without_the_list_of_tables_repair_does_not_report_the_state_as_newest() {
+fn without_the_table_list_repair_does_not_report_the_state_as_newest() {
     let dir = tempfile::tempdir().expect("directory");
-    // The last fields are the number of entries that repair must save, and whether the program
-    // closed the file.
+    // `entries_min` is how many entries `repair` must save. `was_closed` is whether the program
+    // closed the file cleanly.
     for (archive, name, entries_min, was_closed) in [
         ("redb-real", "real-tatara-full", 201, true),
         ("redb-real", "real-mocra-purged", 150, true),
@@ -213,8 +212,8 @@ fn without_the_list_of_tables_repair_does_not_report_the_state_as_newest() {
         let (code, shown, _) = repaired(&broken, &[]);
         assert_eq!(code, 4, "{name}: {shown}");
         let state = &shown["result"]["state"];
-        // If the file was closed, the newest vote is found, but the checksum of its page was lost
-        // with the list of tables.
+        // If the file was closed, the newest vote is found, but it is unproven: its page checksum
+        // was lost with the table list.
         assert!(state != "newest" && (!was_closed || state == "unproven"), "{name}: {state}");
         assert!(shown["result"]["entries"].as_u64() >= Some(entries_min), "{name}: {shown}");
     }
@@ -233,7 +232,7 @@ fn in_a_file_that_was_not_closed_a_damaged_commit_may_be_the_newest() {
     }
 }
 
-/// The first entries of a bundled log of hashicorp/raft.
+/// The entries up to index `last` of a bundled hashicorp/raft log.
 fn hashicorp_rows(dir: &Path, last: u64) -> Rows {
     let copy = dir.join("synth.redb");
     std::fs::copy(support::redb("redb-basic", "synth"), &copy).expect("copy");
@@ -248,18 +247,17 @@ fn hashicorp_rows(dir: &Path, last: u64) -> Rows {
 
 /// The tables of a file, and what raftlog must show.
 struct Case<'c> {
-    /// The tables with logs, and the number of entries in each.
+    /// The log tables, and the entry count of each.
     logs: &'c [(&'c str, usize)],
-    /// The tables with records, and the current term in each.
+    /// The state tables, and the current term in each.
     terms: &'c [(&'c str, u64)],
     flags: &'c [&'c str],
-    /// The groups that raftlog must show, also those without a log: name, number of entries and
-    /// term.
+    /// The name, entry count and term of each expected group, including groups without a log.
     groups: &'c [(Option<&'c str>, u64, u64)],
 }
 
 #[test]
-fn a_group_has_the_term_of_its_own_records_even_if_logs_are_empty() {
+fn each_group_gets_the_term_from_its_own_state_table_even_if_logs_are_empty() {
     let dir = tempfile::tempdir().expect("directory");
     let rows = hashicorp_rows(dir.path(), 9);
     let terms: &[(&str, u64)] = &[("cf-1", 17), ("cf-201", 119), ("cf-30000000", 153)];
@@ -298,11 +296,11 @@ fn a_group_has_the_term_of_its_own_records_even_if_logs_are_empty() {
             let (code, shown, out) = repaired(&path, &[]);
             assert_eq!(code, 0, "{number}: {shown}");
             assert_eq!(groups(&out, &[]), expected, "{number}");
-            let there = path.with_extension("fastlog");
+            let fastlog = path.with_extension("fastlog");
             let (code, shown) =
-                run_json(&["migrate", text(&path), text(&there), "--to", "fastlog"]);
+                run_json(&["migrate", text(&path), text(&fastlog), "--to", "fastlog"]);
             assert_eq!(code, 0, "{number}: {shown}");
-            assert_eq!(groups(&there, &[]), expected, "{number}");
+            assert_eq!(groups(&fastlog, &[]), expected, "{number}");
         }
     }
 }

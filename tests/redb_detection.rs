@@ -1,6 +1,6 @@
-//! Tests which tables of a redb file raftlog reads as a Raft log. The format of a redb file does
-//! not say what its tables contain, so raftlog decides by the names of the tables, the encoding of
-//! their rows, and a vote that matches the log.
+//! Tests which tables of a redb file raftlog reads as a Raft log. A redb file does not record what
+//! its tables are for, so raftlog goes by the table names, the row encoding, and whether a vote
+//! matches the log.
 
 use std::path::Path;
 
@@ -26,7 +26,7 @@ fn result(arguments: &[&str]) -> Value {
     serde_json::from_str::<Value>(&out).unwrap_or_else(|_| panic!("{out}{err}"))["result"].clone()
 }
 
-/// The groups of a file, each with its number of entries.
+/// Each group's name and entry count.
 fn groups(path: &Path) -> Vec<(String, u64)> {
     let shown = result(&["inspect", text(path)]);
     let groups = shown["groups"].as_array().expect("groups").iter();
@@ -37,7 +37,7 @@ fn groups(path: &Path) -> Vec<(String, u64)> {
     groups.map(group).collect()
 }
 
-/// Tables of other programs whose rows look like the beginning of entries.
+/// Tables from non-Raft programs, with rows that start like log entries.
 fn foreign_tables() -> [(&'static str, Rows); 4] {
     let rows = |row: fn(u64) -> Vec<u8>| (1..=200).map(|id| (id, row(id))).collect::<Rows>();
     [
@@ -59,7 +59,7 @@ fn foreign_tables() -> [(&'static str, Rows); 4] {
 }
 
 #[test]
-fn data_of_other_programs_that_looks_like_entries_is_no_log() {
+fn unrelated_data_that_looks_like_entries_is_not_read_as_a_log() {
     let dir = tempfile::tempdir().expect("directory");
     for (name, rows) in foreign_tables() {
         let path = dir.path().join(format!("{name}.redb"));
@@ -83,7 +83,7 @@ fn data_of_other_programs_that_looks_like_entries_is_no_log() {
 }
 
 #[test]
-fn entries_in_postcard_need_a_vote_or_a_usual_table_name_to_be_found() {
+fn postcard_entries_need_a_vote_or_a_raft_specific_table_name_to_be_found() {
     let dir = tempfile::tempdir().expect("directory");
     let log: Rows = (1..=20)
         .map(|index| match index {
@@ -92,13 +92,13 @@ fn entries_in_postcard_need_a_vote_or_a_usual_table_name_to_be_found() {
         })
         .collect();
     let state = |vote: &[u8]| -> TextRows { vec![("vote", vote.to_vec())] };
-    // The name of the table, the vote in another table, and whether raftlog finds a log.
+    // The log table's name, the vote (stored in a second table), and whether raftlog finds a log.
     for (table, vote, is_found) in [
         ("whatever", Some(&[3, 1, 1][..]), true),
         ("whatever", Some(&[9, 1, 1]), true),
-        // The term of the vote is below the last term of the log.
+        // The vote's term is lower than the last term in the log.
         ("whatever", Some(&[2, 1, 1]), false),
-        // The vote has another encoding than the log.
+        // The vote and the log use different encodings.
         ("whatever", Some(b"{\"term\":3}"), false),
         ("whatever", None, false),
         ("raft_entries_v2", None, true),
@@ -111,15 +111,13 @@ fn entries_in_postcard_need_a_vote_or_a_usual_table_name_to_be_found() {
         assert_eq!(code == 0, is_found, "{table} {vote:?}: {err}");
         std::fs::remove_file(path).expect("remove");
     }
-    // The name of the table is not enough if the log lacks the blank entry that each new leader
-    // writes.
+    // The table name is not enough if the log lacks the blank entry that each new leader writes.
     let path = dir.path().join("commands-only.redb");
     write_redb(&path, &[("raft_entries_v2", log[1..].to_vec())], &[]);
     assert_eq!(run(&["inspect", text(&path)]).0, 10);
 }
 
-/// The tables with logs, the name and the number of entries of each group, and the name pattern of
-/// the tables with votes.
+/// The log tables, each group's name and entry count, and the name pattern of the vote tables.
 type Case = (&'static [&'static str], &'static [(&'static str, u64)], &'static str);
 
 #[test]
@@ -149,8 +147,8 @@ fn tables_whose_names_differ_in_one_part_are_groups() {
         let shown = result(&["inspect", "--state", text(&path)]);
         assert_eq!(shown["groups"][1]["hard_state"]["term"], 6, "{tables:?}: {shown}");
         // The groups stay the same after a conversion to FastLog and back.
-        let (there, back) = (path.with_extension("fastlog"), path.with_extension("back"));
-        for (from, into, to) in [(&path, &there, "fastlog"), (&there, &back, "redb")] {
+        let (fastlog, back) = (path.with_extension("fastlog"), path.with_extension("back"));
+        for (from, into, to) in [(&path, &fastlog, "fastlog"), (&fastlog, &back, "redb")] {
             let (code, out, err) = run(&["migrate", text(from), text(into), "--to", to]);
             assert_eq!(code, 0, "{tables:?}: {out}{err}");
         }
@@ -171,7 +169,7 @@ fn logs_without_a_common_name_pattern_must_be_named() {
 }
 
 #[test]
-fn a_table_that_only_has_the_name_of_a_group_is_not_a_group() {
+fn a_table_is_not_a_group_just_because_its_name_fits_the_pattern() {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("strange.redb");
     let users: Rows = (1..9).map(|id| (id * 3, b"anna".to_vec())).collect();
@@ -195,9 +193,8 @@ fn a_damaged_row_of_a_short_log_is_reported_as_damage() {
             let at = usize::try_from(damaged - 1).expect("small");
             rows[at].1.truncate(20);
             let path = dir.path().join("short.redb");
-            // raft_log and raft_meta are the tables of the program tatara. There, raftlog finds a
-            // log even if its only entry is damaged. In tables with other names, another entry must
-            // be sound.
+            // raftlog knows `raft_log` and `raft_meta` from the program tatara, so it finds that
+            // log even if its only entry is damaged. Other table names need one sound entry.
             for (table, meta, entries_min) in [("raft_log", "raft_meta", 1), ("mine", "other", 2)] {
                 write_redb(
                     &path,
@@ -253,7 +250,7 @@ fn a_log_with_few_entries_is_found_by_a_matching_vote() {
 #[test]
 fn one_wrong_term_in_many_entries_is_reported() {
     let dir = tempfile::tempdir().expect("directory");
-    // The wrong term, the position of its entry from 0, and the number of entries.
+    // The wrong term, the zero-based position of its entry, and the entry count.
     for (term, at, last) in [(90, 40, 80), (2, 40, 80), (90, 79, 80), (90, 0, 80), (90, 29, 30)] {
         let mut rows = openraft_postcard(last);
         rows[at].1[0] = term;
@@ -262,18 +259,18 @@ fn one_wrong_term_in_many_entries_is_reported() {
         write_redb(&path, &[("mine", rows)], &[("state", votes)]);
         let (code, out, err) = run(&["verify", text(&path)]);
         assert!(code == 1 || code == 3, "{term} at {at}: {code} {out}{err}");
-        // The codes for violations of Raft's invariants begin with R10.
+        // Finding codes for Raft invariant violations start with R10.
         assert!(out.contains("R10"), "{out}");
     }
 }
 
 #[test]
-fn tables_with_the_names_of_a_project_need_a_vote_to_be_its_log() {
+fn table_names_of_a_known_project_are_not_enough_without_a_vote() {
     let dir = tempfile::tempdir().expect("directory");
     let rows = || -> Rows { foreign_tables()[1].1.clone() };
     let records: [(&str, TextRows, bool); 3] = [
         ("foreign", vec![("version", vec![1])], false),
-        // An empty table of records does not prove that there is a log.
+        // An empty state table does not prove that there is a log.
         ("empty", vec![], false),
         ("voted", vec![("vote", vec![3, 1, 1])], true),
     ];
@@ -296,7 +293,7 @@ fn files_without_a_log_are_refused() {
 }
 
 /// An entry in the protobuf encoding that etcd and raft-rs share. Its `kind` is 0 for a command,
-/// and 1 or 2 for a change of members.
+/// and 1 or 2 for a membership change.
 fn protobuf_entry(index: u8, kind: u8, data: &[u8]) -> (u64, Vec<u8>) {
     let size = u8::try_from(data.len()).expect("short");
     (index.into(), [&[8, kind, 16, 1, 24, index, 34, size], data].concat())
@@ -307,13 +304,13 @@ fn members_are_only_shown_if_every_change_can_be_decoded() {
     let dir = tempfile::tempdir().expect("directory");
     let shown = |name: &str, (last_kind, last_data): (u8, &[u8]), codec: &str| {
         let path = dir.path().join(format!("{name}.redb"));
-        // The first two entries add the members 1 and 2.
+        // The first two entries add members 1 and 2.
         let rows = vec![
             protobuf_entry(1, 1, &[8, 1, 16, 0, 24, 1]),
             protobuf_entry(2, 1, &[8, 2, 16, 0, 24, 2]),
             protobuf_entry(3, last_kind, last_data),
         ];
-        // Term 1, a vote for 1, and the commit index 3.
+        // Term 1, a vote for node 1, and commit index 3.
         let hard_state = vec![8, 1, 16, 1, 24, 3];
         write_redb(&path, &[("logs", rows)], &[("conf", vec![("HardState", hard_state)])]);
         let path = path.to_str().expect("path");
@@ -328,7 +325,7 @@ fn members_are_only_shown_if_every_change_can_be_decoded() {
     // raftlog does not decode this type of change, so any member may have changed.
     let (members, text) = shown("undecoded", (2, &[8, 1, 16, 0, 24, 1]), "raftpb");
     assert!(members.is_null() && text.contains("members    not known"), "{text}");
-    // raft-rs stores the initial members in another record, which this file does not have.
+    // raft-rs stores the initial members in a separate record, which this file does not have.
     let (members, text) = shown("raft-rs", (1, &[8, 3, 24, 3]), "eraftpb");
     assert!(members.is_null() && text.contains("members    not known"), "{text}");
 }
@@ -353,7 +350,7 @@ fn both_sets_of_voters_are_shown_during_joint_consensus() {
 }
 
 #[test]
-fn a_vote_is_not_for_the_member_whose_decimal_id_has_its_hexadecimal_digits() {
+fn a_vote_for_node_0x10_is_not_mistaken_for_a_vote_for_member_10() {
     let report_on_vote = |node: u64| {
         let dir = tempfile::tempdir().expect("directory");
         let path = dir.path().join("log.redb");

@@ -1,5 +1,4 @@
-//! Tests logs of programs that keep a redb file for each group, all in one directory. The
-//! directories are read, written and repaired.
+//! Tests reading, writing and repairing directories that hold one redb file per Raft group.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -25,7 +24,7 @@ fn result(codes: &[i32], arguments: &[&str]) -> Value {
     shown["result"].clone()
 }
 
-/// Creates a directory with the layout of the program nodedb, with three groups. The files are
+/// Creates a directory of three groups, in the layout that the program nodedb uses. The files are
 /// copies of one file that nodedb wrote.
 fn nodedb(dir: &Path) -> PathBuf {
     let raft = dir.join("raft");
@@ -41,11 +40,11 @@ fn nodedb(dir: &Path) -> PathBuf {
 #[derive(Debug, PartialEq)]
 struct Rows {
     entries: Vec<(Vec<u8>, Vec<u8>)>,
-    /// The vote and other records beside the log.
+    /// The vote and other state records.
     records: Vec<(String, Vec<u8>)>,
 }
 
-/// The rows of every file in a directory by the name of the file, read with the redb crate.
+/// The rows of every file in a directory, keyed by file name and read with the redb crate.
 fn contents(dir: &Path) -> BTreeMap<String, Rows> {
     let mut all = BTreeMap::new();
     for file in std::fs::read_dir(dir).expect("directory") {
@@ -95,7 +94,7 @@ fn a_migrated_directory_has_the_same_files_and_rows() {
 }
 
 #[test]
-fn one_group_of_a_directory_is_written_as_a_directory_with_one_file() {
+fn a_single_selected_group_is_written_as_a_directory_with_one_file() {
     let dir = tempfile::tempdir().expect("directory");
     let raft = nodedb(dir.path());
     let into = dir.path().join("one");
@@ -117,7 +116,7 @@ fn a_refused_migration_leaves_no_target_directory() {
     let plan = result(&[0], &["migrate", "--dry-run", text(&raft), text(&into), "--to", "redb"]);
     assert_eq!(plan["plan"]["groups"].as_array().expect("groups").len(), 3);
     let command = ["migrate", text(&raft), text(&into), "--to", "redb", "--redb-schema", "mocra"];
-    // `--redb-schema` describes the source, which does not have the tables of mocra.
+    // `--redb-schema` describes the source, which does not have mocra's tables.
     run(&[10], &command);
     assert!(!into.exists() && !dir.path().join("into.partial").exists());
     // Existing files are never overwritten.
@@ -128,7 +127,7 @@ fn a_refused_migration_leaves_no_target_directory() {
 }
 
 #[test]
-fn copies_and_other_files_of_the_directory_are_reported_and_left_out() {
+fn backup_copies_and_unrelated_files_are_reported_and_left_out() {
     let dir = tempfile::tempdir().expect("directory");
     let raft = nodedb(dir.path());
     let seven = raft.join("group-7.redb");
@@ -175,7 +174,7 @@ fn a_second_log_in_the_directory_must_be_excluded_with_a_pattern() {
     assert!(err.contains("other.redb") && err.contains("--redb-file-pattern"), "{err}");
     let command = ["inspect", text(&raft), "--redb-file-pattern", "group-{}.redb"];
     assert_eq!(result(&[3], &command)["groups"].as_array().expect("groups").len(), 3);
-    // If the names have no numbers, the files are only groups if a pattern says so.
+    // Files without numbers in their names are read as groups only with an explicit pattern.
     let named = dir.path().join("named");
     std::fs::create_dir(&named).expect("directory");
     for name in ["eu.redb", "us.redb"] {
@@ -235,7 +234,7 @@ fn files_of_formats_2_and_3_with_unknown_tables_keep_their_format() {
     assert_eq!(file_format(&all_3.join("shard_2.db")), 3);
 }
 
-/// Changes bytes of a file.
+/// Applies `edit` to a file's contents.
 fn change(path: &Path, edit: impl FnOnce(&mut Vec<u8>)) {
     let mut bytes = std::fs::read(path).expect("file");
     edit(&mut bytes);
@@ -248,8 +247,8 @@ fn a_directory_is_repaired_file_by_file_and_losses_are_reported() {
     let raft = nodedb(dir.path());
     let sound = contents(&raft);
     let into = dir.path().join("whole");
-    let whole = result(&[0], &["repair", text(&raft), "--out", text(&into)]);
-    assert_eq!(whole["entries"], 720);
+    let undamaged = result(&[0], &["repair", text(&raft), "--out", text(&into)]);
+    assert_eq!(undamaged["entries"], 720);
     assert_eq!(contents(&into), sound);
     // Damage a page of one file, and the header of another. The first byte of a leaf page is 1.
     change(&raft.join("group-7.redb"), |bytes| {
@@ -286,7 +285,7 @@ fn a_directory_is_repaired_file_by_file_and_losses_are_reported() {
 }
 
 #[test]
-fn entries_are_listed_beside_a_group_that_cannot_be_read() {
+fn an_unreadable_group_does_not_hide_the_entries_of_other_groups() {
     let dir = tempfile::tempdir().expect("directory");
     let raft = nodedb(dir.path());
     // Damage both commit slots in the header.
@@ -312,15 +311,15 @@ fn repair_names_the_group_that_lost_its_first_entry() {
     change(&seven, |bytes| bytes[at + 2..at + 4].iter_mut().for_each(|byte| *byte ^= 0xff));
     let out = |name: &str| dir.path().join(name);
     for (source, name) in [(&seven, "alone"), (&raft, "all")] {
-        let said = result(&[4], &["repair", text(source), "--out", text(&out(name))]);
-        assert_eq!(said["open_begin"], true, "{said}");
-        assert_eq!(said["covered_by_snapshot"], false, "{said}");
+        let report = result(&[4], &["repair", text(source), "--out", text(&out(name))]);
+        assert_eq!(report["open_begin"], true, "{report}");
+        assert_eq!(report["covered_by_snapshot"], false, "{report}");
         // The other groups still have the first entry.
-        assert_eq!(said["first_index"] == first_index, name == "all", "{said}");
-        let groups = said["groups"].as_array().expect("groups").iter();
+        assert_eq!(report["first_index"] == first_index, name == "all", "{report}");
+        let groups = report["groups"].as_array().expect("groups").iter();
         let open = groups.filter(|one| one["open_begin"] == true).map(|one| one["group"].clone());
         let expected = if name == "all" { Value::from("7") } else { Value::Null };
-        assert_eq!(open.collect::<Vec<_>>(), [expected], "{said}");
+        assert_eq!(open.collect::<Vec<_>>(), [expected], "{report}");
     }
 }
 
@@ -338,7 +337,7 @@ fn numbered_copies_of_a_single_file_are_not_groups() {
     for name in ["raft.1.redb", "raft.2.redb", "raft-backup.redb"] {
         let mocra = support::redb("redb-real", "real-mocra-purged");
         std::fs::copy(mocra, node.join(name)).expect("copy");
-        // A single file is read as a log. When there are more, `inspect` asks for one of them.
+        // A single file is read as a log. With several files, `inspect` asks which one to read.
         let files = std::fs::read_dir(&node).expect("directory").count();
         let (out, err) = run(&[if files == 1 { 0 } else { 12 }], &["inspect", text(&node)]);
         assert!(files == 1 || out.is_empty() && err.contains(name), "{out}{err}");
@@ -357,7 +356,7 @@ fn the_pattern_in_a_hint_works() {
     let dir = tempfile::tempdir().expect("directory");
     let nodedb = || support::redb("redb-real", "real-nodedb-purged");
     let mocra = || support::redb("redb-real", "real-mocra-purged");
-    // The last field is the pattern in the hint. It is `None` if no pattern matches exactly the
+    // The last field is the pattern in the hint. It is `None` when no pattern matches exactly the
     // files of one store.
     let cases = [
         ("names", vec![("eu.redb", nodedb()), ("us.redb", nodedb())], Some("{}.redb")),
@@ -390,7 +389,7 @@ fn the_pattern_in_a_hint_works() {
 }
 
 #[test]
-fn a_link_to_the_file_of_a_group_is_followed_and_a_broken_link_is_reported() {
+fn a_symlinked_group_file_is_followed_and_a_broken_link_is_reported() {
     let dir = tempfile::tempdir().expect("directory");
     let raft = nodedb(dir.path());
     let elsewhere = dir.path().join("elsewhere.redb");

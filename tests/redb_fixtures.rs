@@ -42,12 +42,12 @@ fn check(store: &dyn Store, level: Level) -> Checked {
     store.check(level, &mut |_| ControlFlow::Continue(())).expect("check")
 }
 
-/// The group that a line of a dump is about.
+/// The group that a dump line belongs to.
 fn group_of(line: &Value) -> GroupId {
     line.get("group").and_then(Value::as_str).map_or(GroupId::Unnamed, GroupId::named)
 }
 
-/// The encoded AppendedAt bytes of an entry, in the form of the dumps.
+/// The encoded AppendedAt bytes of an entry, in hex as in the dumps.
 fn appended_at_hex(entry: &Entry) -> Value {
     if !matches!(entry.extra.appended_at, AppendTime::At(_)) {
         return Value::Null;
@@ -66,8 +66,7 @@ fn encoded(entry: &Entry) -> Vec<u8> {
     bytes
 }
 
-/// The line of a dump for an entry. `has_group` is set if the lines of this dump have a `group`
-/// field.
+/// Builds the dump line for an entry, with a `group` field if `has_group` is set.
 fn dump_line(entry: &Entry, group: &GroupId, faults: &[Fault], has_group: bool) -> Value {
     let wrong_index = faults.iter().find(|fault| fault.code == WRONG_INDEX);
     let index = match wrong_index.and_then(|fault| fault.kind.found()) {
@@ -271,7 +270,7 @@ fn a_copy_in_either_file_format_has_the_same_values_byte_for_byte() {
     }
 }
 
-/// Asserts that the redb package reads the same rows as raftlog's own reader.
+/// Asserts that the redb crate reads the same rows as raftlog's own reader.
 fn assert_redb_reads_the_same(path: &Path, store: &dyn Store, format: RedbFormat, name: &str) {
     let ours = stored_values(store);
     for group in store.groups().expect("groups") {
@@ -304,7 +303,7 @@ fn assert_redb_reads_the_same(path: &Path, store: &dyn Store, format: RedbFormat
 type Rows = (BTreeMap<u64, Vec<u8>>, BTreeMap<Vec<u8>, Vec<u8>>);
 
 /// Defines a function that reads the entries and the stable keys of a file with one version of the
-/// redb package. It uses a copy of the file, because redb writes to a file when it opens it.
+/// redb crate. The function works on a copy, because redb writes to any file it opens.
 macro_rules! rows_by {
     ($function:ident, $package:ident, $($trait:ident),+) => {
         fn $function(path: &Path, logs: &str, conf: &str) -> Rows {
@@ -340,7 +339,7 @@ rows_by!(rows_by_redb, redb, ReadableDatabase, ReadableTable);
 rows_by!(rows_by_redb2, redb2, ReadableTable);
 
 #[test]
-fn the_redb_packages_and_raftlog_read_the_same_rows() {
+fn the_redb_crates_and_raftlog_read_the_same_rows() {
     let mut files = 0;
     for archive in SOUND_ARCHIVES {
         for name in support::redb_names(archive) {
@@ -364,8 +363,8 @@ fn the_redb_packages_and_raftlog_read_the_same_rows() {
     assert_eq!(files, 36);
 }
 
-/// Opens, checks and reads a file. Returns the codes of its faults with their severity, without
-/// duplicates, and the number of sound entries.
+/// Opens, checks and reads a file. Returns its distinct fault codes with their severities, and the
+/// number of sound entries.
 fn faults_and_entries(path: &Path) -> (Vec<(Code, Severity)>, usize) {
     let opened = match open_file(path) {
         Ok(opened) => opened,
@@ -444,7 +443,7 @@ fn every_damaged_file_gets_the_expected_faults() {
 }
 
 #[test]
-fn faults_of_the_contents_are_distinguished_from_damaged_pages() {
+fn logical_faults_are_distinguished_from_damaged_pages() {
     let error = |code| (code, Severity::Error);
     for (name, codes) in [
         ("bad-entry", vec![error(UNDECODABLE)]),
@@ -470,9 +469,9 @@ fn faults_of_the_contents_are_distinguished_from_damaged_pages() {
 fn the_fault_names_the_damaged_transaction_and_the_older_one_that_is_used() {
     let opened = open_file(&support::redb("redb-damaged", "dmg-unclean-system")).expect("opens");
     let [fault] = opened.store.opening_faults() else { panic!("one fault") };
-    let words = fault.to_string();
+    let message = fault.to_string();
     for part in ["transaction 18 is damaged", "transaction 16 is used", "still has 60"] {
-        assert!(words.contains(part), "{words}");
+        assert!(message.contains(part), "{message}");
     }
 }
 
@@ -487,7 +486,7 @@ fn an_unsupported_version_is_refused_with_instructions_for_an_upgrade() {
         what.contains("formats 2 and 3, but not 1") && way_out.contains("redb 1"),
         "{what}; {way_out}"
     );
-    // A file of redb 0.22 has the version 121 in both commit slots, whose checksums do not match.
+    // A redb 0.22 file has version 121 in both commit slots, and the slot checksums do not match.
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("old.redb");
     let mut bytes = std::fs::read(support::redb("redb-basic", "compacted")).expect("fixture");
@@ -514,25 +513,25 @@ fn a_redb_file_without_a_raft_log_is_refused_with_a_list_of_its_tables() {
             Ok(_) => panic!("{name} is no Raft log"),
         }
     }
-    for (name, words) in [("zero-length", "an empty file"), ("no-tables", "without any table")] {
+    for (name, message) in [("zero-length", "an empty file"), ("no-tables", "without any table")] {
         let Err(StoreError::NotFound { reason, .. }) =
             open_file(&support::redb("redb-empty", name))
         else {
             panic!("{name}: not found")
         };
-        assert!(reason.contains(words), "{reason}");
+        assert!(reason.contains(message), "{reason}");
     }
 }
 
 #[test]
-fn the_list_of_records_covers_every_entry_and_all_damage() {
+fn the_record_scan_covers_every_entry_and_all_damage() {
     for (archive, name, entries, damaged) in [
         ("redb-basic", "synth", 400, vec![]),
         ("redb-damaged", "dmg-leaf-value", 399, vec![Some((151, 151))]),
         // After the last key in a branch page, the end of the damaged range is unknown.
         ("redb-damaged", "dmg-zero-leaf", 394, vec![None]),
         ("redb-damaged", "dmg-cut-page", 397, vec![Some((109, 111))]),
-        // The damaged page has state keys, and no entries.
+        // The damaged page holds state keys, not entries.
         ("redb-damaged", "dmg-zero-conf", 400, vec![None]),
     ] {
         let opened = open_file(&support::redb(archive, name)).expect("opens");

@@ -1,5 +1,5 @@
-//! Tests the flags that describe a redb file, such as the encoding of its entries or the name of a
-//! table. With only one of these flags, raftlog must show the same log and vote as without flags.
+//! Tests the flags that describe a redb file, such as its entry encoding or a table name. Given any
+//! one of these flags, raftlog must show the same log and vote as it does without flags.
 
 use std::path::Path;
 
@@ -8,10 +8,10 @@ use serde_json::{Value, json};
 use crate::support;
 use crate::support::{run_json, text};
 
-/// The name, the number of entries and the HardState of every group.
+/// Each group's name, entry count and HardState.
 fn groups(path: &Path, flags: &[&str]) -> Vec<Value> {
     let (code, shown) = run_json(&[&["inspect", text(path)], flags].concat());
-    // The Raft library sorock writes lower terms after higher ones, which is a warning.
+    // The Raft library sorock writes lower terms after higher ones, which causes a warning.
     let expected = if text(path).contains("sorock") { 3 } else { 0 };
     assert_eq!(code, expected, "{flags:?}: {shown}");
     let groups = shown["result"]["groups"].as_array().expect("groups").iter();
@@ -33,24 +33,24 @@ fn the_encoding_alone_finds_the_log_and_its_vote() {
         let path = support::redb(archive, name);
         let found = groups(&path, &[]);
         assert_eq!(groups(&path, &["--redb-codec", codec]), found, "{name}");
-        // `--redb-schema` accepts the same encodings, one of them under another name.
+        // `--redb-schema` accepts the same names, except that `sorock` becomes `sorock-any`.
         let schema = if codec == "sorock" { "sorock-any" } else { codec };
         assert_eq!(groups(&path, &["--redb-schema", schema]), found, "{name}");
     }
 }
 
 #[test]
-fn the_name_of_the_table_with_the_vote_is_enough() {
+fn the_name_of_the_vote_table_alone_finds_the_log() {
     let path = support::redb("redb-real", "real-tatara-full");
     assert_eq!(groups(&path, &["--redb-conf-table", "raft_meta"]), groups(&path, &[]));
 }
 
 #[test]
-fn groups_of_a_given_name_pattern_keep_their_votes() {
+fn groups_selected_by_a_name_pattern_keep_their_votes() {
     let path = support::redb("redb-real", "real-sorock-unclean");
     let found = groups(&path, &[]);
     assert_eq!(groups(&path, &["--redb-group-pattern", "log-{}"]), found);
-    // If a flag names the table of one log, this log has no group name.
+    // A log selected with `--redb-logs-table` has no group name.
     let mut log = found[3].clone();
     log[0] = Value::Null;
     assert_eq!(groups(&path, &["--redb-logs-table", "log-3"]), [log]);

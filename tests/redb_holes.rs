@@ -1,6 +1,6 @@
-//! Tests the migration and the repair of redb logs that have holes, whose first index does not
-//! follow their purge mark, or that the target cannot hold unchanged. The purge mark is the last
-//! index that the server deleted from the beginning of its log.
+//! Tests `migrate` and `repair` on irregular redb logs: logs with holes, logs that do not start
+//! right after their purge mark, and logs that the target cannot hold unchanged. The purge mark is
+//! the last index that the server deleted from the front of its log.
 
 use std::path::{Path, PathBuf};
 
@@ -11,11 +11,11 @@ use crate::support::codes::{FALLING_TERM, UNKNOWN_MEMBERS};
 use crate::support::redb_builder::{Rows, openraft_json, openraft_vote, write_redb};
 use crate::support::{run_json, text};
 
-/// Writes a log of openraft that begins at `first`, lacks the indexes in `without`, and has the
-/// purge mark `purged`.
+/// Writes an openraft log that starts at `first`, lacks the indexes in `without`, and has the purge
+/// mark `purged`.
 fn write_log(dir: &Path, first: u64, without: &[u64], purged: Option<u64>) -> PathBuf {
     let path = dir.join("log.redb");
-    // Remove the log of an earlier call, if there is one.
+    // Remove any log from an earlier call.
     let _ = std::fs::remove_file(&path);
     let is_kept = |(index, _): &(u64, Vec<u8>)| *index >= first && !without.contains(index);
     let rows: Rows = openraft_json(30).into_iter().filter(is_kept).collect();
@@ -32,13 +32,13 @@ fn write_log(dir: &Path, first: u64, without: &[u64], purged: Option<u64>) -> Pa
 fn a_dry_run_agrees_with_a_real_run_if_the_purge_mark_does_not_fit_the_log() {
     let dir = tempfile::tempdir().expect("directory");
     let into = dir.path().join("into");
-    // The log begins at 11, so only the purge mark 10 fits.
+    // The log begins at 11, so only a purge mark of 10 is consistent.
     for (purged, expected) in [(10, 0), (6, 12), (11, 12), (20, 12)] {
         let path = write_log(dir.path(), 11, &[], Some(purged));
         let (code, done) = migrated(&path, &into, &["--to", "fastlog"]);
         assert_eq!(code, expected, "{purged}: {done}");
         let _ = std::fs::remove_dir_all(&into);
-        // For this target, only the comparison of dry run and real run in `migrated` matters.
+        // For raft-wal, only check that the dry run and the real run agree, as `migrated` does.
         let losses = "unknown-fields,stable-keys,vote-candidate";
         migrated(&path, &into, &["--to", "raft-wal", "--allow-loss", losses]);
         let _ = std::fs::remove_dir_all(&into);
@@ -76,8 +76,8 @@ fn a_hole_between_the_purge_mark_and_the_first_entry_is_refused() {
     assert!(!into.exists());
 }
 
-/// Runs a migration as a dry run and then as a real run. Both must exit with the same code. Returns
-/// this code and the JSON of the real run.
+/// Runs a migration as a dry run and then for real, and asserts that the exit codes match. Returns
+/// the real run's exit code and JSON.
 fn migrated(from: &Path, into: &Path, flags: &[&str]) -> (i32, Value) {
     let command = [&["migrate", text(from), text(into)], flags].concat();
     let (planned, plan) = run_json(&[&command[..], &["--dry-run"]].concat());
@@ -87,13 +87,13 @@ fn migrated(from: &Path, into: &Path, flags: &[&str]) -> (i32, Value) {
 }
 
 #[test]
-fn an_openraft_log_with_index_0_is_refused_for_stores_of_hashicorp() {
+fn an_openraft_log_with_index_0_is_refused_for_hashicorp_stores() {
     let dir = tempfile::tempdir().expect("directory");
-    let (into, between) = (dir.path().join("into"), dir.path().join("x.fastlog"));
+    let (into, fastlog) = (dir.path().join("into"), dir.path().join("x.fastlog"));
     let path = support::redb("redb-real", "real-tatara-full");
-    assert_eq!(migrated(&path, &between, &["--to", "fastlog"]).0, 0);
+    assert_eq!(migrated(&path, &fastlog, &["--to", "fastlog"]).0, 0);
     let losses = ["--allow-loss", "unknown-fields,vote-candidate"];
-    for source in [&path, &between] {
+    for source in [&path, &fastlog] {
         for target in
             [&["--to", "boltdb"][..], &["--to", "redb", "--to-redb-schema", "raft-boltdb"]]
         {
@@ -114,7 +114,8 @@ fn falling_terms_must_be_accepted_if_another_program_will_use_the_log() {
     assert!(!into.exists());
     let accepted = [&flags[..], &["--accept", FALLING_TERM]].concat();
     assert!([0, 3].contains(&migrated(&path, &into, &accepted).0));
-    // In FastLog, a log keeps what its program wrote, so falling terms are only a warning.
+    // FastLog preserves the log as the original program wrote it, so falling terms are only a
+    // warning.
     assert_eq!(migrated(&path, &dir.path().join("x.fastlog"), &["--to", "fastlog"]).0, 3);
 }
 
@@ -134,7 +135,7 @@ fn a_term_in_json_is_converted_for_other_stores() {
 }
 
 #[test]
-fn members_that_openraft_wrote_are_no_damage_in_stores_of_hashicorp() {
+fn openraft_memberships_are_not_reported_as_damage_in_hashicorp_stores() {
     let dir = tempfile::tempdir().expect("directory");
     for name in ["json-openraft-std", "json-object"] {
         let path = support::redb("redb-schema", name);

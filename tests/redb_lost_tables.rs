@@ -1,6 +1,6 @@
-//! Tests `repair` for redb files that lost pages of their list of tables. The list has the name of
-//! each table and the number of its root page. No log may be lost, and none may get a name or a
-//! vote that cannot be proven.
+//! Tests `repair` on redb files that lost pages of their table list, which maps each table name to
+//! its root page. `repair` must recover every log, and must never give a log a name or a vote that
+//! it cannot prove.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -34,7 +34,7 @@ fn logs(path: &Path) -> Logs {
     store.groups().expect("groups").into_iter().map(read).collect()
 }
 
-/// The live pages whose kind is accepted by `fits`: the offset of each, and the last index in it.
+/// The offset and last log index of each live page whose kind satisfies `fits`.
 fn live_pages(path: &Path, fits: impl Fn(&str) -> bool) -> Vec<(usize, Option<u64>)> {
     let is_wanted = |record: &Value| {
         record["status"] == "live" && record["record_kind"].as_str().is_some_and(&fits)
@@ -47,7 +47,7 @@ fn live_pages(path: &Path, fits: impl Fn(&str) -> bool) -> Vec<(usize, Option<u6
     records.filter(is_wanted).map(place).collect()
 }
 
-/// Offsets of the live pages of the list of tables.
+/// Offsets of the table list's live pages.
 fn list_pages(path: &Path) -> Vec<usize> {
     let is_list = |kind: &str| kind.ends_with(" table tree") && !kind.contains("system");
     live_pages(path, is_list).into_iter().map(|(page, _)| page).collect()
@@ -58,13 +58,13 @@ fn log_pages(path: &Path, kind: &str) -> Vec<(usize, Option<u64>)> {
     live_pages(path, |name| name.starts_with(kind) && !name.contains("table"))
 }
 
-/// Fills the page at this offset with zeros in a copy of the file, and repairs the copy. Returns
-/// the exit code, the JSON and the path of the new file.
+/// Copies the file, zeroes the page at this offset, and repairs the copy. Returns the exit code,
+/// the JSON and the path of the new file.
 fn repaired(dir: &Path, from: &Path, page: usize) -> (i32, Value, PathBuf) {
     repaired_without(dir, from, &[page])
 }
 
-/// As [`repaired`], for several pages.
+/// Like [`repaired`], but zeroes several pages.
 fn repaired_without(dir: &Path, from: &Path, pages: &[usize]) -> (i32, Value, PathBuf) {
     let mut bytes = std::fs::read(from).expect("file");
     pages.iter().for_each(|page| bytes[*page..*page + 4096].fill(0));
@@ -115,7 +115,7 @@ fn assert_all_recovered(sound: &Logs, (code, shown, out): &(i32, Value, PathBuf)
 }
 
 #[test]
-fn logs_are_recovered_without_their_only_list_of_tables() {
+fn logs_are_recovered_if_the_only_table_list_page_is_lost() {
     let dir = tempfile::tempdir().expect("directory");
     let path = support::redb("redb-groups", "groups");
     let sound = logs(&path);
@@ -125,7 +125,7 @@ fn logs_are_recovered_without_their_only_list_of_tables() {
 }
 
 #[test]
-fn without_a_list_of_tables_the_only_log_of_a_closed_file_keeps_its_name_and_vote() {
+fn without_a_table_list_the_only_log_of_a_closed_file_keeps_its_name_and_vote() {
     let names =
         ["real-tatara-full", "real-mocra-purged", "real-rivven-purged", "real-nodedb-purged"];
     for name in names {
@@ -141,8 +141,7 @@ fn without_a_list_of_tables_the_only_log_of_a_closed_file_keeps_its_name_and_vot
     }
 }
 
-/// Without the root page, nothing refers to the other pages of a log, and each of them looks like
-/// the root of a tree.
+/// Without its root page, a log's other pages are unreachable, and each looks like a tree root.
 #[test]
 fn the_only_log_is_recovered_as_one_log_without_its_root_page() {
     for name in ["real-tatara-full", "real-mocra-purged", "real-zlayer-full", "real-rivven-purged"]
@@ -208,7 +207,7 @@ fn an_older_state_with_the_same_number_of_entries_is_not_called_complete() {
     assert_eq!((code, &shown["result"]["open_end"]), (4, &true.into()), "{shown}");
 }
 
-/// A truncated file has neither the list of tables nor the root page of the log.
+/// The truncation removes both the table list and the log's root page.
 #[test]
 fn a_truncated_file_is_recovered_as_one_log_with_holes() {
     let from = support::redb("redb-real", "real-tatara-full");
@@ -231,10 +230,10 @@ fn a_truncated_file_is_recovered_as_one_log_with_holes() {
     }
 }
 
-/// If both commit slots in the header are damaged, `repair` tries every list of tables in the file.
-/// There may be many old lists.
+/// If both commit slots in the header are damaged, `repair` tries every table list in the file, and
+/// there may be many stale ones.
 #[test]
-fn many_old_lists_of_tables_are_read_quickly() {
+fn many_stale_table_lists_are_read_quickly() {
     let dir = tempfile::tempdir().expect("a directory");
     let (path, out) = (dir.path().join("lists.redb"), dir.path().join("out.redb"));
     write_redb(&path, &[("raft_log", entries(0, 1..=50))], &[]);
@@ -271,7 +270,7 @@ fn repair_as_text(dir: &Path, page: usize) -> String {
 }
 
 #[test]
-fn a_log_of_one_page_without_a_checksum_is_not_called_complete() {
+fn a_single_page_log_whose_checksum_is_lost_is_not_called_complete() {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("one.redb");
     let records = vec![("vote", openraft_vote(3, 2))];
@@ -292,7 +291,7 @@ fn a_log_of_one_page_without_a_checksum_is_not_called_complete() {
     assert!(report.contains("8 entries could not be checked"), "{report}");
 }
 
-/// Entries as openraft writes them in JSON. Their contents name the group.
+/// Entries as openraft writes them in JSON. The payloads include the group number.
 fn entries(group: usize, indexes: std::ops::RangeInclusive<u64>) -> Rows {
     let entry = |index: u64| {
         let payload = match index {
@@ -318,7 +317,7 @@ fn write_groups(path: &Path) {
 }
 
 #[test]
-fn no_log_is_lost_whichever_page_of_a_long_list_of_tables_is_damaged() {
+fn no_log_is_lost_whichever_page_of_a_long_table_list_is_damaged() {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("many.redb");
     write_groups(&path);
@@ -329,12 +328,12 @@ fn no_log_is_lost_whichever_page_of_a_long_list_of_tables_is_damaged() {
         .iter()
         .map(|page| assert_all_recovered(&sound, &repaired(dir.path(), &path, *page)))
         .collect();
-    // The first page is the root of the list. It is a branch page, so its leaves still have every
-    // name.
+    // The first page is the table list's root. It is a branch page, so every name survives in the
+    // leaves.
     assert_eq!(renamed[0], 0, "{renamed:?}");
 }
 
-/// Appends an entry to each of the 30 logs, in a commit of its own. Returns the open file.
+/// Appends an entry to each of the 30 logs, one commit per log. Returns the open database.
 fn append_to_groups(path: &Path) -> redb::Database {
     let database = redb::Database::open(path).expect("opens");
     for group in 0..30 {
@@ -353,7 +352,7 @@ fn append_to_groups(path: &Path) -> redb::Database {
 }
 
 #[test]
-fn logs_are_recovered_without_the_name_of_any_table() {
+fn logs_are_recovered_even_if_every_table_name_is_lost() {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("none.redb");
     write_groups(&path);
@@ -370,7 +369,7 @@ fn logs_are_recovered_without_the_name_of_any_table() {
 }
 
 #[test]
-fn names_are_found_in_older_lists_of_tables() {
+fn names_are_found_in_stale_table_lists() {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("old.redb");
     write_groups(&path);
@@ -393,30 +392,30 @@ fn an_older_state_of_a_log_is_not_recovered_as_another_log() {
     for page in list_pages(&path) {
         let (code, shown, out) = repaired(dir.path(), &path, page);
         assert_eq!(code, 4, "{shown}");
-        // Each log of the original must be recovered once. Its last one or two entries may be
+        // Each original log must be recovered exactly once. Its last one or two entries may be
         // missing.
-        let mut left = sound.clone();
+        let mut unrecovered = sound.clone();
         for (group, (entries, _)) in logs(&out) {
             let is_older = |original: &&GroupId| {
-                let all = &left[*original].0;
+                let all = &unrecovered[*original].0;
                 !entries.is_empty() && all.starts_with(&entries) && all.len() < entries.len() + 3
             };
             let own = sound.contains_key(&group).then_some(&group);
-            let original = own.or_else(|| left.keys().find(is_older)).cloned();
+            let original = own.or_else(|| unrecovered.keys().find(is_older)).cloned();
             let original = original.unwrap_or_else(|| panic!("{page}, {group:?}: {shown}"));
             assert!(
-                entries.is_empty() || left[&original].0.starts_with(&entries),
+                entries.is_empty() || unrecovered[&original].0.starts_with(&entries),
                 "{group:?}: {shown}"
             );
             if !entries.is_empty() {
-                left.remove(&original);
+                unrecovered.remove(&original);
             }
         }
-        assert!(left.is_empty(), "{page}: {:?} {shown}", left.keys());
+        assert!(unrecovered.is_empty(), "{page}: {:?} {shown}", unrecovered.keys());
     }
 }
 
-/// Without a sound commit, `repair` reads every version of each table that an old list names. It
+/// Without a sound commit, `repair` reads every table version that a stale table list points to. It
 /// must find the newest vote even if there are many versions of a log with a large entry.
 #[test]
 fn the_newest_vote_is_found_after_many_old_versions_of_a_large_log() {
@@ -429,12 +428,12 @@ fn the_newest_vote_is_found_after_many_old_versions_of_a_large_log() {
         write_bolt_entries(&path, &[entry], Some(Vote { term: Some(Term(term)), candidate }));
         support::migrate_with_warnings(&path, path.with_extension("redb"), "redb", &[])
     });
-    // Returns the page with the list of tables, and the offset in it of the root pointer (page
-    // number, then checksum) of the table that has `rows` rows.
+    // Finds the table with `rows` rows. Returns the table list page, and the offset of that table's
+    // root pointer (page number, then checksum) within the page.
     let list_of = |path: &Path, rows: u8| {
         let [at] = list_pages(path)[..] else { panic!("one page") };
         let list = std::fs::read(path).expect("file")[at..at + 4096].to_vec();
-        // The type of a table, its number of rows, and a 1 if it has a root page.
+        // The table type, the row count, and a 1 if the table has a root page.
         let definition = [3, rows, 0, 0, 0, 0, 0, 0, 0, 1];
         let start = list.windows(definition.len()).position(|part| part == definition);
         (list, start.expect("a table") + definition.len())
@@ -449,8 +448,7 @@ fn the_newest_vote_is_found_after_many_old_versions_of_a_large_log() {
         list[log + 8..log + 16].copy_from_slice(&version.to_le_bytes());
         bytes.extend(list);
     }
-    // Add the page with the newest vote, and the newest list. The table with the vote has three
-    // rows.
+    // Add the page with the newest vote, and the newest table list. The vote table has three rows.
     let (mut list, records) = list_of(&new, 3);
     let (vote, _) = live_pages(&new, |kind| kind == "leaf conf")[0];
     // Page numbers do not count the header.

@@ -1,5 +1,5 @@
-//! Tests that raftlog reads a redb file with thousands of tables or groups in a few seconds. If the
-//! time grew with the square of their number, it would take minutes.
+//! Tests that raftlog reads a redb file with thousands of tables or groups in a few seconds. A
+//! quadratic algorithm would take minutes.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -20,8 +20,8 @@ fn group_count(path: &Path) -> usize {
     shown["result"]["groups"].as_array().expect("groups").len()
 }
 
-/// If entries are in postcard, only a vote proves that their table is a log. The vote may be in any
-/// other table.
+/// For postcard-encoded entries, it takes a vote to prove that their table is a log. The vote may
+/// be in any other table.
 #[test]
 fn the_votes_of_many_logs_are_found_quickly() {
     let dir = tempfile::tempdir().expect("directory");
@@ -44,15 +44,15 @@ fn the_votes_of_many_groups_in_one_table_are_read_quickly() {
     let transaction = database.begin_write().expect("begin");
     let log = redb::TableDefinition::<u64, Vec<u8>>::new("log.0");
     let mut table = transaction.open_table(log).expect("table");
-    // An entry of the Raft library sorock: previous term, index, term, and a barrier as the
-    // command.
+    // An entry as the Raft library sorock writes it: previous term, index, term, and a barrier as
+    // the command.
     let mut entry = [2, 1, 2, 4].map(u64::to_le_bytes).concat();
     entry.extend([0; 4]);
     table.insert(1, entry).expect("row");
     drop(table);
     let ballots = redb::TableDefinition::<u32, Vec<u8>>::new("ballot");
     let mut table = transaction.open_table(ballots).expect("table");
-    // Each ballot has the term 2 and no candidate.
+    // sorock calls a vote a ballot. Each of these has term 2 and no candidate.
     for shard in 0..6_000 {
         table.insert(shard, vec![2, 0, 0, 0, 0, 0, 0, 0, 0]).expect("row");
     }

@@ -1,5 +1,5 @@
-//! Tests the records that Rust programs keep beside their logs in redb: terms, votes, snapshots and
-//! members. Some programs keep them for all groups in one table, whose keys name the groups.
+//! Tests the state records that Rust programs store alongside their logs in redb: terms, votes,
+//! snapshots and membership. Some programs use one table for all groups, keyed by group.
 
 use std::path::Path;
 
@@ -24,17 +24,17 @@ fn groups(path: &Path, flags: &[&str]) -> Vec<Value> {
 }
 
 /// Converts the file to FastLog and back to redb. The new file must have the same log.
-fn there_and_back(path: &Path, flags: &[&str]) -> std::path::PathBuf {
-    let (there, back) = (path.with_extension("fastlog"), path.with_extension("back"));
+fn round_trip(path: &Path, flags: &[&str]) -> std::path::PathBuf {
+    let (fastlog, back) = (path.with_extension("fastlog"), path.with_extension("back"));
     let losses = ["--allow-loss", "other-tables,term"];
-    for (from, into, to) in [(path, &there, "fastlog"), (&there, &back, "redb")] {
+    for (from, into, to) in [(path, &fastlog, "fastlog"), (&fastlog, &back, "redb")] {
         result(&[&["migrate", text(from), text(into), "--to", to], &losses[..], flags].concat());
     }
     result(&[&["diff", text(path), text(&back)], flags].concat());
     back
 }
 
-/// An entry of the program blixard: index, term, type, data, context and a flag.
+/// An entry as the program blixard writes it: index, term, type, data, context and a flag.
 fn blixard_entry(index: u64, term: u64, data: &[u8]) -> Vec<u8> {
     let len = u32::try_from(data.len()).expect("small");
     let head = [index.to_le_bytes(), term.to_le_bytes()].concat();
@@ -46,23 +46,23 @@ fn the_hard_state_of_blixard_has_term_vote_and_commit_index() {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("blixard.redb");
     let rows: Rows = (1..=9).map(|index| (index, blixard_entry(index, 4, b"x"))).collect();
-    // Term 4, a vote for node 2, and the commit index 8.
+    // Term 4, a vote for node 2, and commit index 8.
     let hard = [4u64.to_le_bytes(), 2u64.to_le_bytes(), 8u64.to_le_bytes()].concat();
-    // The voter 2, three empty lists of members, and a flag.
+    // Voter 2, three empty member lists, and a flag.
     let members = [&1u32.to_le_bytes()[..], &2u64.to_le_bytes(), &[0; 12], &[0]].concat();
     let records = [
         ("raft_hard_state", vec![("hard_state", hard.clone())]),
         ("raft_conf_state", vec![("conf_state", members)]),
     ];
     write_redb_format_2(&path, &[("raft_log", rows.clone())], &records);
-    for file in [&path, &there_and_back(&path, &[])] {
+    for file in [&path, &round_trip(&path, &[])] {
         let group = &groups(file, &[])[0];
         let state = &group["hard_state"];
         assert_eq!((&state["term"], &state["commit"]), (&json!(4), &json!(8)), "{group}");
         assert_eq!(state["vote"]["candidate"], "2", "{group}");
         assert_eq!(group["entries"], 9);
     }
-    // A record of another length cannot be decoded.
+    // A record of the wrong length cannot be decoded.
     let short = dir.path().join("short.redb");
     let records = [("raft_hard_state", vec![("hard_state", hard[..20].to_vec())])];
     write_redb_format_2(&short, &[("raft_log", rows)], &records);
@@ -71,21 +71,21 @@ fn the_hard_state_of_blixard_has_term_vote_and_commit_index() {
 }
 
 #[test]
-fn a_snapshot_record_of_raft_rs_is_read_and_written_back_byte_for_byte() {
+fn a_raft_rs_snapshot_record_is_read_and_written_back_byte_for_byte() {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("arrow.redb");
     let entry = |index: u8| vec![16, 5, 24, index, 34, 2, b'h', b'i'];
     let rows: Rows = (61..=80u8).map(|index| (index.into(), entry(index))).collect();
-    // Three bytes of data, and then the member 7, the index 60 and the term 4.
+    // Three bytes of data, then member 7, index 60 and term 4.
     let snapshot = [&[10, 3, 1, 2, 3, 18, 9][..], &[10, 3, 10, 1, 7, 16, 60, 24, 4]].concat();
     let records = [
-        // Term 5, a vote for node 3, and the commit index 79.
+        // Term 5, a vote for node 3, and commit index 79.
         ("raft_hard_state", vec![("hard_state", vec![8, 5, 16, 3, 24, 79])]),
         ("raft_conf_state", vec![("conf_state", vec![10, 1, 7])]),
         ("raft_snapshot", vec![("snapshot", snapshot.clone())]),
     ];
     support::redb_builder::write_redb(&path, &[("raft_entries", rows)], &records);
-    let back = there_and_back(&path, &[]);
+    let back = round_trip(&path, &[]);
     for file in [&path, &back] {
         let group = &groups(file, &[])[0];
         let found = &group["snapshot"];
@@ -102,7 +102,8 @@ fn a_snapshot_record_of_raft_rs_is_read_and_written_back_byte_for_byte() {
     );
 }
 
-/// An entry of the Raft library sorock: previous term, index, term, and a barrier as the command.
+/// An entry as the Raft library sorock writes it: previous term, index, term, and a barrier as the
+/// command.
 fn sorock_entry(index: u64, term: u64) -> Vec<u8> {
     let numbers = [term, index, term, 4].map(u64::to_le_bytes).concat();
     [&numbers[..], &0u32.to_le_bytes()].concat()
@@ -126,7 +127,7 @@ fn votes_in_a_shared_table_belong_to_their_groups() {
     {
         let definition = redb::TableDefinition::<u32, Vec<u8>>::new("ballot");
         let mut table = transaction.open_table(definition).expect("table");
-        // Shard 7 has voted, and has no entry yet.
+        // Shard 7 has voted but has no entries yet.
         for shard in [0u32, 3, 7] {
             // A term, and no candidate.
             let ballot = [&u64::from(2 + shard).to_le_bytes()[..], &[0]].concat();
@@ -135,7 +136,7 @@ fn votes_in_a_shared_table_belong_to_their_groups() {
     }
     transaction.commit().expect("commit");
     drop(database);
-    for file in [&path, &there_and_back(&path, &[])] {
+    for file in [&path, &round_trip(&path, &[])] {
         let found = groups(file, &[]);
         let summary =
             |group: &Value| json!([group["group"], group["entries"], group["hard_state"]["term"]]);
@@ -146,8 +147,8 @@ fn votes_in_a_shared_table_belong_to_their_groups() {
     assert_eq!(shown["other_contents"], json!({}));
 }
 
-// Writes a log in an unknown encoding, as some message broker might. A macro, because the types of
-// the two versions of redb have no common trait.
+// Writes a log in an unknown encoding, as some message broker might. This is a macro because the
+// two redb versions share no traits.
 macro_rules! write_broker {
     ($redb:ident, $path:expr) => {{
         let database = $redb::Database::create($path).expect("create");
@@ -173,7 +174,7 @@ macro_rules! write_broker {
 }
 
 #[test]
-fn keys_of_group_and_text_are_read_from_files_of_both_redb_versions() {
+fn group_and_string_tuple_keys_are_read_from_both_redb_versions() {
     let dir = tempfile::tempdir().expect("directory");
     let (older, newer) = (dir.path().join("older.redb"), dir.path().join("newer.redb"));
     write_broker!(redb2, &older);
@@ -188,7 +189,7 @@ fn keys_of_group_and_text_are_read_from_files_of_both_redb_versions() {
         }
         let flags = ["--redb-logs-table", "raft_log", "--redb-codec", "raw"];
         let flags = [&flags[..], &["--redb-conf-table", "raft_meta"]].concat();
-        let back = there_and_back(&path, &flags);
+        let back = round_trip(&path, &flags);
         for file in [&path, &back] {
             let found = groups(file, &flags);
             let groups: Vec<_> =
@@ -222,7 +223,7 @@ fn keys_of_type_string_are_read_and_written_back_with_that_type() {
     }
     transaction.commit().expect("commit");
     drop(database);
-    let back = there_and_back(&path, &[]);
+    let back = round_trip(&path, &[]);
     assert_eq!(groups(&back, &[])[0]["hard_state"]["term"], 3);
     let database = redb::Database::open(&back).expect("redb opens it");
     let transaction = redb::ReadableDatabase::begin_read(&database).expect("begin");

@@ -1,5 +1,5 @@
-//! Tests `repair` with damaged copies of redb files. It must recover no entry that was not in the
-//! original, and must report every entry that is missing.
+//! Tests `repair` on damaged copies of redb files. Every recovered entry must come from the
+//! original, and every missing entry must be reported.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -38,10 +38,10 @@ fn repaired(
 ) -> (i32, Value, BTreeMap<(GroupId, u64), Entry>) {
     let before = std::fs::read(source).expect("source");
     let out = dir.join(format!("{name}.repaired.redb"));
-    let (code, said) = support::run_json(&["repair", text(source), "--out", text(&out)]);
+    let (code, report) = support::run_json(&["repair", text(source), "--out", text(&out)]);
     assert_eq!(std::fs::read(source).expect("source"), before, "{name} was changed");
     let found = if out.exists() { entries(&out) } else { BTreeMap::new() };
-    (code, said["result"].clone(), found)
+    (code, report["result"].clone(), found)
 }
 
 #[test]
@@ -90,8 +90,8 @@ fn repair_recovers_no_wrong_entry_and_reports_missing_ones() {
         let is_complete = found.len() == sound.len() && result["state"] == "newest";
         assert_eq!(code, if is_complete { 3 } else { 4 }, "{name}: {result}");
         let in_holes: u64 = result["holes"].as_array().expect("holes").iter().map(hole_len).sum();
-        // Entries may also be lost before the first one or after the last one, which is reported
-        // without a number.
+        // Entries may also be lost at either end of the log. The report flags such a loss but does
+        // not count the entries.
         let is_open = result["open_end"] == true || result["open_begin"] == true;
         let lost = (sound.len() - found.len()) as u64;
         assert!(in_holes == lost || is_open && in_holes <= lost, "{name}: {lost} lost, {result}");
@@ -127,7 +127,7 @@ fn a_hole_after_the_snapshot_is_not_called_covered() {
     assert_eq!(result["covered_by_snapshot"], false, "{result}");
 }
 
-/// Copies a bundled file, and fills the pages at these offsets with zeros.
+/// Copies a bundled file, and zeroes the pages at these offsets.
 fn without_pages(dir: &Path, archive: &str, name: &str, pages: &[usize]) -> PathBuf {
     let mut bytes = std::fs::read(support::redb(archive, name)).expect("fixture");
     pages.iter().for_each(|at| bytes[*at..at + 4096].fill(0));
@@ -145,8 +145,8 @@ fn if_groups_share_a_damaged_page_each_reports_its_own_lost_entries() {
     assert_eq!(code, 4, "{result}");
     assert!(found.len() < sound.len());
     assert!(found.iter().all(|(key, entry)| sound.get(key) == Some(entry)));
-    // Every lost entry must be in a hole that is reported for its group. It may also be before the
-    // first or after the last entry, if the report says that entries may be missing there.
+    // Every lost entry must be covered by its group's report: either by a hole, or by `open_begin`
+    // or `open_end`, which flag possible losses at the ends of the log.
     let groups = result["groups"].as_array().expect("groups");
     for (group, index) in sound.keys().filter(|key| !found.contains_key(key)) {
         let result = groups.iter().find(|one| one["group"].as_str() == group.name());
@@ -175,7 +175,7 @@ fn tables_that_do_not_belong_to_the_log_are_reported_as_left_out() {
 fn purged_entries_do_not_come_back() {
     let dir = tempfile::tempdir().expect("directory");
     let sound = entries(&support::redb("redb-real", "real-tatara-purged"));
-    // This page has the first entries.
+    // This page holds the first entries.
     let path = without_pages(dir.path(), "redb-real", "real-tatara-purged", &[28_672]);
     let (code, result, found) = repaired(&path, dir.path(), "purged");
     assert_eq!((code, &result["open_begin"]), (4, &Value::Bool(false)), "{result}");
@@ -193,9 +193,9 @@ fn rows_in_an_unknown_encoding_are_not_recovered_from_orphaned_pages() {
     let out = dir.path().join("raw.redb");
     let flags = ["--redb-logs-table", "raft_log", "--redb-codec", "raw"];
     let command = [&["repair", text(&path), "--out", text(&out)][..], &flags].concat();
-    let (code, said) = support::run_json(&command);
-    assert_eq!((code, &said["result"]["from_orphans"]), (4, &serde_json::json!(0)));
-    assert_eq!(said["result"]["entries"], 0, "{said}");
+    let (code, report) = support::run_json(&command);
+    assert_eq!((code, &report["result"]["from_orphans"]), (4, &serde_json::json!(0)));
+    assert_eq!(report["result"]["entries"], 0, "{report}");
 }
 
 #[test]
@@ -211,7 +211,7 @@ fn a_log_without_its_root_page_is_reported_as_damaged() {
 fn purged_entries_do_not_come_back_if_the_purge_mark_is_lost() {
     let dir = tempfile::tempdir().expect("directory");
     for (name, pages) in [
-        // The list of tables.
+        // The table list.
         ("real-mocra-purged", &[561_152][..]),
         ("real-tatara-purged", &[77_824]),
         // The first entries, and the page with the purge mark.
@@ -229,11 +229,11 @@ fn purged_entries_do_not_come_back_if_the_purge_mark_is_lost() {
 }
 
 #[test]
-fn a_page_written_over_another_gives_no_entry_twice() {
+fn a_page_written_over_another_does_not_duplicate_entries() {
     let dir = tempfile::tempdir().expect("directory");
     for (name, from, to) in [
         ("real-nodedb-purged", 598_016, 573_440),
-        // The copied page belongs to another group than the page that it replaces.
+        // The copied page and the page it replaces belong to different groups.
         ("real-sorock-unclean", 114_688, 32_768),
         ("real-sorock-unclean", 114_688, 106_496),
         ("real-tatara-full", 69_632, 61_440),
@@ -260,7 +260,7 @@ fn a_log_without_any_entry_left_is_reported_as_damaged() {
     assert!(err.contains("--redb-logs-table"), "{err}");
 }
 
-/// Copies a real log, and changes the record `key` beside it.
+/// Copies a real log, and sets its state record `key` to `value`.
 fn with_record(dir: &Path, name: &str, key: &str, value: &str) -> PathBuf {
     let path = dir.join(format!("{name}.redb"));
     std::fs::copy(support::redb("redb-real", "real-tatara-full"), &path).expect("copied");
@@ -281,8 +281,8 @@ fn repair_does_not_call_a_log_complete_if_verify_finds_errors() {
         format!(r#"{{"leader_id":{{"term":{term},"node_id":1}},"index":{index}}}"#)
     };
     let with = |name: &str, key: &str, value: &str| with_record(dir.path(), name, key, value);
-    // The name of the case, its file, the code of the finding, and the exit code and `state` that
-    // `repair` reports.
+    // The case name, its file, the finding code, and the exit code and `state` that `repair`
+    // reports.
     for (name, path, code, exit, state) in [
         ("vote", with("vote", "vote", r#"{"leader"#), IMPOSSIBLE_VALUE, 4, "lost"),
         ("other-term", with("other-term", "committed", &id(9, 20)), OTHER_TERM, 1, "newest"),
@@ -299,8 +299,8 @@ fn repair_does_not_call_a_log_complete_if_verify_finds_errors() {
         let verified = support::json(1, &["verify", text(&path), "--json"]);
         let repair = ["repair", text(&path), "--out", text(&out), "--json"];
         let repaired = support::json(exit, &repair);
-        for said in [&verified, &repaired] {
-            let findings = said["findings"].as_array().expect("findings");
+        for report in [&verified, &repaired] {
+            let findings = report["findings"].as_array().expect("findings");
             assert!(findings.iter().any(|one| one["code"] == code), "{name}: {findings:?}");
         }
         assert_eq!(repaired["result"]["state"], state, "{name}");
@@ -350,15 +350,15 @@ fn damage_in_the_header_alone_is_reported_and_loses_no_entry() {
     }
 }
 
-/// The first page has the format version. Without it, `repair` must infer the version from the
-/// other pages, because a program that uses one version cannot open the other.
+/// The first page holds the file format version. If that page is lost, `repair` must infer the
+/// version from the other pages, because a program cannot open a file in the wrong format.
 #[test]
 fn a_file_without_its_first_page_is_repaired_in_its_own_format() {
     let dir = tempfile::tempdir().expect("directory");
     for (archive, name, format) in [
         ("redb-twins", "twin-dkron-single", 3),
         ("redb-real", "real-zlayer-full", 2),
-        // Version 2 of redb wrote this file, but in format 3.
+        // redb 2 wrote this file, but in file format 3.
         ("redb-twins", "twin-v2", 3),
     ] {
         let sound = support::redb(archive, name);
@@ -367,15 +367,15 @@ fn a_file_without_its_first_page_is_repaired_in_its_own_format() {
         let [lost, out] = ["lost", "saved"].map(|end| dir.path().join(format!("{name}.{end}")));
         std::fs::write(&lost, bytes).expect("written");
         let arguments = ["repair", text(&lost), "--from", "redb", "--out"];
-        let (code, said) = support::run_json(&[&arguments[..], &[text(&out)]].concat());
-        assert_eq!(code, 4, "{name}: {said:#}");
+        let (code, report) = support::run_json(&[&arguments[..], &[text(&out)]].concat());
+        assert_eq!(code, 4, "{name}: {report:#}");
         assert_eq!(entries(&out), entries(&sound), "{name}");
         assert_eq!(support::redb_builder::file_format(&out), format, "{name}");
     }
 }
 
 #[test]
-fn a_log_is_replaced_if_only_the_tables_of_redb_itself_are_damaged() {
+fn replacing_the_log_is_advised_even_if_only_redb_system_tables_are_damaged() {
     let dir = tempfile::tempdir().expect("directory");
     let (log, new) = (dir.path().join("raft.redb"), dir.path().join("new.redb"));
     let mut bytes = std::fs::read(support::fixtures().join("dkron/raft.redb")).expect("read");

@@ -1,5 +1,5 @@
-//! Converts logs from redb to another format and back. The new redb file must have the file format
-//! and the tables of the original one.
+//! Converts logs from redb to another format and back. The new redb file must have the same file
+//! format and tables as the original.
 
 use std::path::{Path, PathBuf};
 
@@ -46,7 +46,7 @@ fn a_log_is_written_back_in_its_original_file_format() {
         let back = migrate(&fastlog, in_dir(&format!("{name}.back")), "redb", &[]);
         let straight = migrate(&path, in_dir(&format!("{name}.straight")), "redb", &[]);
         assert_eq!((file_format(&back), file_format(&straight)), (format, format), "{name}");
-        // `--redb-format` chooses another format. The next conversions keep it.
+        // `--redb-format` selects a different file format, which later conversions keep.
         let (other, number) = if format == 2 { ("3", 3) } else { ("2", 2) };
         let flags = ["--redb-format", other];
         let changed = migrate(&fastlog, in_dir(&format!("{name}.changed")), "redb", &flags);
@@ -58,7 +58,7 @@ fn a_log_is_written_back_in_its_original_file_format() {
 }
 
 #[test]
-fn the_redb_file_format_is_no_loss_in_other_targets() {
+fn dropping_the_redb_file_format_does_not_count_as_a_loss() {
     let dir = tempfile::tempdir().expect("directory");
     for name in ["v2-synth", "format-v2"] {
         let path = support::redb("redb-basic", name);
@@ -132,11 +132,11 @@ fn a_log_in_an_unknown_encoding_is_written_back_without_flags() {
     let rows = (1..9).map(|index| (index, format!("opaque {index}").into_bytes())).collect();
     write_redb(&path, &[("things", rows)], &[]);
     let flags = ["--redb-logs-table", "things", "--redb-codec", "raw"];
-    let there = dir.path().join("x.fastlog");
-    let command = ["migrate", text(&path), text(&there), "--to", "fastlog"];
+    let fastlog = dir.path().join("x.fastlog");
+    let command = ["migrate", text(&path), text(&fastlog), "--to", "fastlog"];
     run(&[&command[..], &["--allow-loss", "term"], &flags].concat());
     let back = dir.path().join("back.redb");
-    run(&["migrate", text(&there), text(&back), "--to", "redb", "--allow-loss", "term"]);
+    run(&["migrate", text(&fastlog), text(&back), "--to", "redb", "--allow-loss", "term"]);
     run(&[&["diff", text(&path), text(&back)], &flags[..]].concat());
 }
 
@@ -171,8 +171,7 @@ fn only_tables_that_existed_are_written_back() {
     let dir = tempfile::tempdir().expect("directory");
     let in_dir = |name: &str| dir.path().join(name);
     let tikv = support::redb("redb-schema", "protobuf-tikv");
-    // In this file, one group has only a log table, one has only a table for state keys, and one
-    // has both tables.
+    // In this file, one group has only a log table, one has only a state table, and one has both.
     let partly = in_dir("partly.redb");
     let voted = || vec![("CurrentTerm", 7u64.to_be_bytes().to_vec())];
     write_redb(

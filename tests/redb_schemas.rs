@@ -1,6 +1,6 @@
-//! Tests redb files of several projects. Each project has its own schema: names of tables, and an
-//! encoding of the rows. raftlog must find the log by its contents, and must read what the dump
-//! beside the file says: entries, term, vote, commit index, purge mark and members.
+//! Tests redb files from several projects, each with its own schema (table names and row encoding).
+//! raftlog must find the log by its contents and read the expected entries, term, vote, commit
+//! index, purge mark (last purged entry) and members. Each fixture has a dump that lists its rows.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -58,7 +58,7 @@ fn value_of(opened: &Opened, entry: &Entry) -> Vec<u8> {
     value
 }
 
-/// What raftlog calls the kind of an entry in a dump.
+/// Translates the entry kind in a dump line to raftlog's name for it.
 fn kind_in_dump(line: &Value) -> Option<&'static str> {
     match line["kind"].as_str()? {
         "normal" => Some("command"),
@@ -166,7 +166,7 @@ fn the_raft_library_sorock_has_several_groups_whose_terms_may_fall() {
     }
 }
 
-/// Term, candidate of the vote, commit index, and index and term of the last purged entry.
+/// Term, voted-for candidate, commit index, and the last purged entry's index and term.
 type StateNumbers = (Option<u64>, Option<u64>, Option<u64>, Option<(u64, u64)>);
 
 #[test]
@@ -224,11 +224,10 @@ fn verify_finds_no_errors_in_logs_of_other_projects() {
         ("redb-real", "real-mocra-purged", 0),
         ("redb-real", "real-nodedb-purged", 0),
         ("redb-schema", "json-openraft", 0),
-        // The list of members in this log has the encoding of its own program, not that of
-        // hashicorp/raft.
+        // This log's member list uses its program's own encoding, not hashicorp/raft's.
         ("redb-schema", "json-object", 0),
         ("redb-schema", "protobuf-etcd", 0),
-        // The terms of this log fall, which is a warning.
+        // Terms decrease in this log, which causes a warning.
         ("redb-real", "real-sorock-unclean", 3),
     ] {
         let path = support::redb(archive, name);
@@ -262,13 +261,13 @@ fn write_with_vote(path: &Path, tables: &[(&str, &Rows)]) {
     support::redb_builder::write_redb(path, &tables, &[("state", vec![("vote", vec![3, 1, 1])])]);
 }
 
-/// Blank entries in the encoding postcard, with term 3.
+/// Blank postcard-encoded entries in term 3.
 fn blanks(last: u64) -> Rows {
     (1..=last).map(|index| (index, vec![3, 1, u8::try_from(index).expect("small"), 0])).collect()
 }
 
 #[test]
-fn entries_in_postcard_are_only_found_with_a_vote() {
+fn postcard_entries_in_an_arbitrary_table_are_only_found_with_a_vote() {
     let dir = tempfile::tempdir().expect("directory");
     for (rows, has_vote) in [(1, true), (3, true), (8, true), (3, false), (8, false)] {
         let path = dir.path().join(format!("{rows}-{has_vote}.redb"));
@@ -347,7 +346,7 @@ fn every_command_accepts_the_flags_that_name_the_log() {
 }
 
 #[test]
-fn tables_of_a_name_pattern_are_groups_and_raw_values_have_no_term() {
+fn tables_matching_a_name_pattern_are_groups_and_raw_values_have_no_term() {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("groups.redb");
     write_with_vote(&path, &[("log.a", &blanks(9)), ("log.b", &blanks(7))]);
@@ -364,7 +363,7 @@ fn tables_of_a_name_pattern_are_groups_and_raw_values_have_no_term() {
 }
 
 #[test]
-fn keys_of_group_and_index_make_several_groups_in_one_table() {
+fn a_table_keyed_by_group_and_index_holds_several_groups() {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("pairs.redb");
     let database = redb::Database::create(&path).expect("create");
@@ -448,12 +447,12 @@ fn every_log_is_written_back_in_its_own_schema_with_identical_values() {
 }
 
 #[test]
-fn version_2_of_redb_reads_the_same_rows_after_a_conversion_and_back() {
+fn redb_2_reads_the_same_rows_after_a_round_trip() {
     let dir = tempfile::tempdir().expect("directory");
     let path = support::redb("redb-real", "real-mocra-purged");
     let fastlog = migrate(&path, dir.path().join("mocra.fastlog"), "fastlog", &[]);
     let back = migrate(&fastlog, dir.path().join("mocra.redb"), "redb", &[]);
-    // The program mocra uses version 2 of redb.
+    // The program mocra uses redb 2.
     let rows = |path: &Path| -> Rows {
         let copy = dir.path().join("opened.redb");
         std::fs::copy(path, &copy).expect("copy");

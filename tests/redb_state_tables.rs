@@ -1,5 +1,5 @@
-//! Tests redb files in which a vote or another record is in a table beside the log, and the table
-//! has a name that raftlog does not know. raftlog must assign the record to the right group, and
+//! Tests redb files that keep a vote or another state record in a separate table, mostly under
+//! table names that match no known schema. raftlog must assign the record to the right group, and
 //! must not drop it silently.
 
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use crate::support;
 use crate::support::redb_builder::openraft_vote;
 use crate::support::{run_json, text};
 
-/// A file to which a test adds tables.
+/// A builder that adds tables to a new redb file.
 struct RedbFile {
     path: PathBuf,
     database: redb::Database,
@@ -47,13 +47,13 @@ impl RedbFile {
         self.with_table::<u64>(name, (1..=last).map(|index| (index, entry(index))))
     }
 
-    /// Closes the file. It exists until the returned directory is dropped.
+    /// Closes the database. The file exists until the returned directory is dropped.
     fn close(self) -> (PathBuf, tempfile::TempDir) {
         (self.path, self._dir)
     }
 }
 
-/// A blank entry of openraft in JSON.
+/// A blank openraft entry in JSON.
 fn entry(index: u64) -> Vec<u8> {
     let id = json!({ "leader_id": { "term": 3, "node_id": 1 }, "index": index });
     json!({ "log_id": id, "payload": "Blank" }).to_string().into_bytes()
@@ -73,7 +73,7 @@ fn votes(path: &Path, flags: &[&str]) -> Vec<(Value, Value, Value)> {
 
 #[test]
 fn the_vote_is_read_if_only_its_table_has_a_known_name() {
-    // The project is unknown, but one of its tables has the name that a known project uses.
+    // The project is unknown, but one of its tables has the same name as in a known project.
     for logs in ["raft_logs", "entries", "log_entries_2"] {
         let file = RedbFile::new().with_log(logs, 9);
         let (path, _dir) =
@@ -89,10 +89,10 @@ fn each_group_keeps_the_records_of_its_own_table() {
     let (path, dir) = file.with_table::<&str>("meta.1", [("vote", openraft_vote(6, 1))]).close();
     let expected = [(json!("0"), json!(5), json!("2")), (json!("1"), json!(6), json!("1"))];
     assert_eq!(votes(&path, &[]), expected);
-    let (there, back) = (dir.path().join("x.fastlog"), dir.path().join("back.redb"));
-    let to_fastlog = ["migrate", text(&path), text(&there), "--to", "fastlog"];
+    let (fastlog, back) = (dir.path().join("x.fastlog"), dir.path().join("back.redb"));
+    let to_fastlog = ["migrate", text(&path), text(&fastlog), "--to", "fastlog"];
     assert_eq!(run_json(&to_fastlog).0, 0);
-    assert_eq!(run_json(&["migrate", text(&there), text(&back), "--to", "redb"]).0, 0);
+    assert_eq!(run_json(&["migrate", text(&fastlog), text(&back), "--to", "redb"]).0, 0);
     assert_eq!(votes(&back, &[]), expected);
     assert_eq!(run_json(&["diff", text(&path), text(&back)]).0, 0);
     let repaired = dir.path().join("repaired.redb");
@@ -100,7 +100,7 @@ fn each_group_keeps_the_records_of_its_own_table() {
 }
 
 #[test]
-fn keys_of_an_application_are_not_read_as_votes() {
+fn application_keys_are_not_read_as_votes() {
     let rows = [
         ("sm/poll/vote", b"yes".to_vec()),
         ("sm/purged", b"never".to_vec()),
@@ -117,7 +117,7 @@ fn keys_of_an_application_are_not_read_as_votes() {
 
 #[test]
 fn records_without_a_group_are_reported_as_a_loss() {
-    // One table has the entries of two groups. Nothing says to which group the vote belongs.
+    // Two groups share one log table, and nothing identifies which group the vote belongs to.
     let rows = (0..20u64).map(|row| ((row / 10, 1 + row % 10), entry(1 + row % 10)));
     let file = RedbFile::new().with_table::<(u64, u64)>("entries", rows);
     let (path, dir) = file.with_table::<&str>("raft_meta", [("vote", openraft_vote(5, 2))]).close();

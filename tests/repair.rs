@@ -1,5 +1,5 @@
-//! Runs `repair` on damaged copies of real BoltDB files. The new log must have only entries of the
-//! original, the report must list the missing ones, and the source must not change.
+//! Runs `repair` on damaged copies of real BoltDB files. The new log must contain only entries from
+//! the original, the report must list the missing ones, and the source must not change.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -17,12 +17,12 @@ use crate::support;
 use crate::support::bolt::{Bundled, DUMPED, file};
 use crate::support::{raftlog, result_of, text};
 
-/// Bytes of a page.
+/// The page size in bytes.
 const PAGE: usize = 4096;
-/// Bytes of the header at the beginning of each page.
+/// The size of the header that starts each page.
 const PAGE_HEADER_BYTES: usize = 16;
-/// Bytes of a meta, the record that describes a commit and points to its root page. Each of the
-/// first two pages of a file has one.
+/// The size of a meta record, which describes a commit and points to its root page. The first two
+/// pages of a file each hold one.
 const META_BYTES: usize = 64;
 /// The page type of leaves, which hold the rows.
 const LEAF: u8 = 2;
@@ -71,12 +71,12 @@ impl Damaged {
     fn repair(&self) -> Outcome {
         let before = std::fs::read(&self.path).expect("source");
         let arguments = ["repair", text(&self.path), "--out", text(&self.out), "--json"];
-        // Remove the new log of an earlier call, if there is one.
+        // Remove any output from an earlier call.
         let _ = std::fs::remove_file(&self.out);
         let (code, out, err) = result_of(&raftlog(arguments));
         assert!(before == std::fs::read(&self.path).expect("source"), "the source was changed");
-        let said: Value = serde_json::from_str(&out).unwrap_or_else(|e| panic!("{e}: {err}"));
-        let result = said["result"].clone();
+        let report: Value = serde_json::from_str(&out).unwrap_or_else(|e| panic!("{e}: {err}"));
+        let result = report["result"].clone();
         let entries = match self.out.is_file() {
             true => entries(&self.out),
             false => BTreeMap::new(),
@@ -108,7 +108,7 @@ impl Damaged {
     }
 }
 
-/// The numbers of the pages of this type.
+/// The page numbers of all pages of this type.
 fn pages(bytes: &[u8], kind: u8) -> Vec<usize> {
     let count = bytes.len() / PAGE;
     let has_kind = |page: &usize| {
@@ -170,7 +170,7 @@ fn if_the_newest_meta_is_damaged_the_commit_before_it_is_saved() {
         // The offset of the page whose meta has the higher transaction number.
         let newest_meta_page = |bytes: &[u8]| {
             let transaction = |page: usize| {
-                // A meta has its transaction number at offset 48.
+                // The transaction number is at offset 48 in the meta.
                 let at = page * PAGE + PAGE_HEADER_BYTES + 48;
                 u64::from_le_bytes(bytes[at..at + 8].try_into().expect("eight bytes"))
             };
@@ -182,7 +182,7 @@ fn if_the_newest_meta_is_damaged_the_commit_before_it_is_saved() {
         });
         let before = entries(&damaged.path);
         let outcome = damaged.repair();
-        // The lost commit may have had another vote, or more entries.
+        // The lost commit may have had a different vote, or more entries.
         assert_eq!(outcome.code, 4, "{}", outcome.result);
         assert_eq!(outcome.result["state"], "commit-before");
         assert_eq!(outcome.entries, before);
@@ -202,8 +202,8 @@ fn if_both_metas_are_damaged_every_entry_is_saved_from_the_leaves() {
     for bundled in &DUMPED[..support::quick_or_ci(1, 4)] {
         let dir = tempfile::tempdir().expect("directory");
         let damaged = Damaged::of(bundled, dir.path(), |bytes| {
-            // Leave the magic numbers, by which the file is recognised. They are the first four
-            // bytes of each meta.
+            // Keep the magic number in the first four bytes of each meta, so that the file is still
+            // recognised.
             for page in [0, PAGE] {
                 let meta = page + PAGE_HEADER_BYTES;
                 bytes[meta + 4..meta + META_BYTES].fill(0xff);
@@ -229,14 +229,14 @@ fn a_dry_run_reports_the_same_and_writes_nothing() {
     let arguments =
         ["repair", text(&damaged.path), "--out", text(&damaged.out), "--dry-run", "--json"];
     let (code, out, _) = result_of(&raftlog(arguments));
-    let said: Value = serde_json::from_str(&out).expect("JSON");
+    let report: Value = serde_json::from_str(&out).expect("JSON");
     assert!(!damaged.out.exists());
     let outcome = damaged.repair();
     assert_eq!(code, outcome.code);
     // Only a real run names the new log.
     let mut expected = outcome.result;
     expected["out"] = Value::Null;
-    assert_eq!(said["result"], expected);
+    assert_eq!(report["result"], expected);
 }
 
 #[test]
@@ -256,10 +256,10 @@ fn sources_and_targets_that_cannot_be_used_are_refused() {
     assert_eq!(code, 15, "{err}");
     assert!(err.contains("cannot repair d-engine"), "{err}");
     // A file with nothing but zeros after its metas has nothing to save.
-    let hollow = Damaged::of(&DUMPED[1], dir.path(), |bytes| bytes[2 * PAGE..].fill(0));
-    let arguments = ["repair", text(&hollow.path), "--out", text(&hollow.out)];
+    let zeroed = Damaged::of(&DUMPED[1], dir.path(), |bytes| bytes[2 * PAGE..].fill(0));
+    let arguments = ["repair", text(&zeroed.path), "--out", text(&zeroed.out)];
     let (code, out, err) = result_of(&raftlog(arguments));
-    assert_eq!((code, hollow.out.exists()), (1, false), "{out}{err}");
+    assert_eq!((code, zeroed.out.exists()), (1, false), "{out}{err}");
     assert!(err.contains("not one entry or key can be proven"), "{err}");
 }
 
@@ -281,12 +281,11 @@ fn verify_and_migrate_name_the_repair_command() {
         assert_eq!(code, 1, "{err}");
         assert!(err.lines().any(|line| line.ends_with(&command)), "{err}");
     }
-    // After an incomplete write in raft-fastlog, `migrate` is enough, because it leaves out that
-    // write.
+    // For a torn write in raft-fastlog, `migrate` is enough, because it drops that write.
     let torn = dir.path().join("torn");
     let log = support::raft_fastlog::named("voter.db");
-    let whole = std::fs::read(support::raft_fastlog::unpacked(log, dir.path())).expect("fixture");
-    std::fs::write(&torn, &whole[..whole.len() - 3]).expect("torn");
+    let intact = std::fs::read(support::raft_fastlog::unpacked(log, dir.path())).expect("fixture");
+    std::fs::write(&torn, &intact[..intact.len() - 3]).expect("torn");
     let (code, _, err) = result_of(&raftlog(["verify", text(&torn)]));
     assert_eq!(code, 3, "{err}");
     let migrate = format!("raftlog migrate {0} {0}.new --to raft-fastlog", text(&torn));

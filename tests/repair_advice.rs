@@ -30,10 +30,10 @@ fn the_only_voter_is_not_told_to_empty_its_directory() {
     let dir = tempfile::tempdir().expect("directory");
     let node = with_truncated_log("dkron-single", "raft/raft.db", 200_000, dir.path());
     let out = dir.path().join("new");
-    let said = expect_exit(4, &["repair", text(&node), "--out", text(&out)]);
-    assert!(said.contains("This node is the only voter"), "{said}");
-    // The advice for other nodes is to move the data directory away.
-    assert!(said.contains("Do not empty its directory") && !said.contains("away"), "{said}");
+    let output = expect_exit(4, &["repair", text(&node), "--out", text(&out)]);
+    assert!(output.contains("This node is the only voter"), "{output}");
+    // In a larger cluster, the advice would be to move the data directory away.
+    assert!(output.contains("Do not empty its directory") && !output.contains("away"), "{output}");
 }
 
 #[test]
@@ -46,14 +46,14 @@ fn the_only_voter_can_continue_without_the_missing_entries() {
     // Zero both meta pages.
     file.write_all_at(&[0; 8_192], 0).expect("damaged");
     let out = dir.path().join("new");
-    let said = expect_exit(4, &["repair", text(&node), "--out", text(&out)]);
+    let output = expect_exit(4, &["repair", text(&node), "--out", text(&out)]);
     let command = format!(
         "mv {0} {1}/raft.db.damaged && mv {2} {0}",
         text(&log),
         text(dir.path()),
         text(&out)
     );
-    assert!(said.contains("or go on without them") && said.contains(&command), "{said}");
+    assert!(output.contains("or go on without them") && output.contains(&command), "{output}");
     let moved = Command::new("sh").args(["-c", &command]).status();
     assert!(moved.expect("sh").success() && log.is_file());
 }
@@ -64,56 +64,56 @@ fn the_only_voter_without_its_vote_needs_a_backup() {
     bolt::unpack("dkron-single", dir.path());
     let node = dir.path().join("dkron-single");
     let log = fs::OpenOptions::new().write(true).open(node.join("raft/raft.db")).expect("the log");
-    // These two pages have the term and the vote. The entries are in other pages.
+    // These two pages hold the term and the vote. The entries are in other pages.
     for page in [62, 67] {
         log.write_all_at(&[0; 4_096], page * 4_096).expect("damaged");
     }
-    let said = expect_exit(4, &["repair", text(&node), "--out", text(&dir.path().join("new"))]);
-    assert!(said.contains("term and vote are lost") && !said.contains("missing "), "{said}");
-    assert!(said.contains("restore a backup if this is the only voter"), "{said}");
+    let output = expect_exit(4, &["repair", text(&node), "--out", text(&dir.path().join("new"))]);
+    assert!(output.contains("term and vote are lost") && !output.contains("missing "), "{output}");
+    assert!(output.contains("restore a backup if this is the only voter"), "{output}");
 }
 
-/// The path of the source may end with a slash, which a shell adds to the name of a directory. It
-/// may also be `.` or `..`.
+/// The source path may be `.` or `..`, or end with the slash that shell completion adds to a
+/// directory name.
 #[test]
-fn the_suggested_target_is_beside_the_source() {
+fn the_suggested_target_is_next_to_the_source() {
     let dir = tempfile::tempdir().expect("directory");
     let dir = fs::canonicalize(dir.path()).expect("directory");
     let node = with_truncated_log("dkron-single", "raft/raft.db", 200_000, &dir);
     let target = format!("{}.repaired", text(&node));
     let slash = format!("{}/", text(&node));
-    let said = expect_exit(1, &["verify", &slash]);
-    assert!(said.contains(&format!("raftlog repair {slash} --out {target}\n")), "{said}");
+    let output = expect_exit(1, &["verify", &slash]);
+    assert!(output.contains(&format!("raftlog repair {slash} --out {target}\n")), "{output}");
     expect_exit(4, &["repair", &slash, "--out", &target]);
     for (from, path) in [(node.clone(), "."), (node.join("raft"), "..")] {
         let run = Command::new(env!("CARGO_BIN_EXE_raftlog"))
             .args(["verify", path])
             .current_dir(from)
             .output();
-        let (_, _, said) = result_of(&run.expect("raftlog runs"));
-        // The first name is in use now.
-        assert!(said.contains(&format!("raftlog repair {path} --out {target}2\n")), "{said}");
+        let (_, _, output) = result_of(&run.expect("raftlog runs"));
+        // The `.repaired` name is now taken, so the suggestion gets a number.
+        assert!(output.contains(&format!("raftlog repair {path} --out {target}2\n")), "{output}");
     }
 }
 
 #[test]
-fn append_times_that_the_server_cannot_read_are_changed_by_the_printed_commands() {
+fn the_suggested_commands_convert_append_times_that_the_server_cannot_read() {
     let dir = tempfile::tempdir().expect("directory");
     bolt::unpack("consul-new-times", dir.path());
     let node = dir.path().join("consul");
     let log = node.join("raft/raft.db");
     let (log, new) = (text(&log), format!("{}.new", text(&log)));
-    let said = expect_exit(3, &["verify", text(&node)]);
+    let output = expect_exit(3, &["verify", text(&node)]);
     let migrate = format!("next: raftlog migrate {log} {new} --to boltdb --time-form old\n");
-    assert!(said.contains(SERVER_REFUSES) && said.contains(&migrate), "{said}");
-    // `compact` cannot change the times, so it names the same command.
-    let said = expect_exit(12, &["compact", log, "--in-place"]);
-    assert!(said.contains(migrate.trim_start_matches("next: ")), "{said}");
-    let said = expect_exit(0, &["migrate", log, &new, "--to", "boltdb", "--time-form", "old"]);
-    assert!(said.contains(&format!("mv {log} {log}.old && mv {new} {log}")), "{said}");
+    assert!(output.contains(SERVER_REFUSES) && output.contains(&migrate), "{output}");
+    // `compact` cannot change the times, so it suggests the same `migrate` command.
+    let output = expect_exit(12, &["compact", log, "--in-place"]);
+    assert!(output.contains(migrate.trim_start_matches("next: ")), "{output}");
+    let output = expect_exit(0, &["migrate", log, &new, "--to", "boltdb", "--time-form", "old"]);
+    assert!(output.contains(&format!("mv {log} {log}.old && mv {new} {log}")), "{output}");
     fs::rename(&new, log).expect("renamed");
-    let said = expect_exit(3, &["verify", text(&node)]);
-    assert!(!said.contains(SERVER_REFUSES), "{said}");
+    let output = expect_exit(3, &["verify", text(&node)]);
+    assert!(!output.contains(SERVER_REFUSES), "{output}");
 }
 
 #[test]
@@ -121,61 +121,61 @@ fn a_snapshot_that_covers_the_holes_is_named_although_the_vote_is_lost() {
     let dir = tempfile::tempdir().expect("directory");
     let node = with_truncated_log("nomad-bolt", "server/raft/raft.db", 150_000, dir.path());
     let out = dir.path().join("new");
-    let said = expect_exit(4, &["repair", text(&node), "--out", text(&out)]);
+    let output = expect_exit(4, &["repair", text(&node), "--out", text(&out)]);
     let covers = "covers the holes: it has everything up to 76, but no term, no vote and no later";
-    assert!(said.contains(covers) && said.contains("term and vote are lost"), "{said}");
-    assert!(said.contains("This node is the only voter"), "{said}");
-    assert!(!said.contains("does not cover"), "{said}");
+    assert!(output.contains(covers) && output.contains("term and vote are lost"), "{output}");
+    assert!(output.contains("This node is the only voter"), "{output}");
+    assert!(!output.contains("does not cover"), "{output}");
 }
 
 #[test]
-fn repair_lists_the_entries_that_the_database_of_tikv_needs() {
+fn repair_lists_the_missing_entries_that_the_tikv_database_needs() {
     let dir = tempfile::tempdir().expect("directory");
     let node = raft_engine::unpacked("tikv-store", dir.path());
     let out = dir.path().join("new");
-    let said = expect_exit(4, &["repair", text(&node), "--out", text(&out), "--dry-run"]);
-    assert!(said.contains("missing    group 14: 50 … 52"), "{said}");
-    let (code, said) = run_json(&["repair", text(&node), "--out", text(&out)]);
-    let holes = &said["result"]["holes"];
-    assert_eq!((code, holes), (4, &json!([{"first": 50, "last": 52}])), "{said}");
-    // Only the database beside the log shows what is missing. So the commands move the new log
-    // beside the database before they verify it.
+    let output = expect_exit(4, &["repair", text(&node), "--out", text(&out), "--dry-run"]);
+    assert!(output.contains("missing    group 14: 50 … 52"), "{output}");
+    let (code, output) = run_json(&["repair", text(&node), "--out", text(&out)]);
+    let holes = &output["result"]["holes"];
+    assert_eq!((code, holes), (4, &json!([{"first": 50, "last": 52}])), "{output}");
+    // Only TiKV's database shows what is missing, so the suggested commands move the new log next
+    // to the database before verifying it.
     fs::remove_dir_all(&out).expect("removed");
-    let said = expect_exit(4, &["repair", text(&node), "--out", text(&out)]);
+    let output = expect_exit(4, &["repair", text(&node), "--out", text(&out)]);
     let steps =
-        said.split_once("next: ").and_then(|(_, steps)| steps.split_once("raftlog verify "));
-    let (moves, verified_path) = steps.unwrap_or_else(|| panic!("{said}"));
+        output.split_once("next: ").and_then(|(_, steps)| steps.split_once("raftlog verify "));
+    let (moves, verified_path) = steps.unwrap_or_else(|| panic!("{output}"));
     let moved = Command::new("sh").args(["-ec", moves]).current_dir(dir.path()).status();
-    assert!(moved.expect("sh").success() && verified_path.trim() == text(&node), "{said}");
+    assert!(moved.expect("sh").success() && verified_path.trim() == text(&node), "{output}");
     assert!(expect_exit(1, &["verify", text(&node)]).contains("the log ends at 49"));
 }
 
 #[test]
-fn the_regions_of_a_tikv_whose_log_file_was_deleted_are_named() {
+fn repair_names_the_tikv_regions_affected_by_a_deleted_log_file() {
     let dir = tempfile::tempdir().expect("directory");
     let node = raft_engine::unpacked("tikv-store", dir.path());
     fs::remove_file(node.join("raft-engine/0000000000000001.raftlog")).expect("removed");
     let out = dir.path().join("new");
-    let said = expect_exit(4, &["repair", text(&node), "--out", text(&out), "--dry-run"]);
-    assert!(said.contains("missing    group 10: this region stops TiKV"), "{said}");
+    let output = expect_exit(4, &["repair", text(&node), "--out", text(&out), "--dry-run"]);
+    assert!(output.contains("missing    group 10: this region stops TiKV"), "{output}");
 }
 
 #[test]
-fn the_entries_after_a_lost_header_of_raft_engine_are_saved() {
+fn the_entries_after_a_lost_raft_engine_header_are_saved() {
     let dir = tempfile::tempdir().expect("directory");
     let log = raft_engine::unpacked("tikv", dir.path());
     let path = log.join("0000000000000001.raftlog");
     let mut bytes = fs::read(&path).expect("file");
     fs::write(&path, vec![0; bytes.len()]).expect("damaged");
-    let said = expect_exit(3, &["verify", text(&log)]);
-    assert!(said.contains("the newest file has only zeros"), "{said}");
+    let output = expect_exit(3, &["verify", text(&log)]);
+    assert!(output.contains("the newest file has only zeros"), "{output}");
     bytes[..512].fill(0);
     fs::write(&path, bytes).expect("damaged");
-    let said = expect_exit(1, &["verify", text(&log)]);
-    assert!(said.contains("whole batches follow at byte"), "{said}");
+    let output = expect_exit(1, &["verify", text(&log)]);
+    assert!(output.contains("whole batches follow at byte"), "{output}");
     let out = dir.path().join("new");
-    let (code, said) = run_json(&["repair", text(&log), "--out", text(&out)]);
-    assert!(code == 4 && said["result"]["entries"].as_u64() > Some(50), "{code} {said:#}");
+    let (code, output) = run_json(&["repair", text(&log), "--out", text(&out)]);
+    assert!(code == 4 && output["result"]["entries"].as_u64() > Some(50), "{code} {output:#}");
 }
 
 /// If a filter finds no entry in a damaged log, the exit code must report the damage.
@@ -196,69 +196,72 @@ fn a_damaged_log_never_looks_empty() {
         }
     }
     let path = redb("redb-damaged", "dmg-branch-sum");
-    let said = expect_exit(1, &["inspect", text(&path), "--entries", "--index", "~3"]);
-    assert!(said.contains(DAMAGED_DATABASE), "{said}");
+    let output = expect_exit(1, &["inspect", text(&path), "--entries", "--index", "~3"]);
+    assert!(output.contains(DAMAGED_DATABASE), "{output}");
 }
 
-/// A BoltDB file has two metas, which describe its two newest commits.
+/// A BoltDB file has two meta records, which describe its two newest commits.
 #[test]
-fn a_damaged_meta_leads_to_repair() {
+fn repair_is_suggested_for_a_damaged_meta() {
     let dir = tempfile::tempdir().expect("directory");
     bolt::unpack("dkron-single", dir.path());
     let node = dir.path().join("dkron-single");
     let log = node.join("raft/raft.db");
     let file = fs::OpenOptions::new().read(true).write(true).open(&log).expect("the log");
-    // The second meta has the bytes 4,112 to 4,175.
+    // The second meta occupies bytes 4,112 to 4,175.
     let mut byte = [0];
     file.read_exact_at(&mut byte, 4_130).expect("read");
     file.write_all_at(&[!byte[0]], 4_130).expect("written");
     let repair = format!("raftlog repair {0} --out {0}.repaired", text(&node));
     assert!(expect_exit(3, &["verify", text(&node)]).contains(&format!("next: {repair}\n")));
     let copy = dir.path().join("copy");
-    let said = expect_exit(3, &["migrate", text(&node), text(&copy), "--to", "redb"]);
-    assert!(said.contains("613 entries") && said.contains("a server would go back"), "{said}");
+    let output = expect_exit(3, &["migrate", text(&node), text(&copy), "--to", "redb"]);
+    assert!(
+        output.contains("613 entries") && output.contains("a server would go back"),
+        "{output}"
+    );
     // One wrong byte can be corrected. With eight, the newest commit is lost.
     let wiped = dir.path().join("wiped.db");
     fs::copy(&log, &wiped).expect("copied");
-    let file_of_copy = fs::OpenOptions::new().write(true).open(&wiped).expect("the copy");
-    file_of_copy.write_all_at(&[0xa5; 8], 4_128).expect("written");
+    let wiped_file = fs::OpenOptions::new().write(true).open(&wiped).expect("the copy");
+    wiped_file.write_all_at(&[0xa5; 8], 4_128).expect("written");
     let copy = dir.path().join("older");
-    let said = expect_exit(3, &["migrate", text(&wiped), text(&copy), "--to", "redb"]);
+    let output = expect_exit(3, &["migrate", text(&wiped), text(&copy), "--to", "redb"]);
     let repair_copy = format!("raftlog repair {0} --out {0}.repaired", text(&wiped));
-    assert!(said.contains("612 entries") && said.contains(&repair_copy), "{said}");
-    assert!(said.contains("entries from 613 on, or a vote"), "{said}");
-    // The new log may have an old vote too.
+    assert!(output.contains("612 entries") && output.contains(&repair_copy), "{output}");
+    assert!(output.contains("entries from 613 on, or a vote"), "{output}");
+    // The new log may also have an outdated vote.
     let out = dir.path().join("of the older commit");
-    let (code, said) = run_json(&["repair", text(&wiped), "--out", text(&out)]);
-    let result = &said["result"];
-    assert_eq!((code, &result["state"]), (4, &json!("commit-before")), "{said:#}");
-    assert_eq!(result["open_end"], json!(true), "{said:#}");
+    let (code, output) = run_json(&["repair", text(&wiped), "--out", text(&out)]);
+    let result = &output["result"];
+    assert_eq!((code, &result["state"]), (4, &json!("commit-before")), "{output:#}");
+    assert_eq!(result["open_end"], json!(true), "{output:#}");
     // The suggested commands replace the old log with the new one.
     let out = dir.path().join("new");
     fs::write(dir.path().join("raft.db.damaged"), "from an earlier repair").expect("written");
-    let said = expect_exit(3, &["repair", text(&node), "--out", text(&out)]);
+    let output = expect_exit(3, &["repair", text(&node), "--out", text(&out)]);
     let aside = dir.path().join("raft.db.damaged2");
     let [log, out, aside] = [&log, &out, &aside].map(|path| text(path));
     let moves = format!("next: mv {log} {aside} && mv {out} {log}\n      raftlog verify ");
-    assert!(said.contains("613 entries") && said.contains(&moves), "{said}");
+    assert!(output.contains("613 entries") && output.contains(&moves), "{output}");
 }
 
 #[test]
-fn a_damaged_log_in_raft_fastlog_leads_to_repair() {
+fn repair_is_suggested_for_a_damaged_raft_fastlog_log() {
     let dir = tempfile::tempdir().expect("directory");
     let node = dumps::unpacked("raft-fastlog", "dkron-fastlog-single", dir.path());
     let log = fs::OpenOptions::new().write(true).open(node.join("raft/raft.db"));
-    // A lost sector of the disk.
+    // Simulate a lost disk sector.
     log.expect("the log").write_all_at(&[0; 512], 15_872).expect("damaged");
     let new = dir.path().join("new");
     let repair = format!("raftlog repair {0} --out {0}.repaired", text(&node));
     let migrate = ["migrate", text(&node), text(&new), "--to", "raft-fastlog"];
     for command in [&["verify", text(&node)][..], &migrate] {
-        let said = expect_exit(1, command);
-        assert!(said.contains(&repair), "{said}");
+        let output = expect_exit(1, command);
+        assert!(output.contains(&repair), "{output}");
     }
-    let said = expect_exit(4, &["repair", text(&node), "--out", text(&new)]);
-    assert!(said.contains("missing    99 … 104") && said.contains("log not found"), "{said}");
+    let output = expect_exit(4, &["repair", text(&node), "--out", text(&new)]);
+    assert!(output.contains("missing    99 … 104") && output.contains("log not found"), "{output}");
 }
 
 #[test]
@@ -275,14 +278,14 @@ fn verify_names_the_next_step_for_the_worst_of_several_stores() {
     expect_exit(3, &["verify", warned]);
     let repair = format!("next: raftlog repair {damaged} --out {damaged}.repaired\n");
     for paths in [[warned, damaged], [damaged, warned]] {
-        let said = expect_exit(1, &["verify", paths[0], paths[1]]);
-        assert!(said.contains(&repair), "{said}");
+        let output = expect_exit(1, &["verify", paths[0], paths[1]]);
+        assert!(output.contains(&repair), "{output}");
     }
 }
 
 /// Simulates a misdirected write: a leaf with a few entries replaces the root page of the log.
 #[test]
-fn a_page_that_replaces_the_root_page_is_not_taken_for_the_whole_log() {
+fn a_leaf_that_overwrites_the_root_page_is_not_mistaken_for_the_entire_log() {
     let dir = tempfile::tempdir().expect("directory");
     bolt::unpack("dkron-3node", dir.path());
     let node = dir.path().join("dkron-3node/n1");
@@ -291,8 +294,8 @@ fn a_page_that_replaces_the_root_page_is_not_taken_for_the_whole_log() {
     log.read_exact_at(&mut page, 39 * 4096).expect("a page with entries");
     log.write_all_at(&page, 45 * 4096).expect("the root page");
     let out = dir.path().join("new");
-    let (_, said) = run_json(&["repair", text(&node), "--out", text(&out)]);
-    assert!(said["result"]["entries"].as_u64() > Some(460), "{said:#}");
+    let (_, output) = run_json(&["repair", text(&node), "--out", text(&out)]);
+    assert!(output["result"]["entries"].as_u64() > Some(460), "{output:#}");
 }
 
 #[test]
@@ -301,15 +304,15 @@ fn inspect_of_a_truncated_log_suggests_repair() {
     let node = with_truncated_log("dkron-single", "raft/raft.db", 200_000, dir.path());
     let repair = format!("hint: raftlog repair {0} --out {0}.repaired\n", text(&node));
     for more in [&[][..], &["--entries"]] {
-        let said = expect_exit(1, &[&["inspect", text(&node)], more].concat());
-        assert!(said.contains(&repair), "{said}");
+        let output = expect_exit(1, &[&["inspect", text(&node)], more].concat());
+        assert!(output.contains(&repair), "{output}");
     }
 }
 
-/// A server does not start if its snapshots are damaged. Then `repair` gives the same advice as
-/// `verify`.
+/// A server does not start if its snapshots are damaged. In that case, `repair` gives the same
+/// advice as `verify`.
 #[test]
-fn a_sound_log_is_not_replaced_because_of_a_fault_beside_it() {
+fn a_sound_log_is_not_replaced_because_of_damaged_snapshots() {
     let dir = tempfile::tempdir().expect("directory");
     bolt::unpack("only-snapshot-bad", dir.path());
     etcd::unpack(etcd::SNAP, dir.path());
@@ -321,9 +324,9 @@ fn a_sound_log_is_not_replaced_because_of_a_fault_beside_it() {
     ] {
         let out = dir.path().join("new");
         let verified = expect_exit(1, &["verify", text(&node)]);
-        let said = expect_exit(1, &["repair", text(&node), "--out", text(&out)]);
-        assert!(verified.contains(advice) && said.contains(advice), "{said}");
-        assert!(said.contains("the log needs no repair") && !said.contains("mv "), "{said}");
+        let output = expect_exit(1, &["repair", text(&node), "--out", text(&out)]);
+        assert!(verified.contains(advice) && output.contains(advice), "{output}");
+        assert!(output.contains("the log needs no repair") && !output.contains("mv "), "{output}");
         fs::remove_dir_all(&out).or_else(|_| fs::remove_file(&out)).expect("removed");
     }
 }
@@ -338,20 +341,23 @@ fn an_etcd_member_without_a_log_is_restored_from_its_key_value_store() {
     let restore = format!("etcdctl snapshot restore {}/member/snap/db", text(&member));
     for from in [&[][..], &["--from", "etcd-wal"]] {
         let arguments = [&["repair", text(&member), "--out", text(&out)], from].concat();
-        let said = expect_exit(10, &arguments);
-        assert!(said.contains(&restore) && said.contains("--wal-dir"), "{said}");
-        assert!(!said.contains("--from") && !said.contains("hint: raftlog repair"), "{said}");
+        let output = expect_exit(10, &arguments);
+        assert!(output.contains(&restore) && output.contains("--wal-dir"), "{output}");
+        assert!(!output.contains("--from") && !output.contains("hint: raftlog repair"), "{output}");
     }
     // Without the key-value store, only a backup helps. No hint may lead back to the same command.
     fs::remove_dir_all(member.join("member/snap")).expect("removed");
     let without_from = ["repair", text(&member), "--out", text(&out)];
-    let said = expect_exit(10, &[&without_from[..], &["--from", "etcd-wal"]].concat());
-    assert!(said.contains("restore a backup") && !said.contains("hint: raftlog repair"), "{said}");
+    let output = expect_exit(10, &[&without_from[..], &["--from", "etcd-wal"]].concat());
+    assert!(
+        output.contains("restore a backup") && !output.contains("hint: raftlog repair"),
+        "{output}"
+    );
     assert!(!expect_exit(10, &without_from).contains("--from"));
 }
 
 #[test]
-fn the_key_value_store_of_etcd_is_backed_up_even_without_a_log() {
+fn the_etcd_key_value_store_is_backed_up_even_without_a_log() {
     let dir = tempfile::tempdir().expect("directory");
     etcd::unpack(etcd::SNAP, dir.path());
     let (member, archive) = (dir.path().join(etcd::SNAP), dir.path().join("all.tar.gz"));
@@ -364,7 +370,7 @@ fn the_key_value_store_of_etcd_is_backed_up_even_without_a_log() {
 }
 
 #[test]
-fn an_unrecognised_file_leads_to_a_command_that_helps() {
+fn a_useful_command_is_suggested_for_an_unrecognised_file() {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("raft.redb");
     let mut bytes = fs::read(redb("redb-basic", "compacted")).expect("a log");

@@ -1,4 +1,4 @@
-//! The example in the guide of FastLog 0.1.0, which persists one `Ready` of a Raft library. Its
+//! The example from the FastLog 0.1.0 guide, which persists one `Ready` from a Raft library. The
 //! code must stay unchanged.
 
 use std::path::Path;

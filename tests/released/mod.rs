@@ -1,5 +1,5 @@
-//! Programs written against version 0.1.0 of the library. They must compile and give the same
-//! answers with every later version, so nothing here is adapted to a change of the library.
+//! Programs written against version 0.1.0 of the library. They must compile and behave the same
+//! with every later version, so never adapt them to a library change.
 
 #[allow(deprecated)]
 mod earlier_names;

@@ -1,4 +1,4 @@
-//! Tests files that the first release wrote. Every later release must read them completely.
+//! Tests files written by the first release. Every later release must read them in full.
 
 use std::path::Path;
 
@@ -13,7 +13,7 @@ fn entry(index: u64) -> Entry {
     Entry::command(LogIndex(index), Term(term), payload.as_bytes())
 }
 
-/// Opens a log, checks that both groups have the entries from 21 to `last`, and appends one more.
+/// Opens a log, checks that both groups hold entries 21 to `last`, and appends one more to each.
 fn check_and_append(path: &Path, last: u64) {
     let log = FastLog::on_disk(path, &Options::default()).expect("opens");
     for name in ["a", "b"] {
