@@ -1,5 +1,5 @@
-//! Data directories with missing files, leftovers, or files of another server: what each command
-//! reports, and how the owning server handles the same files.
+//! Tests for data directories with missing files, leftover files or another server's files. They
+//! check what each command reports, including how the server itself would handle those files.
 
 use std::fs;
 use std::ops::ControlFlow;
@@ -34,7 +34,7 @@ fn unpacked(fixture: &str, inside: &str) -> (tempfile::TempDir, PathBuf) {
     (temp, path)
 }
 
-/// Runs `verify`. Returns its exit code, code and severity of each finding, and the output as text.
+/// Runs `verify`. Returns the exit code, each finding's code and severity, and the text output.
 fn verify(path: &Path) -> (i32, Vec<(String, String)>, String) {
     let (code, report) = run_json(&["verify", text(path)]);
     let (_, shown, err) = result_of(&raftlog(["verify", text(path)]));
@@ -85,7 +85,7 @@ fn a_copied_directory_is_a_leftover_and_still_backed_up() {
 
 /// A server that is started without its log creates an empty one.
 #[test]
-fn a_newer_log_beside_the_one_that_the_server_opens_is_an_error() {
+fn a_newer_log_next_to_the_active_log_is_an_error() {
     let (temp, dir) = unpacked("nomad-bolt", "nomad-bolt");
     unpack("small", temp.path());
     let (log, old) = (dir.join("server/raft/raft.db"), dir.join("server/raft/raft.db.old"));
@@ -132,7 +132,7 @@ fn a_shorter_log_may_be_in_use_on_purpose() {
 }
 
 #[test]
-fn a_signal_stops_the_reading_of_a_newer_log() {
+fn a_signal_interrupts_the_check_for_a_newer_log() {
     let (_temp, dir) = unpacked("nomad-bolt", "nomad-bolt");
     let log = dir.join("server/raft/raft.db");
     fs::copy(&log, log.with_extension("db.old")).expect("a copy");
@@ -143,7 +143,7 @@ fn a_signal_stops_the_reading_of_a_newer_log() {
 }
 
 #[test]
-fn the_command_that_exchanges_two_logs_replaces_neither() {
+fn the_suggested_command_swaps_two_logs_without_overwriting_either() {
     let (temp, dir) = unpacked("nomad-bolt", "nomad-bolt");
     unpack("small", temp.path());
     let log = dir.join("server/raft/raft.db");
@@ -157,14 +157,14 @@ fn the_command_that_exchanges_two_logs_replaces_neither() {
 }
 
 #[test]
-fn a_lost_log_is_an_error_although_a_copy_lies_elsewhere() {
+fn a_lost_log_is_an_error_even_if_a_copy_exists_elsewhere() {
     let (_temp, dir) = unpacked("nomad-bolt", "nomad-bolt");
     let log = dir.join("server/raft/raft.db");
     fs::create_dir_all(dir.join("backup/raft")).expect("directory");
     fs::rename(&log, dir.join("backup/raft/raft.db")).expect("moved");
     let (code, _, shown) = verify(&dir);
     assert!(code == 1 && shown.contains(text(&log)), "{shown}");
-    // An empty file in the place of the log proves that `raft.db.gz` is a copy.
+    // An empty file at the log's path proves that `raft.db.gz` is a copy.
     fs::rename(dir.join("backup/raft/raft.db"), log.with_extension("db.gz")).expect("moved");
     fs::write(&log, "").expect("an empty file");
     let (code, _, shown) = verify(&dir);
@@ -206,7 +206,7 @@ fn a_log_in_a_format_that_its_server_does_not_open_is_an_error() {
         let (log, away) = (text(&log), format!("{}.old", text(&log)));
         let commands = format!("mv {log} {away} && raftlog migrate {away} {log} --to boltdb");
         assert!(shown.contains(&commands), "{shown}");
-        // The commands do not replace a file, whatever is in it.
+        // The suggested commands never overwrite a file, whatever it contains.
         fs::write(&away, "not a log").expect("written");
         let commands = format!("mv {log} {away}2 && raftlog migrate {away}2 {log} --to boltdb");
         assert!(verify(&dir).2.contains(&commands), "{commands}");
@@ -223,7 +223,7 @@ fn a_log_in_a_format_that_its_server_does_not_open_is_an_error() {
     assert!(shown.contains("etcd needs the format etcd-wal here"), "{shown}");
 }
 
-/// A modified build of Dkron may open the log, so the finding is only an info.
+/// A modified build of Dkron may open the log, so the finding only has severity `info`.
 #[test]
 fn a_log_that_no_released_dkron_opens_is_noted() {
     for format in ["redb", "fastlog"] {
@@ -270,7 +270,7 @@ fn files_of_a_finished_nomad_migration_are_not_leftovers() {
     let (code, findings, shown) = verify(&dir);
     assert_eq!((code, findings), (0, pairs(&[(LEFTOVER, "info")])), "{shown}");
     assert!(shown.contains("Nomad's own migration"), "{shown}");
-    // Servers open an empty raft.db instead of the new log beside it.
+    // Servers open an empty raft.db instead of the new log next to it.
     fs::write(dir.join("server/raft/raft.db"), "").expect("written");
     let (code, _, shown) = verify(&dir);
     assert_eq!(code, 1, "{shown}");
@@ -362,7 +362,7 @@ fn snapshots_in_a_renamed_directory_are_found() {
 }
 
 #[test]
-fn a_compressed_log_is_unpacked_and_not_replaced() {
+fn the_advice_for_a_compressed_log_is_to_unpack_it() {
     let (_temp, dir) = unpacked("dkron-single", "dkron-single");
     let (log, packed) = (dir.join("raft/raft.db"), dir.join("raft/raft.db.gz"));
     let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
@@ -374,7 +374,7 @@ fn a_compressed_log_is_unpacked_and_not_replaced() {
     assert!(!shown.contains("restore a backup"), "{shown}");
     let (_, _, err) = result_of(&raftlog(["inspect", text(&dir)]));
     assert!(!err.contains("restore a backup"), "{err}");
-    // The compressed file has the name of the log.
+    // Now give the compressed file the log's own name.
     fs::rename(&packed, &log).expect("renamed");
     let (code, _, shown) = verify(&dir);
     let command = format!("mv {0} {0}.gz && gunzip {0}.gz", text(&log));
@@ -418,7 +418,7 @@ fn move_one_level_down(folder: &Path) -> PathBuf {
 
 /// After the printed commands, the server must find its log and its snapshots.
 #[test]
-fn the_printed_commands_move_a_log_back_that_lies_one_folder_too_deep() {
+fn the_printed_commands_fix_a_log_that_is_one_level_too_deep() {
     for (fixture, inside, folder) in [
         ("compacted-server", "nomad", "server/raft"),
         ("nomad-wal", "nomad-wal", "server/raft/wal"),
@@ -443,8 +443,8 @@ fn the_printed_commands_move_a_log_back_that_lies_one_folder_too_deep() {
     }
 }
 
-/// The inner folder alone is a sound data directory. Only the path that the operator names shows
-/// that the log lies one folder too deep.
+/// The inner folder alone is a sound data directory. Only the path given by the operator shows that
+/// the log is one level too deep.
 #[test]
 fn a_folder_that_holds_only_a_folder_of_the_same_name_is_reported() {
     for (fixture, folder) in [("dkron-single", "raft"), ("nomad-bolt", "server")] {
@@ -457,7 +457,7 @@ fn a_folder_that_holds_only_a_folder_of_the_same_name_is_reported() {
         let command = format!("mv {from} {to}.new && rmdir {to} && mv {to}.new {to}");
         assert!(shown.contains(&command), "{shown}");
         assert_eq!(verify(&folder).0, 0, "this may be the data directory");
-        // The commands do not replace a file.
+        // The suggested commands never overwrite a file.
         fs::write(folder.with_extension("new"), "other data").expect("written");
         let command = format!("mv {from} {to}.new2 && rmdir {to} && mv {to}.new2 {to}");
         assert!(verify(&dir).2.contains(&command), "{command}");
@@ -480,7 +480,7 @@ fn a_log_in_a_renamed_directory_is_not_found_by_its_server() {
     std::os::unix::fs::symlink("/not/mounted", &raft).expect("linked");
     let (code, _, shown) = verify(&dir);
     assert!(code == 1 && shown.contains("not mounted") && !shown.contains("mv "), "{shown}");
-    // An empty file in the place of the log proves that the other log is a copy.
+    // An empty file at the log's path proves that the other log is a copy.
     fs::remove_file(&raft).expect("removed");
     copy_tree(&old, &raft);
     fs::write(raft.join("raft.db"), "").expect("emptied");
@@ -490,7 +490,7 @@ fn a_log_in_a_renamed_directory_is_not_found_by_its_server() {
 }
 
 #[test]
-fn the_state_of_vault_is_mentioned_if_its_log_is_lost() {
+fn the_vault_database_is_mentioned_if_the_log_is_lost() {
     let (temp, dir) = unpacked("openbao-raft", "openbao-raft");
     let log = dir.join("raft/raft.db");
     fs::write(&log, "").expect("written");
@@ -517,7 +517,7 @@ fn the_state_of_vault_is_mentioned_if_its_log_is_lost() {
 }
 
 #[test]
-fn a_conversion_in_the_data_directory_says_how_its_server_gets_the_new_log() {
+fn a_conversion_in_the_data_directory_explains_how_to_switch_to_the_new_log() {
     let (_temp, dir) = unpacked("nomad-bolt", "nomad-bolt");
     let [log, wal] = ["raft.db", "wal"].map(|name| dir.join("server/raft").join(name));
     let (code, out, err) =
@@ -541,9 +541,9 @@ fn an_empty_log_directory_is_reported() {
     assert!(shown.contains("the directory is empty"), "{shown}");
 }
 
-/// The whole directory `raft` is often a disk of its own.
+/// The `raft` directory is often on a separate disk.
 #[test]
-fn a_nomad_without_its_raft_directory_is_told_to_mount_it() {
+fn the_advice_for_a_missing_nomad_raft_directory_is_to_mount_it() {
     let (_temp, dir) = unpacked("nomad-bolt", "nomad-bolt");
     let raft = dir.join("server/raft");
     fs::remove_dir_all(&raft).expect("removed");
@@ -623,7 +623,7 @@ fn peers_json_is_checked_with_the_rules_of_its_server() {
     let (_temp, consul) = unpacked("consul-peers-json", "consul2");
     let peers = consul.join("raft/peers.json");
     let (code, findings, shown) = verify(&consul);
-    // The second warning says that the id in the file `node-id` is not among the members.
+    // The second warning reports that the id in the `node-id` file is not among the members.
     assert_eq!(
         (code, findings),
         (3, pairs(&[(UNKNOWN_MEMBERS, "warning"), (UNKNOWN_MEMBERS, "warning")]))
@@ -731,8 +731,8 @@ fn a_log_format_that_its_server_does_not_support_is_an_error() {
     fs::rename(&wal, &away).expect("moved away");
     migrate_back(&away, &away);
     fs::rename(&away, &wal).expect("moved back");
-    // When the log is converted back to BoltDB, its append times get the form that OpenBao reads,
-    // even if the log lies outside a data directory.
+    // When the log is converted back to BoltDB, its append times are written in the form that
+    // OpenBao reads, even if the source is outside a data directory.
     let copy = temp.path().join("copy");
     copy_tree(&wal, &copy);
     assert!(!verify(&copy).2.contains(LEFTOVER), "a log alone may belong to any server");
@@ -748,7 +748,7 @@ fn a_log_format_that_its_server_does_not_support_is_an_error() {
 }
 
 #[test]
-fn a_log_with_much_free_space_can_be_compacted() {
+fn compaction_is_suggested_for_a_log_with_a_lot_of_free_space() {
     let (_temp, dir) = unpacked("compacted-server", "nomad");
     let log = dir.join("server/raft/raft.db");
     let file = fs::OpenOptions::new().write(true).open(&log).expect("log");

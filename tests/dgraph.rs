@@ -1,6 +1,6 @@
-//! Tests on logs of Dgraph. raftlog must read the same entries and state as Dgraph's own package,
-//! and report lost entries and missing directories. Dgraph has two kinds of servers, Alpha and
-//! Zero. An Alpha keeps its log in `w` and its data in `p`; a Zero keeps its log in `zw`.
+//! Tests for Dgraph logs. raftlog must read the same entries and state as Dgraph's own package, and
+//! report lost entries and missing directories. Dgraph has two kinds of servers, Alpha and Zero. An
+//! Alpha keeps its log in `w` and its data in `p`; a Zero keeps its log in `zw`.
 
 use std::fs::{self, OpenOptions};
 use std::os::unix::fs::FileExt;
@@ -24,12 +24,12 @@ const STORES: [&str; 8] = [
 ];
 
 #[test]
-fn every_store_is_sound_and_matches_the_dumps_of_dgraph() {
+fn every_store_is_sound_and_matches_dgraphs_own_dump() {
     let dir = tempfile::tempdir().expect("directory");
     for name in STORES.into_iter().step_by(quick_or_ci(3, 1)) {
         let path = unpacked("dgraph", name, dir.path());
         let (state, entries) = dumped("dgraph", name);
-        assert!(inspected(&path) == entries, "{name}: other entries");
+        assert!(inspected(&path) == entries, "{name}: entries differ");
         let (code, report) = run_json(&["inspect", text(&path), "--state"]);
         assert_eq!(code, 0, "{name}: {report}");
         let group = &report["result"]["groups"][0];
@@ -61,7 +61,7 @@ fn a_copy_in_fastlog_has_the_same_contents() {
         let words = ["migrate", text(&path), text(&target), "--to", "fastlog"];
         let (code, out, err) = result_of(&raftlog(words));
         assert_eq!(code, 0, "{name}: {out}{err}");
-        assert!(inspected(&target) == dumped("dgraph", name).1, "{name}: other entries");
+        assert!(inspected(&target) == dumped("dgraph", name).1, "{name}: entries differ");
     }
 }
 
@@ -72,7 +72,7 @@ fn overwrite(file: &Path, at: u64, bytes: &[u8]) {
 }
 
 #[test]
-fn lost_entries_are_reported_with_the_message_of_dgraph() {
+fn lost_entries_are_reported_with_dgraphs_own_message() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("dgraph", "rotated", dir.path());
     // Each entry has a slot of 32 bytes. Zero the slots of the last 92 entries, as if they had
@@ -126,7 +126,7 @@ fn the_product_and_node_of_a_data_directory_are_shown() {
     let entry = ["inspect", text(&root), "--entries", "--payload", "auto", "--index", "388"];
     let (_, out, _) = result_of(&raftlog([&entry[..], &["--format", "jsonl"]].concat()));
     assert!(out.contains("\"decoder\":\"dgraph\"") && out.contains("decisions"), "{out}");
-    // The log of another server, a Zero, lies beside it.
+    // Put a Zero's log next to the Alpha's.
     unpacked("dgraph", "plain", dir.path());
     fs::rename(dir.path().join("plain"), root.join("zw")).expect("renamed");
     let (code, _, err) = result_of(&raftlog(["inspect", text(&root)]));
@@ -136,7 +136,7 @@ fn the_product_and_node_of_a_data_directory_are_shown() {
 }
 
 #[test]
-fn the_reason_why_the_log_of_an_alpha_may_be_empty_is_reported() {
+fn an_empty_alpha_log_next_to_data_is_reported_with_a_likely_cause() {
     let dir = tempfile::tempdir().expect("directory");
     let [log, data] = ["w", "p"].map(|name| dir.path().join(name));
     fs::create_dir(&log).expect("directory");
@@ -153,7 +153,7 @@ fn the_reason_why_the_log_of_an_alpha_may_be_empty_is_reported() {
 }
 
 #[test]
-fn a_missing_log_directory_of_an_alpha_is_named_with_a_remedy() {
+fn a_missing_alpha_log_directory_is_reported_with_a_remedy() {
     let dir = tempfile::tempdir().expect("directory");
     let (root, log) = (dir.path().join("alpha"), dir.path().join("alpha/w"));
     fs::create_dir_all(root.join("p")).expect("directory");
@@ -168,13 +168,13 @@ fn a_missing_log_directory_of_an_alpha_is_named_with_a_remedy() {
     let archive = dir.path().join("alpha.tar.gz");
     let (code, out, err) = result_of(&raftlog(["backup", text(&root), text(&archive)]));
     assert_eq!(code, 3, "{out}{err}");
-    // With its log, nothing is missing.
+    // Once the log is back, the directory is sound.
     fs::rename(unpacked("dgraph", "server-alpha", dir.path()), &log).expect("renamed");
     assert_eq!(run_json(&["verify", text(&root)]).0, 0);
 }
 
 #[test]
-fn the_log_of_a_zero_does_not_hide_that_the_alpha_beside_it_lost_its_own() {
+fn a_missing_alpha_log_is_reported_even_if_a_dgraph_zero_log_is_present() {
     let dir = tempfile::tempdir().expect("directory");
     let root = dir.path().join("dgraph");
     fs::create_dir_all(root.join("p")).expect("directory");
@@ -199,9 +199,9 @@ fn the_members_of_a_snapshot_are_shown_after_its_entries_were_removed() {
     assert!(members.as_array().is_some_and(|members| !members.is_empty()), "{report:#}");
 }
 
-/// An Alpha gets the path of its log directory from the option `--wal`.
+/// An Alpha's `--wal` option sets the path of its log directory.
 #[test]
-fn the_log_directory_of_dgraph_may_have_any_name() {
+fn the_log_directory_may_have_any_name() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("dgraph", "server-alpha", dir.path());
     let (code, report) = run_json(&["inspect", text(&path)]);

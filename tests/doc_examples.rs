@@ -1,4 +1,4 @@
-//! Runs the commands that pages in `docs/` show, exactly as they are printed there.
+//! Runs the commands shown in `docs/`, exactly as they are printed there.
 
 use std::fs;
 use std::path::Path;
@@ -9,7 +9,7 @@ use crate::support::{bolt, result_of};
 
 const PAGES: [&str; 6] = ["backup", "clusters", "inspect", "migrate", "repair", "trouble"];
 
-/// A directory with the files that the examples name.
+/// Creates a directory with the files that the examples refer to.
 fn example_data() -> tempfile::TempDir {
     let temp = tempfile::tempdir().expect("directory");
     let path = |name: &str| temp.path().join(name);
@@ -35,15 +35,15 @@ fn example_data() -> tempfile::TempDir {
     temp
 }
 
-/// Damages a BoltDB file: fills a page of 4096 bytes with zeros.
+/// Damages a BoltDB file by zeroing one 4096-byte page.
 fn zero_page(path: &Path, page: usize) {
     let mut log = fs::read(path).expect("log");
     log[page * 4096..(page + 1) * 4096].fill(0);
     fs::write(path, log).expect("written");
 }
 
-/// Runs a command in `temp`. It must exit with 0, unless its comment names another code, as in
-/// `(exit 4)`. Returns stdout and stderr.
+/// Runs a command in `temp`. The command must exit with 0, unless its shell comment names another
+/// code, as in `(exit 4)`. Returns stdout and stderr.
 fn run(command: &str, temp: &Path) -> String {
     let binary = Path::new(env!("CARGO_BIN_EXE_raftlog")).parent().expect("a directory");
     let path = format!("{}:{}", binary.display(), std::env::var("PATH").unwrap_or_default());

@@ -1,6 +1,6 @@
 //! Moves a running node from redb to FastLog with `DualLog`, which writes to both logs and serves
 //! reads from the first one, the old log. `catch_up` copies what the second log lacks, and
-//! `switch_over` makes the second log the first one.
+//! `switch_over` swaps the roles of the two logs.
 
 mod redb_log;
 
@@ -65,7 +65,7 @@ fn old_log(path: &Path) -> RedbLog {
 }
 
 fn read_all(log: &dyn NodeLog, group: &GroupId) -> (LogState, Vec<Entry>) {
-    let state = log.state(group).expect("read").expect("there");
+    let state = log.state(group).expect("read").expect("the group exists");
     (state, log.entries(group, IndexRange::ALL).expect("read"))
 }
 
@@ -90,9 +90,9 @@ fn a_running_node_moves_from_redb_to_fastlog_and_loses_nothing() {
                     dual.write(&[appended, state]).expect("written");
                     index += 3;
                     let range = IndexRange::new(LogIndex(index - 5), LogIndex(index));
-                    let read = dual.entries(&group, range.expect("one")).expect("read");
+                    let read = dual.entries(&group, range.expect("a range")).expect("read");
                     assert_eq!(read.len(), 6);
-                    let state = dual.state(&group).expect("read").expect("there");
+                    let state = dual.state(&group).expect("read").expect("the group exists");
                     assert_eq!(state.hard.commit, Some(LogIndex(index - 3)));
                 }
                 last_indexes.lock().expect("not poisoned")[number as usize] = index;
@@ -123,24 +123,20 @@ fn a_running_node_moves_from_redb_to_fastlog_and_loses_nothing() {
     }
     drop((first, second));
     let reopened = fastlog(&new_path);
-    assert_eq!(
-        read_all(&reopened, &group(0)).0.hard.term,
-        Some(Term(3)),
-        "the new log is on the disk"
-    );
+    assert_eq!(read_all(&reopened, &group(0)).0.hard.term, Some(Term(3)), "the new log is on disk");
 }
 
 #[test]
 fn differences_are_reported_and_prevent_the_switch() {
     let dir = tempfile::tempdir().expect("a directory");
-    // The test keeps a reference, so that it can write to the second log past the `DualLog`.
+    // Keep a handle to the second log, so that the test can bypass the `DualLog` and write to it.
     let second = Arc::new(fastlog(&dir.path().join("log")));
     let first = Box::new(old_log(&dir.path().join("raft.redb")));
     let dual = DualLog::new(first, Box::new(Arc::clone(&second)));
     dual.catch_up().expect("copied");
     let changes = [change(&group(1), append(2950..=2950, 9)), change(&group(2), hard_state(5, 1))];
     NodeLog::write(second.as_ref(), &changes).expect("written");
-    let range = IndexRange::new(LogIndex(2940), LogIndex(2950)).expect("one");
+    let range = IndexRange::new(LogIndex(2940), LogIndex(2950)).expect("a range");
     let read = dual.entries(&group(1), range).expect("read");
     assert_eq!(read.last().map(|entry| entry.term), Some(Term(2)), "the first log answers");
     let index = Some(LogIndex(2950));
@@ -242,7 +238,7 @@ fn only_a_failure_of_the_first_log_stops_the_node() {
     assert!(matches!(&found[..], [Finding::SecondFailed { action: "write", .. }]), "{found:?}");
     is_broken.store(false, Ordering::Relaxed);
     dual.state(&group(0)).expect("read");
-    assert_eq!(dual.findings().1, count, "the second log is not used any more");
+    assert_eq!(dual.findings().1, count, "the second log is no longer used");
     assert!(matches!(dual.switch_over(), Err(Error::SecondLost)));
     let Logs { first, second } = dual.into_logs();
     // In a new `DualLog`, the second log can catch up and become the first one.
@@ -261,10 +257,10 @@ fn a_partly_refused_write_is_repaired_by_catching_up() {
     let [first, second] = ["first", "second"].map(|name| Box::new(fastlog(&dir.path().join(name))));
     let dual = DualLog::new(first, second);
     dual.write(&[1, 2].map(|number| change(&group(number), Action::Create))).expect("created");
-    // The first log makes the first change, and refuses the second one, because group 2 exists.
+    // The first log applies the append, then refuses to create group 2, which already exists.
     let half_valid = [change(&group(1), append(1..=5, 1)), change(&group(2), Action::Create)];
     assert!(matches!(dual.write(&half_valid), Err(Error::Log { side: Side::First, .. })));
-    dual.write(&[change(&group(1), append(6..=6, 1))]).expect("the node goes on");
+    dual.write(&[change(&group(1), append(6..=6, 1))]).expect("the node continues");
     assert_eq!(dual.findings(), (vec![], 0), "no failure of the second log");
     assert!(matches!(dual.switch_over(), Err(Error::Behind { .. })));
     assert_eq!(dual.catch_up().expect("copied"), 1);

@@ -54,7 +54,7 @@ fn open_on_disk(dir: &Path) -> Result<FastLog, Error> {
 }
 
 #[test]
-fn writers_that_wait_share_one_write_and_one_sync_and_readers_wait_for_neither() {
+fn waiting_writers_share_one_write_and_one_sync_without_blocking_readers() {
     let gated = GatedFs::new(SimFs::new(Profile::StrictPosix));
     let log = open_on(Arc::new(gated.clone()), &options());
     let groups: Vec<GroupNo> =
@@ -82,8 +82,8 @@ fn writers_that_wait_share_one_write_and_one_sync_and_readers_wait_for_neither()
     assert_eq!(log.watermarks().durable, log.watermarks().accepted);
 }
 
-/// Before a flush begins, it waits for the threads that the previous flush woke to submit again.
-/// Such a thread may time out, exit or be late, and must not block the others.
+/// Before it starts, a flush gives the writers woken by the previous flush time to submit again. A
+/// writer that times out, exits or is late must not block the others.
 #[test]
 fn writers_that_stop_waiting_do_not_block_the_others() {
     let scratch = tempfile::tempdir().expect("scratch");
@@ -95,7 +95,7 @@ fn writers_that_stop_waiting_do_not_block_the_others() {
             let group = log.create_group(&GroupId::named(&number.to_string())).expect("created");
             std::thread::spawn(move || {
                 for index in 1..=number * 10 {
-                    let ticket = log.submit(append(group, &[entry(index, 100)])).expect("taken");
+                    let ticket = log.submit(append(group, &[entry(index, 100)])).expect("accepted");
                     // For every third entry, the thread stops waiting at once or during the flush.
                     let timeout = Duration::from_micros(index % 7 * 40);
                     if index % 3 == 0
@@ -151,9 +151,10 @@ fn at_level_0_writers_continue_during_the_periodic_sync() {
     );
 }
 
-/// At level 0, a full segment makes no writer wait for a sync. The next periodic sync covers it.
+/// At level 0 ([`Durability::Mid`]), writers do not wait for a full segment to be synced. The next
+/// periodic sync covers it.
 #[test]
-fn at_level_0_full_segments_block_no_writer_during_the_periodic_sync() {
+fn at_level_0_full_segments_do_not_block_writers_during_the_periodic_sync() {
     for spares in [false, true] {
         let gated = GatedFs::new(SimFs::new(Profile::StrictPosix));
         let clock = SimClock::new();
@@ -186,10 +187,10 @@ fn at_level_0_full_segments_block_no_writer_during_the_periodic_sync() {
     }
 }
 
-/// Waits until the log can be opened. If another thread is starting a program, the new process also
-/// has the open files of this process for a moment, and with them the lock.
-fn wait_until_free(dir: &Path) {
-    wait_until("the log is free", || open_on_disk(dir).is_ok());
+/// Waits until the log can be opened. If another thread is spawning a child process, the child
+/// briefly shares this process's open files, including the lock.
+fn wait_until_unlocked(dir: &Path) {
+    wait_until("the log is unlocked", || open_on_disk(dir).is_ok());
 }
 
 /// A clock that the test sets.
@@ -216,7 +217,7 @@ impl Clock for ManualClock {
 }
 
 #[test]
-fn a_clock_that_jumps_back_delays_no_sync() {
+fn a_clock_that_jumps_back_does_not_delay_syncs() {
     let clock = Arc::new(ManualClock(Mutex::default()));
     clock.set_ms(1_000_000);
     let options = Options { level: Some(Durability::Mid), ..options() };
@@ -275,19 +276,19 @@ fn a_second_opener_is_refused_with_the_holders_pid() {
     let Err(Error::Locked { holder, .. }) = open_on_disk(&dir) else { panic!("opened twice") };
     assert_eq!(holder.pid, Some(std::process::id()));
     drop(log);
-    wait_until_free(&dir);
+    wait_until_unlocked(&dir);
 }
 
-/// The first process is another run of this test. It gets the path of the log from an environment
-/// variable.
+/// The test re-runs itself in a child process, which opens the log first. An environment variable
+/// passes the log path to the child.
 #[test]
 fn another_process_is_refused_with_the_pid_of_the_first() {
     const LOG_DIR: &str = "RAFTLOG_TEST_LOG_DIR";
     if let Some(dir) = std::env::var_os(LOG_DIR) {
         let _log = open_on_disk(Path::new(&dir)).expect("nobody else has it");
-        writeln!(std::io::stdout(), "held").expect("said");
+        writeln!(std::io::stdout(), "held").expect("printed");
         std::io::stdin().read_line(&mut String::new()).expect("read");
-        // Ends the process without closing or dropping the log.
+        // Exit without closing or dropping the log.
         std::process::exit(0);
     }
     let dir = tempfile::tempdir().expect("a directory");
@@ -309,11 +310,11 @@ fn another_process_is_refused_with_the_pid_of_the_first() {
     assert_eq!(holder.pid, Some(first.id()));
     drop(first.stdin.take());
     first.wait().expect("ended");
-    wait_until_free(&dir);
+    wait_until_unlocked(&dir);
 }
 
-/// The log was opened with a relative path. The process that changes its directory is another run
-/// of this test.
+/// The test re-runs itself in a child process, which opens the log by a relative path and then
+/// changes its working directory.
 #[test]
 fn a_log_stays_where_it_is_when_the_process_changes_its_directory() {
     const FIRST_DIR: &str = "RAFTLOG_TEST_FIRST_DIR";
@@ -349,8 +350,7 @@ impl Drop for KilledOnDrop {
     }
 }
 
-/// A process that has a log open may start a child and end. The child has then inherited the locked
-/// file.
+/// A process that has a log open may exit after starting a child that inherits the locked file.
 #[test]
 fn a_child_that_inherited_the_lock_keeps_the_store_locked() {
     let dir = tempfile::tempdir().expect("a directory");
@@ -361,11 +361,11 @@ fn a_child_that_inherited_the_lock_keeps_the_store_locked() {
     let child = Command::new("sleep").arg("600").stdin(Stdio::from(anchor)).spawn();
     let child = KilledOnDrop(child.expect("started"));
     let Err(Error::Locked { holder, .. }) = open_on_disk(&dir) else { panic!("opened") };
-    // The system's list of locks names the process that took the lock: this one. On some file
-    // systems the list does not help. Then the error names the process that has the file open.
+    // The system's lock table names this process, which took the lock. On file systems where the
+    // table does not identify the holder, the error names the child, which has the file open.
     assert!(holder.pid == Some(child.0.id()) || holder.pid == Some(std::process::id()));
     drop(child);
-    wait_until_free(&dir);
+    wait_until_unlocked(&dir);
 }
 
 #[test]
@@ -375,13 +375,13 @@ fn children_started_while_the_log_is_open_do_not_hold_it() {
     let log = open_on_disk(&dir).expect("created");
     let _child = KilledOnDrop(Command::new("sleep").arg("600").spawn().expect("started"));
     drop(log);
-    wait_until_free(&dir);
+    wait_until_unlocked(&dir);
 }
 
 /// The `errno` of an I/O error.
 const EIO: Option<i32> = Some(5);
 
-/// A read error must not be mistaken for the end of the log, or entries would be cut off.
+/// A read error must not be mistaken for the end of the log, or the log would be truncated.
 #[test]
 fn a_failed_read_while_a_log_is_opened_loses_nothing() {
     for is_closed in [true, false] {
@@ -438,7 +438,7 @@ fn a_failed_read_of_a_running_log_returns_an_error_and_has_no_other_effect() {
         fs.set_faults(all.fold(FaultPlan::new(), FaultPlan::at_read));
         let Err(Error::Io(error)) = log.read(group, LogIndex(1)) else { panic!("read") };
         assert_eq!((error.action, error.source.raw_os_error()), ("read", EIO));
-        log.write(append(group, &[entry(2, 1000)])).expect("writing goes on");
+        log.write(append(group, &[entry(2, 1000)])).expect("writes still succeed");
         fs.set_faults(FaultPlan::new());
         assert_eq!(log.read(group, LogIndex(1)).expect("reads"), Some(entry(1, 1000)));
         assert_eq!(log.read(group, LogIndex(2)).expect("reads"), Some(entry(2, 1000)));
@@ -478,10 +478,10 @@ fn a_reader_gets_an_error_when_its_range_is_purged_or_truncated() {
     }
 }
 
-/// A read waits for the disk, and so does the thread that loads the following entries into memory.
-/// Meanwhile, entries in memory can be read, and writes continue.
+/// One read is blocked on the disk, and so is the read-ahead thread. Meanwhile, entries in memory
+/// can still be read, and writes continue.
 #[test]
-fn a_read_that_waits_for_the_disk_blocks_no_other_read_and_no_write() {
+fn a_read_waiting_for_the_disk_does_not_block_other_reads_or_writes() {
     let gated = GatedFs::new(SimFs::new(Profile::StrictPosix));
     let log = open_on(Arc::new(gated.clone()), &options());
     let group = log.create_group(&GroupId::Unnamed).expect("made");
@@ -524,7 +524,7 @@ fn no_more_files_stay_open_than_the_options_allow() {
         let options = Options { open_files, level: Some(level), ..options() };
         FastLog::on_disk(&dir, &options).expect("opens")
     };
-    // Level -1 keeps full segments open until they are synced.
+    // Level -1 (`Durability::Low`) keeps full segments open until they are synced.
     let log = open(8, Durability::Low);
     let group = log.create_group(&GroupId::Unnamed).expect("made");
     for index in 1..=1000 {
@@ -541,7 +541,7 @@ fn no_more_files_stay_open_than_the_options_allow() {
 }
 
 #[test]
-fn many_thousand_groups_are_written_purged_and_recovered() {
+fn thousands_of_groups_are_written_purged_and_recovered() {
     let groups = ci_or_deep(30_000u32, 100_000);
     let fs = SimFs::new(Profile::StrictPosix);
     let options = Options { segment_bytes: Some(1 << 20), ..options() };

@@ -1,6 +1,6 @@
-//! Tests on data directories of etcd. raftlog must show the same entries as etcd-dump-logs, the
-//! tool of etcd. Also tests the snapshots and the key-value store beside a log, repairs, and that
-//! no passwords are printed.
+//! Tests for etcd data directories. raftlog must show the same entries as etcd's own tool,
+//! etcd-dump-logs. The tests also cover snapshots, the key-value store, repairs and password
+//! redaction. A "state" is a HardState record, and a "marker" is the WAL record of a snapshot.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -25,22 +25,20 @@ fn expect_exit(code: i32, arguments: &[&str]) -> String {
     support::expect_exit(code, arguments).0
 }
 
-/// The types of the records in a segment.
+// WAL record types.
 const METADATA: u8 = 1;
 const ENTRY: u8 = 2;
 const STATE: u8 = 3;
 const CHECKSUM: u8 = 4;
 const SNAPSHOT_MARKER: u8 = 5;
 
-// The data of a record is a protobuf message. The bytes 8, 0x10 and 0x18 are the tags of varint
-// fields 1 to 3. The bytes 0x0a, 0x12, 0x1a and 0x22 are the tags of length-delimited fields 1 to
-// 4.
+// A record's data is a protobuf message. The bytes 8, 0x10 and 0x18 are the tags of varint fields 1
+// to 3. The bytes 0x0a, 0x12, 0x1a and 0x22 are the tags of length-delimited fields 1 to 4.
 
-/// The records with which every segment begins. The metadata are the ids of the member and its
-/// cluster.
+/// The records that start every segment. The metadata holds the member id and the cluster id.
 const HEAD: [(u8, &[u8]); 2] = [(CHECKSUM, b""), (METADATA, &[8, 1, 0x10, 2])];
 
-/// The bytes of a segment that begins a log.
+/// Encodes the first segment of a log.
 fn first_segment(records: &[(u8, &[u8])]) -> Vec<u8> {
     let mut crc = 0;
     segment(&mut crc, records)
@@ -56,7 +54,7 @@ fn state(term: u8, commit: u8) -> [u8; 6] {
     [8, term, 0x10, 0, 0x18, commit]
 }
 
-/// Damages two bytes, because raftlog corrects a single wrong byte with the checksum.
+/// Damages two bytes, because raftlog can use the checksum to correct a single wrong byte.
 fn damage(bytes: &mut [u8], at: usize) {
     bytes[at] ^= 0x40;
     bytes[at + 2] ^= 0x40;
@@ -76,8 +74,7 @@ fn take_varint(bytes: &mut &[u8]) -> u64 {
     }
 }
 
-/// The fields of a protobuf message: the number of each field, and its value. A numeric value
-/// becomes decimal digits.
+/// Parses a protobuf message into (field number, value) pairs. Varints become decimal text.
 fn fields(mut bytes: &[u8]) -> Vec<(u64, Vec<u8>)> {
     let mut found = Vec::new();
     while !bytes.is_empty() {
@@ -96,10 +93,10 @@ fn fields(mut bytes: &[u8]) -> Vec<(u64, Vec<u8>)> {
     found
 }
 
-/// Formats a request like etcd-dump-logs. `None` for the rare kinds of requests.
+/// Formats a request like etcd-dump-logs. Returns `None` for uncommon request kinds.
 ///
-/// A request of etcd 3 has its header in field 100, and field 4 writes a key. In a request of etcd
-/// 2, the fields 2 to 4 are the method, the path and the value.
+/// In an etcd 3 request, field 100 is the header and field 4 is a put. In an etcd 2 request, fields
+/// 2 to 4 are the method, the path and the value.
 fn format_request(payload: &[u8]) -> Option<String> {
     let string = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).expect("text");
     let all = fields(payload);
@@ -115,8 +112,9 @@ fn format_request(payload: &[u8]) -> Option<String> {
     Some(format!("method={} path=\"{}\" val=\"{value}\"", string(method), string(path)))
 }
 
-/// Compares an entry of etcd-dump-logs with the same entry of raftlog. `entry` has its payload in
-/// base64, and `decoded` has it decoded. `is_cut` is set if the dump truncates long payloads.
+/// Compares one entry as etcd-dump-logs and raftlog print it. `entry` and `decoded` both come from
+/// raftlog, with the payload in base64 and decoded respectively. `is_cut` is set if the dump
+/// truncates long payloads.
 fn assert_same_entry(dumped: &DumpedEntry, entry: &Value, decoded: &Value, is_cut: bool) {
     assert_eq!(entry["index"], dumped.index);
     assert_eq!(entry["term"], dumped.term, "{}", dumped.index);
@@ -248,7 +246,7 @@ fn the_data_member_and_wal_directories_open_the_same_store() {
 }
 
 #[test]
-fn logs_that_the_package_of_etcd_wrote_without_a_server_are_read() {
+fn logs_written_directly_by_etcds_wal_package_are_read() {
     let dir = unpacked(PACKAGE);
     let found = inspect_entries(&dir, &["--payload", "auto"], &[0]);
     assert_eq!(found.len(), 199);
@@ -294,7 +292,7 @@ fn records_show_what_was_overwritten() {
 }
 
 #[test]
-fn a_log_of_etcd_is_converted_to_fastlog_without_losses_and_to_redb_with_listed_losses() {
+fn a_log_converts_to_fastlog_without_losses_and_to_redb_with_listed_losses() {
     let dir = tempfile::tempdir().expect("directory");
     for archive in [BASIC, SNAP, OVERWRITE, INSTALLED, PACKAGE] {
         let source = unpacked(archive);
@@ -372,7 +370,7 @@ fn many_members_become_groups_of_one_log() {
 }
 
 #[test]
-fn invalid_groups_of_one_log_are_refused() {
+fn migrate_refuses_invalid_arguments_for_the_group_of_option() {
     let dir = tempfile::tempdir().expect("directory");
     let target = dir.path().join("groups.fl");
     let named = [BASIC, SNAP].map(|name| format!("{name}={}", unpacked(name).display()));
@@ -401,7 +399,7 @@ fn invalid_groups_of_one_log_are_refused() {
     ] {
         expect_exit(2, &words);
     }
-    // A target cannot lie inside a member.
+    // A target cannot be inside a member's directory.
     let inside = dir.path().join("copy");
     unpack(PACKAGE, &inside);
     let (member, inner) = (format!("a={}", inside.display()), inside.join(PACKAGE).join("wal/in"));
@@ -416,14 +414,14 @@ fn invalid_groups_of_one_log_are_refused() {
 }
 
 #[test]
-fn repair_copies_the_sound_beginning_and_reports_what_it_cut() {
+fn repair_copies_the_sound_prefix_and_reports_what_it_dropped() {
     let dir = tempfile::tempdir().expect("directory");
     let out = |name: &str| dir.path().join(name);
     let repair = |code: i32, from: &Path, name: &str| {
         let target = out(name);
         json(code, &["repair", "--json", text(from), "--out", text(&target)])
     };
-    // A torn write: the copy ends where etcd itself would cut the log.
+    // A torn write: the copy ends where etcd itself would truncate the log.
     let report = repair(3, &unpacked(TORN), "torn");
     let result = &report["result"];
     assert_eq!((&result["entries"], &result["open_end"]), (&14.into(), &false.into()));
@@ -457,7 +455,7 @@ fn repair_copies_the_sound_beginning_and_reports_what_it_cut() {
     assert_eq!(files[1].1, bytes[..damaged_at]);
     expect_exit(0, &["verify", text(&out("middle"))]);
     assert!(contents(&log) == before, "the source is only read");
-    // If the target does not fit on the disk, nothing of it remains.
+    // If the target does not fit on the disk, no partial output is left behind.
     let program = Path::new(env!("CARGO_BIN_EXE_raftlog"));
     let limited = std::process::Command::new("sh")
         .args(["-c", "trap '' XFSZ; ulimit -f 64; exec \"$0\" \"$@\""])
@@ -495,7 +493,8 @@ fn entries_of_a_new_term_without_their_state_are_a_torn_write() {
     for archive in [BASIC, SNAP, TORN] {
         let whole = fs::read(wal(archive).join(name)).expect("segment");
         let mut term = b"0".to_vec();
-        // Cut the log before each state that begins a new term, and 5 bytes later.
+        // Truncate the log at each state record that begins a new term, and 5 bytes into the
+        // record.
         for frame in frames(&whole).iter().filter(|frame| frame.kind == STATE) {
             let new_term = fields(&frame.data).remove(0).1;
             if new_term == term {
@@ -511,7 +510,7 @@ fn entries_of_a_new_term_without_their_state_are_a_torn_write() {
         }
     }
     assert_eq!(cuts, 6);
-    // If a state with a lower term follows such an entry, no interrupted write explains that.
+    // A torn write cannot explain a state record whose term is lower than the preceding entry's.
     let first_entry = entry(1, 2);
     let start: [(u8, &[u8]); 2] = [(SNAPSHOT_MARKER, &[8, 0, 0x10, 0]), (ENTRY, &first_entry)];
     let start = [HEAD, start].concat();
@@ -520,7 +519,7 @@ fn entries_of_a_new_term_without_their_state_are_a_torn_write() {
     assert_eq!(verify_with(&[(STATE, &state(1, 1))]), wrong_state);
     assert_eq!(verify_with(&[(STATE, &state(1, 1)), (ENTRY, &entry(2, 2))]), wrong_state);
     assert_eq!(verify_with(&[(STATE, &state(2, 1)), (ENTRY, &entry(2, 3))]), torn);
-    // In an older segment, a missing state is no interrupted write either: etcd writes the state
+    // A state missing from an older segment is not a torn write either: etcd writes the state
     // before it begins the next segment.
     let mut crc = 0;
     let (old_state, last_entry) = (state(2, 1), entry(2, 3));
@@ -531,9 +530,9 @@ fn entries_of_a_new_term_without_their_state_are_a_torn_write() {
     assert_eq!(verify(&first), wrong_state);
 }
 
-/// Writes a log of three segments with the entries 1 to 10. The second segment contains the marker
-/// of a snapshot through 6, whose `.snap` file lies beside the log. Returns the directory of the
-/// segments, and the bytes of each segment.
+/// Writes entries 1 to 10 in three segments, and a `.snap` file for a snapshot through entry 6. The
+/// second segment holds the snapshot's marker. Returns the WAL directory and the bytes of each
+/// segment.
 fn write_log_with_snapshot(root: &Path) -> (std::path::PathBuf, Vec<Vec<u8>>) {
     // This is not the path that a server uses, so the missing key-value store is not reported.
     let (wal, snap) = (root.join("log/wal"), root.join("log/snap"));
@@ -545,7 +544,7 @@ fn write_log_with_snapshot(root: &Path) -> (std::path::PathBuf, Vec<Vec<u8>>) {
     let entry = |index: usize| (ENTRY, &entries[index][..]);
     let states = [4u8, 8, 10].map(|commit| [8, 1, 0x10, 7, 0x18, commit]);
     let state = |number: usize| (STATE, &states[number][..]);
-    // The members in the snapshot: only the voter 7.
+    // The snapshot's only member is voter 7.
     let members = [0x08, 7];
     let marker = [8, 6, 0x10, 1, 0x1a, 2, members[0], members[1]];
     let mut crc = 0;
@@ -597,7 +596,7 @@ fn repair_starts_after_a_snapshot_that_covers_the_damage() {
         (report["result"].clone(), contents(&target))
     };
     // The first entry is damaged, but the snapshot covers it. `repair` copies the other two
-    // segments byte by byte, and no entry is missing.
+    // segments byte for byte, and no entry is missing.
     damage_entry(0, 0);
     let (result, files) = repair(3, "first");
     let bounds = (&result["first_index"], &result["last_index"]);
@@ -614,7 +613,7 @@ fn repair_starts_after_a_snapshot_that_covers_the_damage() {
     assert!(!out.contains("error") && !out.contains("missing"), "{out}");
     let copied: Vec<&[u8]> = files.iter().map(|(_, bytes)| bytes.as_slice()).collect();
     assert_eq!(copied, [&segments[1][..], &segments[2][..]]);
-    // When the copy replaces the log, it is sound together with the snapshot beside it.
+    // Once the copy replaces the log, the data directory with its snapshot is sound.
     fs::rename(&wal, dir.path().join("before")).expect("renamed");
     fs::rename(dir.path().join("first"), &wal).expect("renamed");
     expect_exit(0, &["verify", text(&root)]);
@@ -623,8 +622,8 @@ fn repair_starts_after_a_snapshot_that_covers_the_damage() {
     fs::rename(&wal, dir.path().join("first")).expect("renamed");
     fs::rename(dir.path().join("before"), &wal).expect("renamed");
     fs::write(&names[0], &segments[0]).expect("written");
-    // An entry after the snapshot is damaged. `repair` copies everything before it, and says why
-    // the snapshot does not help.
+    // An entry after the snapshot is damaged. `repair` copies everything before it, and explains
+    // why the snapshot does not help.
     damage_entry(1, 2);
     let (result, files) = repair(4, "behind");
     assert_eq!((&result["last_index"], files.len()), (&6.into(), 2), "{result}");
@@ -632,7 +631,7 @@ fn repair_starts_after_a_snapshot_that_covers_the_damage() {
     let reasons: Vec<&str> = dropped.filter_map(|one| one["reason"].as_str()).collect();
     assert!(reasons.iter().any(|why| why.contains("up to 6 does not help")), "{reasons:?}");
     fs::write(&names[1], &segments[1]).expect("written");
-    // Without a valid `.snap` file, a marker cannot be used as the start.
+    // Without a valid `.snap` file, a marker cannot serve as the start of the log.
     damage_entry(0, 1);
     let snap = root.join("log/snap/0000000000000001-0000000000000006.snap");
     let whole = fs::read(&snap).expect("read");
@@ -681,8 +680,8 @@ fn a_marker_without_its_snap_file_is_reported() {
     let has = |report: &Value, code: &str, severity: &str| {
         findings(report).contains(&(code.to_owned(), severity.to_owned()))
     };
-    // Releases from 3.7 on need only the key-value store for earlier entries. This directory
-    // belongs to an older release.
+    // Releases from 3.7 on need only the key-value store for earlier entries. This directory was
+    // written by an older release.
     fs::remove_file(snap.join("0000000000000003-0000000000001539.snap")).expect("removed");
     let report = json(1, &["verify", "--json", text(&root)]);
     assert!(
@@ -711,7 +710,7 @@ fn a_marker_without_its_snap_file_is_reported() {
 #[test]
 fn a_damaged_snap_file_is_reported_once_and_the_members_are_known() {
     let dir = tempfile::tempdir().expect("directory");
-    // The second member belongs to a release that does not need `.snap` files.
+    // The second member was written by a release that does not need `.snap` files.
     for (archive, member, name, (exit_code, severity)) in [
         (INSTALLED, INSTALLED, "0000000000000003-0000000000001539.snap", (1, "error")),
         (
@@ -794,7 +793,7 @@ fn snapshots_and_the_key_value_store_are_checked_with_the_log() {
     let mut list = report["findings"].as_array().expect("findings").iter();
     let finding = list.find(|one| one["code"] == STATE_MACHINE_DIFFERS).expect("a finding");
     assert_eq!((&finding["severity"], &finding["found"]), (&"error".into(), &"354".into()));
-    // The pages of the key-value store are checked.
+    // `verify` also checks the key-value store's pages.
     write_sparse(&segment, &log);
     let db = snap.join("db");
     let mut bytes = fs::read(&db).expect("db");
@@ -806,7 +805,7 @@ fn snapshots_and_the_key_value_store_are_checked_with_the_log() {
 }
 
 #[test]
-fn backup_compare_and_simulate_accept_a_log_of_etcd() {
+fn backup_compare_and_simulate_accept_an_etcd_log() {
     if support::skip_if_quick() {
         return;
     }
@@ -832,8 +831,8 @@ fn a_segment_that_a_live_etcd_has_locked_is_not_touched() {
     let wal = dir.path().join(PACKAGE).join("wal");
     let segment = wal.join("0000000000000001-000000000000005d.wal");
     let locked = fs::OpenOptions::new().read(true).write(true).open(segment).expect("opened");
-    // This kind of lock belongs to a process. etcd's own kind belongs to an open file, and
-    // `tests/interop_etcd.rs` tests it with etcd itself.
+    // This is a per-process `fcntl` lock. etcd uses open file description locks, which
+    // `tests/interop_etcd.rs` tests with etcd itself.
     fcntl_lock(&locked, FlockOperation::LockExclusive).expect("locked");
     let target = dir.path().join("target");
     for arguments in [
@@ -854,7 +853,7 @@ fn a_segment_that_a_live_etcd_has_locked_is_not_touched() {
 }
 
 #[test]
-fn a_log_of_more_segments_than_may_be_open_at_once_is_read() {
+fn a_log_with_more_segments_than_the_open_file_limit_is_read() {
     let dir = tempfile::tempdir().expect("directory");
     let wal = dir.path().join("wal");
     fs::create_dir(&wal).expect("directory");
@@ -892,8 +891,8 @@ fn a_password_is_printed_only_if_raw_bytes_are_requested() {
     let dir = tempfile::tempdir().expect("directory");
     let password = "correct-horse";
     let user = [&[0x0au8, 4][..], b"root", &[0x12, 13], password.as_bytes()].concat();
-    // The field numbers of the requests authenticate, auth_user_add and auth_user_change_password
-    // in etcdserverpb.
+    // The etcdserverpb field numbers of the `authenticate`, `auth_user_add` and
+    // `auth_user_change_password` requests.
     for (number, name) in [(1012u32, "authenticate"), (1100, "add"), (1103, "change_password")] {
         let tag = varint_of(number << 3 | 2);
         let request = [&tag[..], &[user.len() as u8], &user[..]].concat();
@@ -971,7 +970,7 @@ fn two_groups_with_the_same_log_are_refused_and_a_damaged_member_is_named() {
 }
 
 #[test]
-fn without_a_snapshot_the_members_are_derived_from_their_changes() {
+fn without_a_snapshot_the_members_are_derived_from_membership_changes() {
     let report = json(0, &["inspect", "--json", text(&unpacked(BASIC))]);
     let servers = &report["result"]["groups"][0]["membership"]["servers"];
     assert_eq!(servers.as_array().map(Vec::len), Some(1), "{report:#}");
@@ -1034,8 +1033,8 @@ fn a_marker_without_its_snapshot_covers_nothing() {
 }
 
 #[test]
-fn segments_of_other_logs_are_named_and_no_entry_is_missing() {
-    // With this name, a segment comes after all others.
+fn foreign_segments_are_reported_and_no_entry_is_lost() {
+    // This segment name sorts after all the others.
     let later = "0000000000000064-0000000000fffff0.wal";
     for (archive, other, whose) in
         [(SNAP, OVERWRITE, "another cluster"), (OVERWRITE, INSTALLED, "another member")]
@@ -1075,7 +1074,7 @@ fn segments_of_other_logs_are_named_and_no_entry_is_missing() {
 }
 
 #[test]
-fn a_foreign_segment_before_the_others_does_not_decide_whose_log_it_is() {
+fn a_foreign_first_segment_does_not_determine_the_cluster_id() {
     let dir = tempfile::tempdir().expect("directory");
     let wal = dir.path().join("wal");
     fs::create_dir(&wal).expect("directory");
@@ -1090,7 +1089,7 @@ fn a_foreign_segment_before_the_others_does_not_decide_whose_log_it_is() {
     };
     // Cluster 9 wrote the first segment, and cluster 2 the others.
     write("0000000000000000-0000000000000000.wal", &mut 0, 9, 1);
-    // The checksum of the earlier segments of this log, which are gone.
+    // The running checksum of this log's earlier segments, which are gone.
     let mut crc = 77;
     write("0000000000000005-0000000000000028.wal", &mut crc, 2, 40);
     write("0000000000000006-0000000000000029.wal", &mut crc, 2, 41);
@@ -1105,7 +1104,7 @@ fn a_foreign_segment_before_the_others_does_not_decide_whose_log_it_is() {
 }
 
 #[test]
-fn a_zeroed_sector_between_two_records_is_no_torn_last_write() {
+fn a_zeroed_sector_between_two_records_is_not_a_torn_write() {
     let dir = tempfile::tempdir().expect("directory");
     unpack(SNAP, dir.path());
     let root = dir.path().join(SNAP);
@@ -1128,7 +1127,7 @@ fn repair_continues_after_a_state_whose_length_was_lost() {
     let root = dir.path().join(SNAP);
     let segment = root.join("member/wal/0000000000000000-0000000000000000.wal");
     let mut bytes = fs::read(&segment).expect("a segment");
-    // The length of a state before the snapshot is lost.
+    // Zero the length field of a state record that precedes the snapshot.
     bytes[20_000..20_004].fill(0);
     write_sparse(&segment, &bytes);
     let target = dir.path().join("repaired");

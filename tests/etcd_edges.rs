@@ -1,8 +1,9 @@
-//! Tests with unusual logs of etcd, built record by record. They cover the findings of `verify`,
-//! redacted passwords, entries that other formats cannot hold, and signals while a log is opened.
+//! Tests with unusual etcd logs, built record by record. They cover the findings of `verify`,
+//! redacted passwords, entries that other formats cannot hold, and signals that arrive while a log
+//! is being opened.
 //!
 //! `log.state(1, 7, 24)` writes term 1, a vote for member 7 and commit index 24, and
-//! `log.marker(45, 1)` the marker of a snapshot through entry 45 of term 1.
+//! `log.marker(45, 1)` writes the marker for a snapshot through entry 45, term 1.
 
 use std::fs;
 use std::io::Read;
@@ -96,7 +97,7 @@ fn missing_entries_between_the_snapshot_and_the_log_are_reported() {
     log.begin_segment(51);
     log.entries(61..=70, 1);
     log.state(1, 7, 70);
-    // Only the second segment is left, and its name fits its entries.
+    // Only the second segment is left, and its name matches its entries.
     log.segments.remove(0);
     log.segments[0].0 = "0000000000000001-000000000000003d.wal".to_owned();
     log.marker(45, 1);
@@ -108,7 +109,7 @@ fn missing_entries_between_the_snapshot_and_the_log_are_reported() {
 }
 
 #[test]
-fn leftovers_of_etcd_are_not_part_of_the_log() {
+fn etcds_leftover_files_are_not_part_of_the_log() {
     let temp = tempfile::tempdir().expect("directory");
     let data = temp.path().join("data");
     let log = WalBuilder::with_entries(20, 1);
@@ -128,8 +129,8 @@ fn leftovers_of_etcd_are_not_part_of_the_log() {
     assert_eq!((code, codes), leftovers(2), "{out}");
     let report: Value = serde_json::from_str(&out).expect("JSON");
     assert_eq!(report["result"]["stores"][0]["entries"], 20);
-    // Inside the log directory, a copy that etcd's repair made gives one more warning. Segments
-    // that etcd preallocated are only infos.
+    // A copy that etcd's repair left in the log directory adds one more warning. Segments that etcd
+    // preallocated only have severity `info`.
     fs::write(wal.join("0000000000000000-0000000000000000.wal.broken"), b"x").expect("written");
     fs::write(wal.join("1.tmp"), [0; 64]).expect("written");
     fs::create_dir(wal.join("wal.tmp")).expect("directory");
@@ -138,12 +139,12 @@ fn leftovers_of_etcd_are_not_part_of_the_log() {
 }
 
 #[test]
-fn passwords_of_etcd_2_and_3_are_printed_only_as_raw_bytes() {
+fn etcd_2_and_3_passwords_are_printed_only_as_raw_bytes() {
     const SECRET: &str = "hunter2SECRET";
     let temp = tempfile::tempdir().expect("directory");
     let data = temp.path().join("data");
     let mut log = WalBuilder::new();
-    // Requests in the forms of etcd 2 and 3. Field 1100 adds a user, and field 1012 logs a user in.
+    // Requests in etcd 2 and etcd 3 format. Field 1100 adds a user, and field 1012 logs a user in.
     let v2 = [
         bytes(2, b"PUT"),
         bytes(3, b"/2/users/root"),
@@ -203,7 +204,7 @@ fn a_password_stays_hidden_after_a_conversion() {
     }
 }
 
-/// Changes the index of the last entry that a key-value store has applied.
+/// Sets the applied index of a key-value store.
 fn set_applied(database: &Path, index: u64) {
     let mut store = fs::read(database).expect("read");
     // The index follows this key.
@@ -216,7 +217,7 @@ fn set_applied(database: &Path, index: u64) {
     fs::write(database, store).expect("written");
 }
 
-/// A new member has received a snapshot through entry 15, and no entry yet.
+/// A new member has received a snapshot through entry 15, but no entries yet.
 #[test]
 fn the_snapshot_before_an_empty_log_stays_in_use() {
     let temp = tempfile::tempdir().expect("directory");
@@ -249,7 +250,7 @@ fn a_key_value_store_older_than_the_snapshot_is_an_error() {
     let (code, codes, out) = verify(&data);
     assert_eq!((code, codes), (1, vec![STATE_MACHINE_DIFFERS.to_owned()]), "{out}");
     assert!(out.contains("etcd does not start with such a store"), "{out}");
-    // If the received store still lies beside it under its temporary name, the directory is sound.
+    // There is no error if the received store is still there under its temporary name.
     let files = fs::read_dir(&snap).expect("listed").flatten();
     let names = files.map(|file| file.file_name().to_string_lossy().into_owned());
     let newest = names.filter(|name| name.ends_with(".snap")).max().expect("a snapshot");
@@ -333,7 +334,7 @@ fn opening_a_large_log_can_be_interrupted() {
 }
 
 #[test]
-fn files_beside_snapshots_and_a_missing_store_are_reported() {
+fn leftovers_in_the_snap_directory_and_a_missing_store_are_reported() {
     let temp = tempfile::tempdir().expect("directory");
     support::etcd::unpack(INSTALLED, temp.path());
     let data = temp.path().join(INSTALLED);
@@ -358,7 +359,7 @@ fn files_beside_snapshots_and_a_missing_store_are_reported() {
 }
 
 #[test]
-fn records_show_term_and_vote_of_states() {
+fn state_records_show_their_term_and_vote() {
     let temp = tempfile::tempdir().expect("directory");
     let data = temp.path().join("data");
     let mut log = WalBuilder::with_entries(3, 1);
@@ -448,8 +449,8 @@ fn a_record_with_only_a_lost_length_is_damage_and_not_a_torn_write() {
         assert_eq!(code, 1, "{err}");
         assert!(!target.exists());
     }
-    // If a whole record became zeros, nothing proves that it existed. But the bytes after it look
-    // like a record, so raftlog warns.
+    // If a whole record is zeroed, nothing proves that it existed. But the bytes after it look like
+    // a record, so raftlog warns.
     let mut log = WalBuilder::with_entries(8, 1);
     let begin = log.segments[0].1.len();
     log.entry(9, 7, b"lost");
@@ -465,12 +466,12 @@ fn a_record_with_only_a_lost_length_is_damage_and_not_a_torn_write() {
 }
 
 #[test]
-fn files_beside_the_log_of_etcd_are_described_correctly() {
+fn snapshots_and_the_key_value_store_are_described_correctly() {
     let temp = tempfile::tempdir().expect("directory");
     support::etcd::unpack(INSTALLED, temp.path());
     let data = temp.path().join(INSTALLED);
     let snap = data.join("member/snap");
-    // A repair only copies the log, and says so.
+    // `repair` copies only the log, and says so.
     let copy = temp.path().join("copy");
     let (_, out, err) = result_of(&raftlog(["repair", text(&data), "--out", text(&copy)]));
     assert!(out.contains("the .snap files and the key-value store db stay in"), "{out}{err}");
@@ -490,8 +491,8 @@ fn files_beside_the_log_of_etcd_are_described_correctly() {
     let name = newest.file_name().expect("a name").to_str().expect("UTF-8");
     assert!(out.contains("DAMAGED") && out.contains(DAMAGED_SNAPSHOT), "{out}");
     assert!(!out.contains(&format!("   {name}\n")), "{out}");
-    // If the key-value store was cut off, the message must neither say that no server opens the
-    // store, nor suggest `repair`, which only copies the log.
+    // For a truncated key-value store, the message must not claim that no server opens the store.
+    // It must not suggest `repair` either, which copies only the log.
     let db = fs::read(snap.join("db")).expect("read");
     fs::write(snap.join("db"), &db[..db.len().min(20_000)]).expect("written");
     let (_, out, err) = result_of(&raftlog(["verify", text(&data)]));
@@ -500,7 +501,7 @@ fn files_beside_the_log_of_etcd_are_described_correctly() {
 }
 
 #[test]
-fn a_vote_has_the_same_form_as_member_ids() {
+fn a_vote_is_shown_in_hexadecimal_like_member_ids() {
     let temp = tempfile::tempdir().expect("directory");
     let (segment, ..) = write_log_with_vote(&temp.path().join("data"));
     for path in [temp.path().join("data").as_path(), segment.parent().expect("a directory")] {
@@ -509,8 +510,8 @@ fn a_vote_has_the_same_form_as_member_ids() {
     }
 }
 
-/// Adds an entry of term 1 with a change of members of version 2. Each of `changes` is a type and
-/// a node: 0 adds a voter, 1 removes a member, and 3 makes it a learner.
+/// Appends a `ConfChangeV2` entry in term 1. `changes` holds (type, node) pairs. Type 0 adds the
+/// node as a voter, 1 removes it, and 3 makes it a learner.
 fn change_members(log: &mut WalBuilder, index: u64, transition: u64, changes: &[(u64, u64)]) {
     let single = |(kind, node): &(u64, u64)| bytes(2, &numbers(&[(1, *kind), (2, *node)]));
     let mut change = numbers(&[(1, transition)]);
@@ -520,7 +521,7 @@ fn change_members(log: &mut WalBuilder, index: u64, transition: u64, changes: &[
 
 #[test]
 fn old_voters_count_until_the_log_leaves_joint_consensus() {
-    // The transition 0 is automatic, and 2 is explicit. Each step is a transition and its changes.
+    // Transition 0 is automatic, and 2 is explicit. Each step is a transition and its changes.
     let members_after = |steps: &[(u64, &[(u64, u64)])]| {
         let mut log = WalBuilder::new();
         (1..=3).for_each(|node| change_members(&mut log, node, 0, &[(0, node)]));
@@ -549,7 +550,7 @@ fn old_voters_count_until_the_log_leaves_joint_consensus() {
 }
 
 #[test]
-fn a_vote_is_not_for_the_member_whose_hexadecimal_id_has_its_decimal_digits() {
+fn a_vote_for_decimal_16_is_not_mistaken_for_member_0x16() {
     let report_on_vote = |vote: u64| {
         let mut log = WalBuilder::new();
         change_members(&mut log, 1, 0, &[(0, 0x16)]);

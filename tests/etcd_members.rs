@@ -1,6 +1,6 @@
-//! Tests the findings for faulty data directories of etcd members, and that following the printed
-//! advice makes them sound again. `fixtures/README.md` describes each of these members under
-//! `etcd-troubles`.
+//! Tests the findings for faulty etcd data directories, and checks that following the printed
+//! advice makes the directories sound again. `fixtures/README.md` describes each etcd member used
+//! here under `etcd-troubles`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ use crate::support::{copy_tree, fixtures, pairs, raftlog, result_of, run_json, t
 
 const TROUBLES: &str = "etcd-troubles";
 
-/// The directory of a member. Tests share it: never write into it.
+/// Returns a member's data directory. Tests share it, so never write to it.
 fn member(name: &str) -> PathBuf {
     unpacked(TROUBLES).join(name)
 }
@@ -32,7 +32,7 @@ fn problems(report: &Value) -> Vec<&Value> {
     findings.filter(|one| one["severity"] != "info").collect()
 }
 
-/// Runs `verify`, which must report one problem. Returns all fields of the problem as text.
+/// Runs `verify`, which must report exactly one problem. Returns all fields of the problem as text.
 fn expect_problem(path: &Path, exit_code: i32, code: &str, severity: &str) -> String {
     let (found_exit_code, report) = run_json(&["verify", text(path)]);
     let problems = problems(&report);
@@ -42,7 +42,7 @@ fn expect_problem(path: &Path, exit_code: i32, code: &str, severity: &str) -> St
     problems[0].to_string()
 }
 
-/// The members that `inspect` shows, sorted: their ids, and whether they vote.
+/// Returns the id and suffrage (voter or not) of each member that `inspect` shows, sorted.
 fn members(path: &Path) -> Vec<(String, String)> {
     let (_, report) = run_json(&["inspect", text(path)]);
     let servers = &report["result"]["groups"][0]["membership"]["servers"];
@@ -53,7 +53,7 @@ fn members(path: &Path) -> Vec<(String, String)> {
     members
 }
 
-/// Removes the files in a directory whose names end with `suffix`. An empty suffix removes all.
+/// Removes the files in a directory whose names end with `suffix`. An empty suffix matches all.
 fn remove_files(dir: &Path, suffix: &str) {
     for (path, _) in contents(dir) {
         if text(&path).ends_with(suffix) {
@@ -64,11 +64,11 @@ fn remove_files(dir: &Path, suffix: &str) {
 
 #[test]
 fn members_are_read_from_the_key_value_store_as_in_etcd() {
-    // The log also adds the member e482804ea17ca5d2, but etcd refused it when it applied the entry.
+    // The log also adds member e482804ea17ca5d2, but etcd refused it when it applied the entry.
     let expected = pairs(&[("4d7f523160a5b3d", "nonvoter"), ("667880157b8812c8", "voter")]);
     assert_eq!(members(&member("refused-member")), expected);
-    // The entry that added the learner is after the commit index in the log. But the key-value
-    // store has applied this entry, so it is committed.
+    // The entry that added the learner is past the log's commit index, but the key-value store has
+    // applied it, so it is committed.
     let expected = pairs(&[("12e66c91f7f458be", "nonvoter"), ("667880157b8812c8", "voter")]);
     assert_eq!(members(&member("learner")), expected);
     assert_eq!(members(&member("five-m1")).len(), 5);
@@ -91,7 +91,7 @@ fn a_key_value_store_older_than_the_newest_marker_is_an_error() {
     let problem = expect_problem(&member("older-store"), 1, STATE_MACHINE_DIFFERS, "error");
     assert!(problem.contains("failed to recover v3 backend from snapshot"), "{problem}");
     let (code, report) = run_json(&["inspect", text(&member("older-store"))]);
-    assert_eq!((code, problems(&report).len()), (1, 1), "`inspect` knows it too: {report:#}");
+    assert_eq!((code, problems(&report).len()), (1, 1), "`inspect` reports it too: {report:#}");
     // The whole directory with the snapshots and the key-value store is missing.
     let dir = tempfile::tempdir().expect("directory");
     let root = copy("older-store", dir.path().join("data"));
@@ -181,10 +181,10 @@ fn a_key_value_store_of_another_cluster_is_reported_and_ignored() {
         assert!(problem.contains("belongs to another cluster"), "{problem}");
     }
     replace_store("learner");
-    // `compare` ignores the entries that the store of the other cluster has applied.
+    // `compare` ignores the applied index of the other cluster's store.
     let (_, out, err) = result_of(&raftlog(["compare", text(&one), text(&two)]));
     assert!(!out.contains("lacks 33") && out.contains("belongs to another cluster"), "{out}{err}");
-    // The store of another member of the same cluster is accepted, because both list the same
+    // A store from another member of the same cluster is accepted, because it lists the same
     // members.
     replace_store("five-m2");
     let (code, report) = run_json(&["verify", text(&one)]);
@@ -213,7 +213,7 @@ fn etcd_does_not_start_with_damage_that_a_snapshot_covers() {
 }
 
 #[test]
-fn zeros_after_an_older_segment_lose_no_entry() {
+fn trailing_zeros_in_an_older_segment_lose_no_entries() {
     let zeros = member("zeros-behind");
     let problem = expect_problem(&zeros, 3, DAMAGE, "warning");
     assert!(problem.contains("an older segment; etcd ignores them"), "{problem}");
@@ -256,7 +256,7 @@ fn renamed_segments_are_reported_with_their_proper_names() {
         assert!(err.contains("segments of etcd's WAL under other names"), "{err}");
         assert!(lines.iter().all(|line| err.contains(line)), "{lines:?}: {err}");
     }
-    // Of two copies of a segment, only one may get its name.
+    // If there are two copies of a segment, only one may be given the proper name.
     let copies = dir.path().join("copies");
     fs::create_dir(&copies).expect("directory");
     let name = "0000000000000000-0000000000000000";
@@ -268,7 +268,7 @@ fn renamed_segments_are_reported_with_their_proper_names() {
     let arrows = err.matches(&format!("-> {name}.wal")).count();
     assert_eq!((code, arrows), (10, 1), "{err}");
     assert!(err.contains("rename only one of them"), "{err}");
-    // One segment has another name, and the others have their own.
+    // Only one of the segments is renamed.
     let wal = copy("zeros-behind", dir.path().join("some"));
     let name = "0000000000000001-000000000000005d.wal";
     fs::rename(wal.join(name), wal.join(format!("{name}.1"))).expect("renamed");

@@ -1,8 +1,8 @@
-//! Tests the output for generated logs of etcd that are sound, damaged in one record, or converted.
-//! It must show the node's vote, the entries and their contents, but no passwords.
+//! Tests the output for generated etcd logs that are sound, damaged in one record, or converted.
+//! The output must show the node's vote, the entries and their contents, but no passwords.
 //!
 //! `log.state(2, 7, 8)` writes term 2, a vote for member 7 and commit index 8. `log.marker(15, 3)`
-//! records a snapshot that replaces the entries up to 15, which has term 3.
+//! records a snapshot through entry 15, term 3.
 
 use std::fs;
 use std::path::Path;
@@ -20,16 +20,16 @@ fn expect_exit(code: i32, arguments: &[&str]) -> String {
     support::expect_exit(code, arguments).0
 }
 
-/// The indexes of the entries that `inspect` shows. It must exit with `code`.
+/// The indexes of the entries that `inspect` shows. The command must exit with `code`.
 fn indexes(code: i32, path: &Path) -> Vec<u64> {
     let entries = inspect_entries(path, &[], &[code]).into_iter();
     entries.map(|entry| entry["index"].as_u64().expect("an index")).collect()
 }
 
-/// etcd identifies members by numbers, and hashicorp/raft by names. A node of hashicorp/raft
-/// ignores a vote without a name, and would vote again in the same term.
+/// etcd identifies members by number, and hashicorp/raft by name. A hashicorp/raft node ignores a
+/// vote without a name, and would vote again in the same term.
 #[test]
-fn a_vote_for_a_numbered_member_is_kept_in_formats_without_such_numbers() {
+fn a_vote_for_a_numeric_id_is_kept_in_formats_without_numeric_ids() {
     let temp = tempfile::tempdir().expect("directory");
     let data = temp.path().join("data");
     let mut log = WalBuilder::with_entries(8, 1);
@@ -53,9 +53,9 @@ fn a_vote_for_a_numbered_member_is_kept_in_formats_without_such_numbers() {
     }
 }
 
-/// Writes the log of a member that has entries 1 to `last`, of which 10 were committed, and then
-/// receives a snapshot through entry 15 from a later leader.
-fn write_log_with_snapshot_of_leader(data: &Path, last: u64) {
+/// Writes a member's log: entries 1 to `last` with commit index 10, then the marker for a snapshot
+/// through entry 15, received from a later leader.
+fn write_log_with_leader_snapshot(data: &Path, last: u64) {
     let mut log = WalBuilder::new();
     log.entries(1..=last, 1);
     log.state(1, 7, 10);
@@ -65,10 +65,10 @@ fn write_log_with_snapshot_of_leader(data: &Path, last: u64) {
 }
 
 #[test]
-fn entries_from_before_a_snapshot_of_the_leader_are_reported_and_kept() {
+fn entries_written_before_a_leader_snapshot_are_reported_and_kept() {
     let temp = tempfile::tempdir().expect("directory");
     let data = temp.path().join("data");
-    write_log_with_snapshot_of_leader(&data, 20);
+    write_log_with_leader_snapshot(&data, 20);
     write_snap(&data, 15, 3);
     assert_eq!(indexes(1, &data), (16..=20).collect::<Vec<_>>());
     let (_, out, _) = result_of(&raftlog(["inspect", text(&data)]));
@@ -77,7 +77,7 @@ fn entries_from_before_a_snapshot_of_the_leader_are_reported_and_kept() {
     let mut errors = findings(&report);
     errors.retain(|(_, severity)| severity == "error");
     errors.sort_unstable();
-    // The second error is about the key-value store, which this test does not make.
+    // The second error is about the key-value store, which this test does not create.
     let expected = pairs(&[(FALLING_TERM, "error"), (STATE_MACHINE_DIFFERS, "error")]);
     assert_eq!(errors, expected, "{report}");
     let target = temp.path().join("copy.fl");
@@ -95,10 +95,10 @@ fn entries_from_before_a_snapshot_of_the_leader_are_reported_and_kept() {
 }
 
 #[test]
-fn a_log_that_ends_with_a_snapshot_of_the_leader_needs_no_repair() {
+fn a_log_that_ends_with_a_leader_snapshot_needs_no_repair() {
     let temp = tempfile::tempdir().expect("directory");
     let data = temp.path().join("data");
-    write_log_with_snapshot_of_leader(&data, 12);
+    write_log_with_leader_snapshot(&data, 12);
     let snap = write_snap(&data, 15, 3);
     // The leader sends a key-value store together with the snapshot.
     let store = snap.with_file_name("000000000000000f.snap.db");
@@ -111,7 +111,7 @@ fn a_log_that_ends_with_a_snapshot_of_the_leader_needs_no_repair() {
     fs::remove_file(store).expect("removed");
     let out = expect_exit(1, &["verify", text(&data)]);
     assert!(out.contains(STATE_MACHINE_DIFFERS) && !out.contains("move the .snap"), "{out}");
-    // Without the snapshot too, entries 13 to 15 are lost.
+    // If the snapshot is gone too, entries 13 to 15 are lost.
     fs::remove_file(snap).expect("removed");
     let out = expect_exit(1, &["verify", text(&data)]);
     assert!(out.contains(COMMIT_PAST_END), "{out}");
@@ -148,13 +148,13 @@ fn entries_before_damage_stay_in_the_log() {
     let wal = log.write(&data);
     let all: Vec<u64> = (1..=30).filter(|index| *index != 20).collect();
     assert_eq!(indexes(1, &wal), all);
-    // Only a snapshot that exists covers the damage.
+    // A marker covers the damage only if its `.snap` file exists.
     write_snap(&data, 25, 1);
     assert_eq!(indexes(1, &data), (26..=30).collect::<Vec<_>>());
 }
 
 #[test]
-fn a_group_equals_the_log_from_which_it_was_made() {
+fn a_migrated_group_equals_its_source_log() {
     let temp = tempfile::tempdir().expect("directory");
     let [a, b] = ["a", "b"].map(|name| temp.path().join(name));
     WalBuilder::with_entries(8, 1).write(&a);
@@ -184,7 +184,7 @@ fn a_group_equals_the_log_from_which_it_was_made() {
 
 /// The three logs name the same member, but only two of them have the same entries.
 #[test]
-fn a_copy_of_a_log_is_found_beside_a_third_log_with_the_same_ids() {
+fn a_duplicate_is_found_among_three_logs_with_the_same_ids() {
     let temp = tempfile::tempdir().expect("directory");
     let groups_of = [("a", 8, 1), ("b", 9, 2), ("c", 9, 2)].map(|(name, last, term)| {
         let data = temp.path().join(name);
@@ -206,7 +206,7 @@ fn values_are_shown_on_request_but_passwords_only_as_raw_bytes() {
     let put = bytes(4, &[bytes(1, b"config/port"), bytes(2, b"8443")].concat());
     let user = [bytes(1, b"root"), bytes(2, b"hunter2SECRET")].concat();
     let add = [bytes(100, &bytes(2, b"admin")), bytes(1100, &user)].concat();
-    // Three requests are incomplete, but the checksums of their records are right.
+    // Three requests are incomplete, but their records have valid checksums.
     let requests = [&put[..], &add, &add[..add.len() - 2], &add[..add.len() - 9], &add[9..]];
     for (index, request) in (1..).zip(requests) {
         log.entry(index, 1, request);
@@ -243,7 +243,7 @@ fn member_ids_are_hexadecimal_in_every_table() {
         expect_exit(0, &["inspect", text(&data)]),
         expect_exit(0, &["inspect", text(&groups)]),
         expect_exit(0, &["inspect", "--records", text(&data)]),
-        // The warning is that both logs belong to the same node.
+        // `compare` warns that both logs belong to the same node.
         expect_exit(3, &["compare", text(&data), text(&groups)]),
     ];
     for out in outputs {
@@ -276,7 +276,7 @@ fn more_than_a_thousand_renamed_segments_are_all_counted() {
     };
     let err = error_for(|number| format!("{number:016x}-{number:016x}.WAL"));
     assert_eq!(err.matches(" -> ").count(), 1_001, "{err}");
-    // Names that are worked out from a part of the segments would be wrong.
+    // Names derived from only some of the segments would be wrong, so none are suggested.
     let err = error_for(|number| format!("part{number}"));
     assert!(err.contains("1001 segments") && !err.contains(" -> "), "{err}");
     assert!(!["oldest", "arrow", "with mv"].iter().any(|words| err.contains(words)), "{err}");

@@ -1,6 +1,6 @@
-//! Tests the archive of a FastLog. A purge removes the segments that a FastLog no longer needs. If
-//! the log has an archive, the purge first copies each segment into it. These tests check that the
-//! copies are complete, and that the commands of raftlog show a log and its archive as one log.
+//! Tests FastLog archives. A purge removes the segments that a FastLog no longer needs. If the log
+//! has an archive, the purge first copies each segment into it. These tests check that the copies
+//! are complete, and that raftlog's commands show a log and its archive as one log.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -52,9 +52,8 @@ fn compact_id(log: &FastLog, through: LogId) {
     log.write(batch).expect("compacted");
 }
 
-/// Makes a log with the entries 51 to 60 in the directory `log`. The purged segments in the
-/// directory `archive` hold most of the entries 1 to 50, and the log's own oldest segment holds the
-/// others.
+/// Creates a log with entries 51 to 60 in `dir/log`. The purged segments in `dir/archive` hold most
+/// of entries 1 to 50, and the log's own oldest segment holds the rest.
 fn log_with_archive(dir: &Path, is_compressed: bool) -> PathBuf {
     let (path, archive) = (dir.join("log"), dir.join("archive"));
     fs::create_dir(&archive).expect("made");
@@ -241,12 +240,12 @@ fn segments_of_other_logs_are_neither_used_nor_replaced() {
     assert_eq!(shown_indexes(&dir.path().join("other"), &[]), (1..=40).collect::<Vec<_>>());
 }
 
-/// An archive that only records the numbers of the segments. Its `keep` writes to the log during
-/// the purge, and fails for the first calls.
+/// An archive that only records segment numbers. Its `keep` method writes to the log during the
+/// purge, and fails the first `refusals` times.
 #[derive(Default)]
 struct RefusingArchive {
     kept: Mutex<BTreeSet<SegmentNo>>,
-    /// How many segments it still refuses.
+    /// How many more calls to `keep` will fail.
     refusals: Mutex<u64>,
     log: OnceLock<Weak<FastLog>>,
 }
@@ -288,7 +287,7 @@ fn an_archive_that_fails_stops_neither_writers_nor_later_purges() {
 }
 
 #[test]
-fn a_backup_has_the_archive_of_a_log() {
+fn a_backup_includes_the_archive() {
     let dir = tempfile::tempdir().expect("a directory");
     let log = log_with_archive(dir.path(), COMPRESSED);
     for (flags, first) in [(&[][..], 1), (&["--alone"], 51)] {
@@ -298,7 +297,7 @@ fn a_backup_has_the_archive_of_a_log() {
         assert_eq!(code, 0, "{err}");
         assert_eq!(result_of(&raftlog(["verify", text(&packed)])).0, 0);
         assert_eq!(result_of(&raftlog(["restore", text(&packed), text(&new)])).0, 0);
-        // On another machine, the old archive is not there.
+        // Hide the original archive, as if restoring on another machine.
         let (here, away) = (dir.path().join("archive"), dir.path().join("away"));
         fs::rename(&here, &away).expect("renamed");
         assert_eq!(shown_indexes(&new, &[]), (first..=60).collect::<Vec<_>>());
@@ -310,7 +309,7 @@ fn a_backup_has_the_archive_of_a_log() {
 
 /// The log and its archive are both in the data directory.
 #[test]
-fn an_archive_beside_its_log_is_no_second_log() {
+fn an_archive_next_to_its_log_is_not_treated_as_a_second_log() {
     for is_compressed in [UNCOMPRESSED, COMPRESSED] {
         let dir = tempfile::tempdir().expect("a directory");
         log_with_archive(dir.path(), is_compressed);
@@ -346,7 +345,7 @@ fn a_restored_data_directory_has_its_own_archive() {
 }
 
 #[test]
-fn an_archive_without_its_log_is_never_called_complete() {
+fn an_archive_without_its_log_is_never_reported_as_complete() {
     let dir = tempfile::tempdir().expect("a directory");
     let log = log_with_archive(dir.path(), UNCOMPRESSED);
     fs::remove_dir_all(log).expect("removed");

@@ -1,5 +1,7 @@
-//! For each format: which of its stores the tests damage, and which damage the format cannot
-//! detect.
+//! The damage rules for each format: which stores to damage, and what damage the format cannot
+//! detect. `numbers` lists the offset and size of numeric fields to corrupt. `may_invent` selects
+//! the cases in which entries may be added or changed undetected, and `may_lose` those in which
+//! they may be lost undetected.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -24,7 +26,7 @@ const BOLTDB: FormatRules = FormatRules {
         let all = bolt::DUMPED.iter().chain(&bolt::UNDUMPED);
         all.filter(|one| is_tested(one.fixture)).map(|one| bolt::file(one, dir)).collect()
     },
-    // Type, count and overflow of a page, and the first fields of its elements.
+    // The page type, count and overflow, and the first fields of the page's elements.
     numbers: &[(8, 2), (10, 2), (12, 4), (16, 4), (20, 4), (24, 4), (28, 4), (32, 4), (40, 8)],
     has_checksums: false,
     ..WITH_CHECKSUMS
@@ -56,7 +58,7 @@ const REDB: FormatRules = FormatRules {
         };
         schemas.chain(others).map(copy).collect()
     },
-    // Type and count of a page, and the offset at which its first values end.
+    // The page type and count, and the end offsets of the first values.
     numbers: &[(0, 1), (2, 2), (4, 4), (8, 4)],
     ..WITH_CHECKSUMS
 };
@@ -85,8 +87,8 @@ fn fastlog() {
     damage(&FASTLOG);
 }
 
-/// This format has no checksums. A file that was cut off between two records looks like the file
-/// before the later records were written.
+/// This format has no checksums. A file truncated between two records looks as if the later records
+/// were never written.
 const RAFT_FASTLOG: FormatRules = FormatRules {
     stores: |dir| {
         let all = raft_fastlog::ALL.iter().filter(|one| is_tested(one.fixture));
@@ -106,8 +108,8 @@ const RAFT_FASTLOG: FormatRules = FormatRules {
         let changed = places.filter(|place| case.changes(place)).count();
         let is_lost = |key: &&_| !after.entries.contains_key(key);
         let lost = subject.sound.entries.keys().filter(is_lost).count();
-        // An entry whose index was changed is missing at its old index. At the new index, another
-        // entry may have replaced it, so one more entry may be lost than changed.
+        // An entry whose index was changed is missing from its old index. Another entry may have
+        // replaced it at its new index, in which case it is lost but not counted as changed.
         damage.kind != Kind::Flip
             || touches_record(case, "delete range")
             || touches_record(case, "set")
@@ -135,10 +137,10 @@ fn raft_fastlog_without_deleted_entries() {
     damage(&RAFT_FASTLOG);
 }
 
-/// The loader of tidwall/raft-fastlog brings back deleted entries. This test only checks that
+/// tidwall/raft-fastlog's own loader brings back deleted entries, so this test only checks that
 /// reading neither panics nor takes too long.
 #[test]
-fn raft_fastlog_as_its_loader_reads() {
+fn raft_fastlog_in_loader_mode() {
     let options = || OpenOptions { reading: Reading::Loader, ..(WITH_CHECKSUMS.options)() };
     damage(&FormatRules {
         options,
@@ -161,7 +163,7 @@ const RAFT_WAL: FormatRules = FormatRules {
     can_damage: is_segment,
     // Type and length of a frame.
     numbers: &[(0, 1), (4, 4)],
-    // If the newest segment is cut off after a batch, nothing shows that later batches existed.
+    // If the newest segment is truncated after a batch, nothing shows that later batches existed.
     may_lose: |case| is_newest(case) && case.ends_at(&batch_ends(case)),
     extra_check: |case| {
         let Case { subject, damage, after } = case;
@@ -191,8 +193,7 @@ fn is_newest(case: &Case<'_>) -> bool {
     case.damage.file + 1 == case.subject.files.len()
 }
 
-/// The end offsets of the batches in the damaged segment. A batch ends with a commit frame of 8
-/// bytes.
+/// The end offsets of the batches in the damaged segment. Each ends with an 8-byte commit frame.
 fn batch_ends(case: &Case<'_>) -> Vec<usize> {
     let commits = case.subject.sound.records.iter().filter(|(kind, _)| kind == "commit");
     let here = commits.filter(|(_, place)| *place.file == *case.path());
@@ -204,8 +205,8 @@ fn raft_wal_segments() {
     damage(&RAFT_WAL);
 }
 
-/// The list of segments in `wal-meta.db` has no checksum, so a changed number may hide entries or
-/// show deleted ones. But no entry may have other contents than before.
+/// The segment list in `wal-meta.db` has no checksum, so a changed number may hide entries or bring
+/// back deleted ones. The contents of an entry must never change, though.
 #[test]
 fn raft_wal_metadata() {
     damage(&FormatRules {
@@ -232,8 +233,8 @@ const RAFT_ENGINE: FormatRules = FormatRules {
     // Length of a batch, and the offset at which its items begin.
     numbers: &[(0, 8), (8, 8)],
     entries_stand_alone: false,
-    // A file that ends between two batches looks like the file before the later batches were
-    // written. Batches have no numbers that would show their order.
+    // A file that ends between two batches looks as if the later batches were never written.
+    // Batches have no sequence numbers, so reordering goes undetected too.
     may_invent: |case| ends_at_batch(case) || is_reordered(case),
     may_lose: |case| ends_at_batch(case) || is_reordered(case),
     ..WITH_CHECKSUMS
@@ -246,7 +247,7 @@ fn ends_at_batch(case: &Case<'_>) -> bool {
     case.ends_at(&ends)
 }
 
-/// Whether the file has all of its batches, but in another order.
+/// Whether the file has all of its batches, but in a different order.
 fn is_reordered(case: &Case<'_>) -> bool {
     let before = case.original();
     let (at, bytes) = (case.damage.at, &case.damage.bytes);
@@ -276,8 +277,8 @@ const ETCD: FormatRules = FormatRules {
     // Length of a frame, and type of a record.
     numbers: &[(0, 8), (9, 1)],
     entries_stand_alone: false,
-    // If only zeros follow a record, the log looks as it did before the later records were written:
-    // their entries are gone, and entries that they had replaced are back.
+    // If only zeros follow a record, the log looks as if the later records were never written:
+    // their entries are gone, and the entries they replaced are back.
     may_invent: ends_at_frame,
     may_lose: ends_at_frame,
     extra_check: |case| {
@@ -307,8 +308,8 @@ fn ends_at_frame(case: &Case<'_>) -> bool {
     case.ends_at(&frame_ends(case.original()))
 }
 
-/// Copies the segments of a bundled etcd log to `to`. Keeps only a little of the 64 MB that etcd
-/// reserves for a segment.
+/// Copies the segments of a bundled etcd log to `to`. Drops most of the 64 MB that etcd
+/// preallocates for each segment.
 pub fn segments(archive: &str, to: &Path) -> PathBuf {
     const RESERVED: usize = 16 << 10;
     fs::create_dir_all(to).expect("directory");
@@ -328,7 +329,7 @@ fn frame_ends(segment: &[u8]) -> Vec<usize> {
     frames(segment).iter().map(|frame| frame.end).collect()
 }
 
-/// Checks the findings for a segment of etcd that was cut off.
+/// Checks the findings for a truncated etcd segment.
 fn check_cut_segment(case: &Case<'_>) {
     let Case { damage, after, .. } = case;
     let (len, description) = (damage.at, case.description());
@@ -343,22 +344,22 @@ fn check_cut_segment(case: &Case<'_>) {
         // etcd never leaves a segment without metadata.
         let lacks_metadata = is_boundary && len <= ends[0];
         assert_eq!(found, [is_incomplete, false, lacks_metadata], "{description}");
-        // The current term may have been in the part that is gone. So raftlog must not report that
-        // it is too low (R106) or missing (R113).
+        // The current term may have been in the lost part, so raftlog must not report the term as
+        // too low (R106) or missing (R113).
         assert!(!after.has(Code::R106) && !after.has(Code::R113), "{description}");
         return;
     }
-    // A cut inside a record is damage. A cut after a complete record breaks the chain of checksums:
-    // the next segment does not continue it, so a part of the log is missing. Without its metadata,
-    // a segment is damaged too. The chain begins with the metadata of the first segment, so without
-    // them it cannot be checked.
+    // A cut inside a record is damage. A cut after a complete record breaks the checksum chain to
+    // the next segment, which shows that part of the log is missing. A segment without its metadata
+    // is damaged too. The chain starts at the first segment's metadata, and cannot be checked if
+    // that record is lost.
     let lacks_metadata = len <= ends[0];
     let breaks_chain = is_boundary && !(damage.file == 0 && lacks_metadata);
     assert_eq!(found, [false, !is_boundary || lacks_metadata, breaks_chain], "{description}");
 }
 
 /// Whether the last entry has a higher term than the last HardState record. etcd saves such an
-/// entry and the HardState in one write, so the end of this write is missing.
+/// entry and the HardState in one write, so `true` means that the write was torn.
 fn lacks_state(bytes: &[u8]) -> bool {
     let varint = |bytes: &[u8]| {
         let len = bytes.iter().position(|byte| byte & 0x80 == 0).expect("ends") + 1;
@@ -382,19 +383,18 @@ fn etcd_segments() {
     damage(&ETCD);
 }
 
-/// A file of Dgraph begins with 30,000 slots of 32 bytes, one for each entry.
+/// A Dgraph log file begins with 30,000 slots of 32 bytes, one for each entry.
 const DGRAPH_SLOTS_BYTES: usize = 30_000 * 32;
 
-/// The log of Dgraph has no checksums. A changed byte in an entry gives another entry, and a
-/// changed term is not noticed if it is between the terms of its neighbours.
+/// Dgraph's log has no checksums. An entry with a changed byte still looks valid, and a changed
+/// term goes unnoticed if it is between the terms of the neighbouring entries.
 const DGRAPH: FormatRules = FormatRules {
     stores: |dir| {
         let all = ["plain", "installed", "snapshot", "server-alpha", "conflict"];
-        all[..ci_or_deep(quick_or_ci(1, 2), 5)].iter().map(|name| short_dgraph(name, dir)).collect()
+        all[..ci_or_deep(quick_or_ci(1, 2), 5)].iter().map(|name| trim_dgraph(name, dir)).collect()
     },
     can_damage: is_segment,
-    // The length before the contents of an entry. Then the term, index, offset and kind in its
-    // slot.
+    // An entry's length prefix, then the term, index, offset and kind in its slot.
     numbers: &[(0, 4), (0, 8), (8, 8), (16, 8), (24, 8)],
     has_checksums: false,
     entries_stand_alone: false,
@@ -412,9 +412,8 @@ const DGRAPH: FormatRules = FormatRules {
     ..WITH_CHECKSUMS
 };
 
-/// Unpacks a log of Dgraph, and cuts off the unused space after its last entry. Entries begin at
-/// 1 MiB.
-fn short_dgraph(name: &str, dir: &Path) -> PathBuf {
+/// Unpacks a Dgraph log and trims the unused space after its last entry. Entries begin at 1 MiB.
+fn trim_dgraph(name: &str, dir: &Path) -> PathBuf {
     let path = unpacked("dgraph", name, dir);
     for file in fs::read_dir(&path).expect("list") {
         let file = file.expect("a file").path();
@@ -444,7 +443,7 @@ fn dgraph_state() {
     });
 }
 
-/// The log of d-engine has no checksums.
+/// d-engine's log has no checksums.
 const D_ENGINE: FormatRules = FormatRules {
     stores: |dir| {
         let all = ["file-plain", "node-file/storage", "file-conflict"];
@@ -455,12 +454,11 @@ const D_ENGINE: FormatRules = FormatRules {
         };
         all.iter().map(store).collect()
     },
-    // Length of an entry; its index, term and length of the payload.
+    // An entry's length, index, term and payload length.
     numbers: &[(0, 8), (9, 1), (11, 1), (13, 1)],
     has_checksums: false,
     entries_stand_alone: false,
-    // A log that was cut off after an entry looks like the log before the later entries were
-    // written.
+    // A log truncated after an entry looks as if the later entries were never written.
     may_lose: |case| {
         let records = case.subject.records(case.damage.file);
         let is_boundary = |at| at == 0 || records.iter().any(|record| record.end == at);
@@ -474,8 +472,8 @@ fn d_engine() {
     damage(&D_ENGINE);
 }
 
-/// Damages the files beside the log of etcd. raftlog must report damage to the newest snapshot.
-/// Damage to the other files must not change the log.
+/// Damages the files next to etcd's log. raftlog must report damage to the newest snapshot. Damage
+/// to the other files must not change the log.
 #[test]
 fn etcd_snapshots_and_key_value_store() {
     damage(&FormatRules {
@@ -520,16 +518,16 @@ const ROCKSDB: FormatRules = FormatRules {
     can_damage: |path| path.extension().is_some_and(|suffix| suffix == "log" || suffix == "sst"),
     // Checksum, length and type of a record.
     numbers: &[(0, 4), (4, 2), (6, 1)],
-    // If a part of the log is damaged, RocksDB shows the older values, and so does raftlog.
+    // If part of the log is damaged, RocksDB shows the older values, and so does raftlog.
     entries_stand_alone: false,
-    // A log that ends after one of its records looks like the log before the later records were
-    // written: their entries are gone, and entries that they had replaced are back.
-    may_invent: is_shorter_log,
-    may_lose: is_shorter_log,
+    // A log that ends at a record boundary looks as if the later records were never written: their
+    // entries are gone, and the entries they replaced are back.
+    may_invent: log_ends_at_record,
+    may_lose: log_ends_at_record,
     ..WITH_CHECKSUMS
 };
 
-fn is_shorter_log(case: &Case<'_>) -> bool {
+fn log_ends_at_record(case: &Case<'_>) -> bool {
     let records = case.subject.records(case.damage.file);
     let ends: Vec<usize> = records.iter().map(|record| record.end).collect();
     case.path().extension().is_some_and(|suffix| suffix == "log") && case.ends_at(&ends)
@@ -540,8 +538,8 @@ fn rocksdb_logs_and_tables() {
     damage(&ROCKSDB);
 }
 
-/// The MANIFEST says which tables are in use. Without it, entries that were replaced can come back,
-/// which must be reported.
+/// The MANIFEST records which tables are in use. Without it, replaced entries can come back, and
+/// raftlog must report that.
 #[test]
 fn rocksdb_manifest() {
     damage(&FormatRules {

@@ -25,8 +25,8 @@ fn read_log(path: &Path) -> Contents {
     read(path, &(WITH_CHECKSUMS.options)()).expect("a log")
 }
 
-/// A meta page of BoltDB with a correct checksum. `root` and `freelist` are the numbers of pages,
-/// and `end` is the number of pages in the file.
+/// Builds a BoltDB meta with a correct checksum. `root` and `freelist` are page numbers, and `end`
+/// is the number of pages in the file.
 fn meta(page_bytes: u32, root: u64, freelist: u64, end: u64, transaction: u64) -> Vec<u8> {
     let mut meta = Vec::new();
     // The magic number, the version, the page size and the flags.
@@ -65,9 +65,9 @@ fn wrong_boltdb_metas_with_correct_checksums_do_not_panic() {
         meta(1024, 8, max, 1 << 40, 99),
     ];
     for meta in &metas {
-        // Replace the meta of the first page, then that of the second page, then both. Each lies
-        // after a page header of 16 bytes. BoltDB uses the meta with the higher transaction number,
-        // and 99 is higher than the numbers in the file.
+        // Replace the first meta, then the second, then both. Each follows a 16-byte page header.
+        // BoltDB uses the meta with the higher transaction number, and 99 is higher than the
+        // numbers in the file.
         let between = &subject.files[0].1[16 + meta.len()..PAGE + 16];
         let both = [meta, between, meta].concat();
         for (at, bytes) in [(16, meta), (PAGE + 16, meta), (16, &both)] {
@@ -114,16 +114,15 @@ fn wrong_redb_pages_with_correct_checksums_do_not_panic() {
         forged[page + below(if round % 2 == 0 { 64 } else { 400 })] = below(256) as u8;
         correct_checksums(&mut forged, &checksums, page);
         let damage = Damage { kind: Kind::WrongNumber, file: 0, at: 0, bytes: forged };
-        // Nothing shows that an entry was changed. So this test only checks that reading does not
-        // panic and does not find many more entries than there were.
+        // A changed entry is undetectable, so this test only checks that reading does not panic and
+        // does not find many more entries than there were.
         let entries = subject.read_damaged(&damage).map_or(0, |contents| contents.entries.len());
         assert!(entries <= subject.sound.entries.len() + 100);
     }
 }
 
-/// Finds the checksum of each page in use, without knowing the structure of the pages. Maps the
-/// offset of each page to the number of bytes that its checksum covers and the offset of the
-/// checksum.
+/// Finds the checksum of each page in use, without knowing the structure of the pages. Returns a
+/// map from page offset to (number of bytes covered, checksum offset).
 fn find_checksums(bytes: &[u8]) -> BTreeMap<usize, (usize, usize)> {
     let offsets: HashMap<&[u8], usize> =
         bytes.windows(16).enumerate().map(|(at, window)| (window, at)).collect();
@@ -151,7 +150,7 @@ fn correct_checksums(forged: &mut [u8], checksums: &BTreeMap<usize, (usize, usiz
 }
 
 /// Builds a file whose deletions split the entries into as many ranges as possible. [`read`] checks
-/// that the number of steps fits the size of the file.
+/// that the number of steps is in proportion to the file size.
 #[test]
 fn a_hostile_raft_fastlog_file_is_read_in_few_steps() {
     let dir = tempfile::tempdir().expect("directory");
@@ -161,7 +160,7 @@ fn a_hostile_raft_fastlog_file_is_read_in_few_steps() {
     bytes.extend(entries.to_le_bytes());
     for index in 1..=entries {
         bytes.extend([index, 1].map(u64::to_le_bytes).concat());
-        // The kind, and the length of the payload.
+        // The kind and the payload length.
         bytes.extend([0; 9]);
     }
     let mut delete = |first: u64, last: u64| {
@@ -180,15 +179,15 @@ fn a_hostile_raft_fastlog_file_is_read_in_few_steps() {
         contents.expect("a log").entries.len() as u64
     };
     assert_eq!(count(&bytes, Reading::Meant), 0);
-    // Keep the header of 9 bytes, all entries, and the deletions of every second entry.
+    // Keep the 9-byte header, all entries, and the deletions of every second entry.
     let halved = &bytes[..9 + 25 * entries as usize + 17 * (entries / 2) as usize];
     assert_eq!(count(halved, Reading::Meant), entries / 2);
-    // The loader of tidwall/raft-fastlog brings back all deleted entries.
+    // tidwall/raft-fastlog's own loader brings back all deleted entries.
     assert_eq!(count(halved, Reading::Loader), entries);
 }
 
 #[test]
-fn raft_wal_segments_that_are_gone_swapped_doubled_or_renamed_are_named() {
+fn missing_swapped_duplicated_or_renamed_raft_wal_segments_are_reported() {
     let dir = tempfile::tempdir().expect("directory");
     let whole = raft_wal::unpacked(&raft_wal::TWO_SEGMENTS, dir.path());
     let path = raft_wal::shortened_copy(&whole, &dir.path().join("copy"));
@@ -210,7 +209,7 @@ fn raft_wal_segments_that_are_gone_swapped_doubled_or_renamed_are_named() {
         fs::write(&other, bytes).expect("written");
         read_with_finding("renamed", LEFTOVER);
         fs::write(path, bytes).expect("written");
-        assert_eq!(read_with_finding("doubled", LEFTOVER).entries.len(), sound.entries.len());
+        assert_eq!(read_with_finding("duplicated", LEFTOVER).entries.len(), sound.entries.len());
         fs::remove_file(&other).expect("removed");
     }
     let [(first, a), (second, b)] = &segments[..] else { panic!("two segments") };
@@ -221,7 +220,7 @@ fn raft_wal_segments_that_are_gone_swapped_doubled_or_renamed_are_named() {
 }
 
 #[test]
-fn etcd_segments_that_are_gone_swapped_doubled_or_renamed_break_the_chain() {
+fn missing_swapped_duplicated_or_renamed_etcd_segments_break_the_chain() {
     let dir = tempfile::tempdir().expect("directory");
     let log = segments(etcd::PACKAGE, &dir.path().join("wal"));
     let files = etcd::contents(&log);
@@ -244,7 +243,7 @@ fn etcd_segments_that_are_gone_swapped_doubled_or_renamed_break_the_chain() {
     restore();
     let third = log.join("0000000000000003-00000000000000c8.wal");
     write(&third, 2);
-    assert_eq!(count_errors(), [0, 1], "twice the same");
+    assert_eq!(count_errors(), [0, 1], "duplicated");
     let full = frames(&files[2].1).last().expect("a frame").end;
     fs::write(path(2), &files[2].1[..full]).expect("written");
     assert_eq!(count_errors(), [0, 1], "without reserved space, the checksums show it");
@@ -252,12 +251,12 @@ fn etcd_segments_that_are_gone_swapped_doubled_or_renamed_break_the_chain() {
     fs::remove_file(&third).expect("removed");
     let renamed = log.join("0000000000000007-00000000000000b5.wal");
     fs::rename(path(2), &renamed).expect("renamed");
-    assert_eq!(count_errors(), [0, 1], "another number");
+    assert_eq!(count_errors(), [0, 1], "wrong sequence number");
     fs::remove_file(&renamed).expect("removed");
     // If the newest segment is missing, only a commit index above the last entry could show it.
     assert_eq!(count_errors(), [0, 0]);
     restore();
-    // If the first segment is missing, the log begins above 1 without a snapshot.
+    // If the first segment is missing, the log begins after index 1 without a snapshot.
     fs::remove_file(path(0)).expect("removed");
     let after = read_log(&log);
     assert!(!after.entries.is_empty() && after.has(NO_SNAPSHOT));
@@ -266,7 +265,7 @@ fn etcd_segments_that_are_gone_swapped_doubled_or_renamed_break_the_chain() {
 }
 
 #[test]
-fn an_etcd_segment_of_another_cluster_is_no_part_of_the_log() {
+fn an_etcd_segment_from_another_cluster_is_not_part_of_the_log() {
     let dir = tempfile::tempdir().expect("directory");
     let log = segments(etcd::BASIC, &dir.path().join("wal"));
     let other = etcd::contents(&segments(etcd::INSTALLED, &dir.path().join("other")));
@@ -298,8 +297,8 @@ fn an_interrupted_etcd_write_is_recognised_wherever_the_reserved_space_ends() {
 fn an_etcd_log_full_of_damage_needs_little_memory() {
     let dir = tempfile::tempdir().expect("directory");
     let name = dir.path().join("0000000000000000-0000000000000000.wal");
-    // A checksum record, with which each segment begins, then records with wrong checksums. Their
-    // type is entry (2), state (3), snapshot marker (5), checksum (4) or unknown (9).
+    // The checksum record that starts every segment, followed by records with wrong checksums. The
+    // record type is entry (2), state (3), snapshot marker (5), checksum (4) or unknown (9).
     let begin = [4, 0, 0, 0, 0, 0, 0, 0x84, 8, 4, 0x10, 0, 0, 0, 0, 0];
     let entry = [0x0c, 0, 0, 0, 0, 0, 0, 0x84, 8, 2, 0x10, 1, 0x1a, 6, 8, 0, 0x10, 1, 0x18, 1];
     for kind in ci_or_deep(vec![2], vec![2, 3, 5, 4, 9]) {
@@ -322,7 +321,7 @@ fn an_etcd_log_full_of_damage_needs_little_memory() {
     }
 }
 
-/// A small FastLog that the real binary made, and its files.
+/// Creates a small FastLog with the real binary. Returns its path and its files.
 fn fastlog(dir: &Path) -> (PathBuf, Vec<(PathBuf, Vec<u8>)>) {
     let path = dir.join("log");
     let from = redb("redb-empty", "only-logs");
@@ -344,12 +343,12 @@ fn run_failing(command: &str, path: &Path) -> String {
     let (code, out, err) = result_of(&raftlog(&words));
     assert!(matches!(code, 1 | 10), "{words:?}: {code}\n{out}\n{err}");
     assert!(!err.contains("panicked") && !target.exists(), "{err}");
-    assert!(before == etcd::contents(path), "{words:?}: the source is as it was");
+    assert!(before == etcd::contents(path), "{words:?}: the source is unchanged");
     out + &err
 }
 
 #[test]
-fn a_missing_file_of_a_fastlog_is_named() {
+fn a_missing_fastlog_file_is_reported_by_name() {
     let dir = tempfile::tempdir().expect("directory");
     let (path, files) = fastlog(dir.path());
     for (file, bytes) in files {
@@ -364,13 +363,13 @@ fn a_missing_file_of_a_fastlog_is_named() {
 }
 
 #[test]
-fn damage_inside_a_closed_fastlog_is_called_corrupt() {
+fn damage_inside_a_closed_fastlog_is_reported_as_corruption() {
     let dir = tempfile::tempdir().expect("directory");
     let (path, files) = fastlog(dir.path());
     let is_segment = |(path, _): &(PathBuf, _)| path.extension().is_some_and(|end| end == "seg");
     let (segment, mut bytes) = files.into_iter().find(is_segment).expect("a segment");
-    // In the middle of the frames, which begin at 8,192. Closing a FastLog syncs all of them, so no
-    // power cut explains this.
+    // Flip a bit in the middle of the frames, which begin at offset 8,192. Closing a FastLog syncs
+    // every frame, so a power cut cannot explain the damage.
     let at = 8_192 + (bytes.len() - 8_192) / 2;
     bytes[at] ^= 1;
     fs::write(segment, bytes).expect("written");

@@ -1,5 +1,5 @@
-//! A `NodeLog` in redb, which the tests of `DualLog` use as the old log. It has one table of
-//! entries and one of states, and each write is a transaction.
+//! A `NodeLog` in redb, which the `DualLog` tests use as the old log. It has one table of entries
+//! and one of states, and each write is a transaction.
 
 use std::path::Path;
 
@@ -13,12 +13,12 @@ use redb::{
 
 /// Group and index of an entry.
 type Key = (&'static str, u64);
-/// The values are term and payload.
+/// Maps each entry's key to its term and payload.
 const ENTRIES: TableDefinition<'_, Key, (u64, &[u8])> = TableDefinition::new("entries");
-/// The keys are groups.
+/// Maps each group name to the group's state.
 const STATES: TableDefinition<'_, &str, State> = TableDefinition::new("states");
-/// Current term, candidate of the vote and commit index; then index and term of the last compacted
-/// entry. A zero means that there is no value.
+/// The current term, the candidate voted for, the commit index, and the index and term of the last
+/// compacted entry. Zero means no value.
 type State = (u64, u64, u64, u64, u64);
 
 pub struct RedbLog {
@@ -136,7 +136,7 @@ fn apply(transaction: &WriteTransaction, change: &Change) -> Result<(), Failure>
     Ok(())
 }
 
-/// Removes the entries with the indexes `first` to `last`.
+/// Removes the entries from `first` to `last`, inclusive.
 fn remove(
     entries: &mut Table<'_, Key, (u64, &'static [u8])>,
     group: &str,

@@ -6,7 +6,7 @@ use std::io::ErrorKind;
 use super::*;
 use crate::support::copy_tree;
 
-/// Waits until a sync fails, without writing anything. Returns its error.
+/// Syncs repeatedly, without writing anything, until a sync fails. Returns the error.
 fn wait_for_error(log: &FastLog, stepping: Stepping) -> Error {
     for _ in 0..60_000 {
         if stepping == Stepping::Caller {

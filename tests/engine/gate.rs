@@ -8,7 +8,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use raftlog::vfs::sim::{SimFs, Tries};
 use raftlog::vfs::{Held, LockError, LockMode, OpenMode, Vfs, VfsFile};
 
-/// Numbers of writes and syncs of segment files.
+/// How many writes and syncs the segment files have received.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Counts {
     pub writes: usize,
@@ -20,7 +20,7 @@ pub struct Counts {
 struct Gate {
     is_closed: bool,
     waiting: usize,
-    /// The number of calls that may pass although the gate is closed.
+    /// The number of calls that may pass even though the gate is closed.
     passes: usize,
 }
 
@@ -96,12 +96,12 @@ impl GatedFs {
         SimFs::on(images.next().expect("one image").disk)
     }
 
-    /// The number of syncs that are blocked now.
+    /// The number of syncs that are currently blocked.
     pub fn waiting_syncs(&self) -> usize {
         self.gates.lock().syncs.waiting
     }
 
-    /// The number of reads that are blocked now.
+    /// The number of reads that are currently blocked.
     pub fn waiting_reads(&self) -> usize {
         self.gates.lock().reads.waiting
     }

@@ -43,8 +43,8 @@ fn entries_that_are_written_during_a_purge_are_kept() {
     assert_eq!(log.groups().len(), 3, "each group has a number of its own");
 }
 
-/// A log creates its next segment in advance, piece by piece. A writer that needs the segment
-/// earlier only waits for the current piece.
+/// A log prepares its next segment in advance, piece by piece. A writer that needs the segment
+/// before it is ready waits only for the current piece.
 #[test]
 fn a_segment_can_be_used_while_it_is_being_created() {
     let gated = GatedFs::new(SimFs::new(Profile::StrictPosix));
@@ -71,7 +71,8 @@ fn a_segment_can_be_used_while_it_is_being_created() {
     assert_eq!(log.entries(group, IndexRange::ALL).count(), 20);
 }
 
-/// Such purges are common, because each group of a node may call `purge` after its snapshot.
+/// Purges that remove nothing are common, because every group on a node may call `purge` after
+/// taking a snapshot.
 #[test]
 fn a_purge_that_can_remove_nothing_does_not_wait_for_writers() {
     let gated = GatedFs::new(SimFs::new(Profile::StrictPosix));
@@ -96,7 +97,7 @@ fn a_purge_that_can_remove_nothing_does_not_wait_for_writers() {
 }
 
 #[test]
-fn a_purge_waits_for_a_compaction_that_was_submitted_before() {
+fn a_purge_waits_for_a_compaction_submitted_earlier() {
     let gated = GatedFs::new(SimFs::new(Profile::StrictPosix));
     let log = open_on(Arc::new(gated.clone()), &options());
     let group = log.create_group(&GroupId::Unnamed).expect("made");

@@ -9,7 +9,7 @@ use raftlog::vfs::os::{OsClock, processors};
 use super::*;
 use crate::support::SetOnDrop;
 
-/// With these options no caller waits for a write, so the log's own threads write.
+/// With these options no caller waits for a write, so the log's background threads do the writing.
 fn options_with_threads(level: Durability) -> Options {
     let strategy = Some(Strategy::MemFirst);
     Options { level: Some(level), strategy, stepping: Stepping::Thread, ..options() }
@@ -25,8 +25,8 @@ fn a_slow_sync_does_not_delay_writes() {
     let log = FastLog::create(vfs, time, Path::new("/log"), &options_with_threads(Durability::Mid));
     let log = log.expect("created");
     let group = log.create_group(&GroupId::Unnamed).expect("made");
-    // The first blocked sync is a periodic one. The second one happens when an idle log records how
-    // far it is synced, which it does before the next periodic sync is due.
+    // The first round blocks a periodic sync. The second round blocks the sync that an idle log
+    // uses to record its synced position, before the next periodic sync is due.
     for (index, is_idle) in [(1, false), (3, true)] {
         log.write(append(group, &[entry(index, 10)])).expect("accepted");
         let first = log.watermarks().accepted;
@@ -45,7 +45,7 @@ fn a_slow_sync_does_not_delay_writes() {
         wait_until("the next entry is written during the sync", || {
             log.watermarks().written >= later
         });
-        assert!(gated.waiting_syncs() > 0, "the sync goes on");
+        assert!(gated.waiting_syncs() > 0, "the sync is still blocked");
         gated.unblock();
     }
 }
@@ -80,7 +80,7 @@ fn a_callback_may_drop_the_last_reference_to_the_log() {
 /// A thread that waits with a deadline does not write or sync for others, because the disk may
 /// hang.
 #[test]
-fn a_deadline_holds_while_the_disk_hangs() {
+fn a_wait_times_out_while_the_disk_hangs() {
     let gated = GatedFs::new(SimFs::new(Profile::StrictPosix));
     let options = Options { stepping: Stepping::Thread, ..options() };
     let log =
@@ -123,7 +123,7 @@ fn if_two_threads_create_a_log_at_once_one_of_them_finds_it_locked() {
 /// A compaction waits until the earlier batches of its group are flushed. It must not wait for
 /// batches that other threads submit later.
 #[test]
-fn a_compaction_is_accepted_while_other_threads_append_all_the_time() {
+fn a_compaction_is_accepted_while_another_thread_keeps_appending() {
     let dir = tempfile::tempdir().expect("a directory");
     let options = Options { level: Some(Durability::Low), ..options() };
     let log = FastLog::on_disk(dir.path().join("log"), &options).expect("created");
@@ -166,8 +166,8 @@ impl Clock for CountingClock {
     fn sleep(&self, _duration: Duration) {}
 }
 
-/// Lets many writers share a short sync, and blocks the next sync. A writer that polls reads the
-/// clock all the time, so the number of readings shows whether writers poll.
+/// Lets many writers share a short sync, then blocks the next sync. A polling writer reads the
+/// clock constantly, so the number of clock readings shows whether any writer is polling.
 fn assert_writers_poll_only_for_a_while(follow_load: bool) {
     let writers = 4 * u64::from(processors().expect("procfs"));
     let first_sync_ns = 100 * writers;
@@ -204,7 +204,7 @@ fn assert_writers_poll_only_for_a_while(follow_load: bool) {
         });
         let at_second_sync = readings();
         if follow_load {
-            // They poll for three times the length of the first sync.
+            // The writers poll for three times as long as the first sync took.
             wait_until("writers that poll", || readings() - before > 2 * first_sync_ns);
         }
         assert!((0..3000).any(|_| all_sleep()), "the writers still poll");
