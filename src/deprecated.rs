@@ -138,8 +138,8 @@ impl Membership {
 }
 
 impl Overview {
-    /// The id of the server whose log this is, and how it is known: the server is the only member,
-    /// or one of the directory names in `dirs` is its id. The first such name is used.
+    /// The id of the server that owns this log, and how it was determined: either the server is the
+    /// only member, or its id is the first directory name in `dirs` that matches a member.
     #[doc(hidden)]
     #[deprecated(note = "use the field `identity` of `node::Node`")]
     pub fn own_server(&self, dirs: &[String]) -> Option<(&str, String)> {

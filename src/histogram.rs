@@ -4,14 +4,14 @@
 
 /// Number of bits that choose one of the 64 buckets of a range.
 const SUB_BITS: u32 = 6;
-/// Number of all buckets.
+/// Total number of buckets.
 const BUCKETS: usize = ((u64::BITS - SUB_BITS + 1) as usize) << SUB_BITS;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Histogram {
     /// How many numbers are in each bucket.
     counts: Vec<u64>,
-    /// How many numbers are in all buckets.
+    /// The sum of `counts`.
     count: u64,
     min: u64,
     pub(crate) max: u64,
@@ -49,8 +49,8 @@ impl Histogram {
         self.min.min(self.max)
     }
 
-    /// The percentile: `percent` percent of all numbers are at most this large. The result may be
-    /// up to 1.6 % too high. It is 0 if there are no numbers.
+    /// The value that `percent` percent of all numbers do not exceed. The result may be up to 1.6 %
+    /// too high. It is 0 if there are no numbers.
     pub(crate) fn percentile(&self, percent: u64) -> u64 {
         let wanted = u128::from(self.count) * u128::from(percent);
         let mut seen = 0u128;
@@ -63,15 +63,14 @@ impl Histogram {
         self.max
     }
 
-    /// The buckets that are not empty, in ascending order: the largest number that belongs to the
-    /// bucket, and how many numbers are in it.
+    /// The upper bound and count of each non-empty bucket, in ascending order.
     pub(crate) fn buckets(&self) -> impl Iterator<Item = (u64, u64)> {
         let buckets = self.counts.iter().enumerate().filter(|(_, count)| **count > 0);
         buckets.map(|(bucket, count)| (largest_in(bucket), *count))
     }
 }
 
-/// The position of the bucket to which a number belongs.
+/// The index of the bucket that holds `number`.
 fn bucket_position(number: u64) -> usize {
     // Each number below 128 has its own bucket. A larger number keeps only its highest 7 bits.
     // The first of them is always 1, and the other 6 choose one of the 64 buckets of its range.
@@ -104,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn without_numbers_all_figures_are_zero_and_one_number_is_every_figure() {
+    fn all_figures_are_zero_when_empty_and_equal_for_a_single_number() {
         let mut histogram = Histogram::default();
         assert_eq!(figures(&histogram), [0; 5]);
         histogram.add(12_345);
@@ -121,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn every_number_lies_in_a_bucket_that_ends_close_above_it() {
+    fn the_upper_bound_of_a_bucket_is_close_to_every_number_in_it() {
         for number in (0..2_000).chain((0..64).map(|bit| 1u64 << bit)).chain([u64::MAX]) {
             let end = largest_in(bucket_position(number));
             assert!(
@@ -134,7 +133,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn percentiles_are_close_above_the_exact_ones(
+        fn percentiles_are_exact_or_slightly_too_high(
             mut all in proptest::collection::vec(0u64..1 << 40, 1..300),
         ) {
             let mut histogram = Histogram::default();

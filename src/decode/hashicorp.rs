@@ -1,12 +1,12 @@
-//! Decodes memberships of hashicorp/raft, which are in msgpack. There are two kinds:
+//! Decodes hashicorp/raft memberships, which are encoded in msgpack. There are two kinds:
 //!
-//! - A `Configuration` is a map. Its key `Servers` has an array (or nil) of maps with `Address` and
-//!   `ID` (strings) and `Suffrage` (0 voter, 1 nonvoter, 2 staging).
+//! - A `Configuration` is a map. Its `Servers` key holds an array (or nil) of maps with `Address`
+//!   and `ID` (strings) and `Suffrage` (0 voter, 1 nonvoter, 2 staging).
 //! - The older peer list is an array (or nil) of strings. Each is the address of a voter.
 //!
 //! hashicorp/raft reads them with go-msgpack, which accepts keys in any order, ignores unknown
-//! keys, and reads headers and integers of any width. This decoder does the same, but refuses a
-//! payload that continues after the membership.
+//! keys, and reads headers and integers of any width. This decoder does the same, but rejects
+//! trailing bytes after the membership.
 
 use crate::decode::Membership;
 use crate::decode::msgpack::{Input, Token};
@@ -98,7 +98,7 @@ impl<'b> Input<'b> {
 
     /// Skips one value of any type, without recursion.
     fn skip(&mut self) -> Option<()> {
-        // For each array or map around the current value: how many of its values were not read yet.
+        // The number of unread values in each enclosing array or map.
         let mut unread_values = vec![1usize];
         while let Some(values) = unread_values.last_mut() {
             if *values == 0 {
@@ -142,7 +142,7 @@ mod tests {
                        30a24944a26e32a8537566667261676501";
 
     #[test]
-    fn a_configuration_of_hashicorp_raft_is_read() {
+    fn a_configuration_is_decoded() {
         let membership = configuration(&bytes(TWO)).expect("decodes");
         assert_eq!(
             membership.servers,
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn a_peer_list_of_hashicorp_raft_is_read() {
+    fn a_peer_list_is_decoded() {
         let list = bytes("92ae3132372e302e302e313a38333030ae3132372e302e302e323a38333030");
         assert_eq!(
             peers(&list).expect("decodes").servers,
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn other_widths_an_unknown_key_and_another_order_are_read_too() {
+    fn wide_encodings_unknown_keys_and_any_key_order_are_accepted() {
         // The lengths and numbers take more bytes than necessary. The key `New` is unknown.
         let mut wide = vec![0xdf, 0, 0, 0, 2];
         wide.extend([0xd9, 3]);
@@ -200,7 +200,7 @@ mod tests {
         let mut suffrage = whole;
         *suffrage.last_mut().expect("not empty") = 3;
         assert_eq!(configuration(&suffrage), None);
-        assert_eq!(configuration(&[0x80]), None, "without servers it is another map");
+        assert_eq!(configuration(&[0x80]), None, "a map without `Servers`");
     }
 
     #[test]
@@ -219,7 +219,7 @@ mod tests {
             input in proptest::collection::vec(any::<u8>(), 0..200),
         ) {
             let (a, b) = (configuration(&input), peers(&input));
-            prop_assert!(a.is_none() || b.is_none(), "a map is no array");
+            prop_assert!(a.is_none() || b.is_none(), "a payload cannot be both map and array");
         }
     }
 }

@@ -1,7 +1,7 @@
-//! Decodes the payloads of known programs into JSON: commands, memberships, and changes of members.
+//! Decodes the payloads of known programs into JSON: commands, memberships, and membership changes.
 //!
-//! The kind of the entry selects the decoder, which must consume the whole payload. The `Dialect`
-//! of a log identifies the Raft library that encoded its memberships.
+//! The entry kind selects the decoder, which must consume the whole payload. A log's `Dialect`
+//! identifies the Raft library that encoded its memberships.
 
 mod d_engine;
 mod etcd;
@@ -22,13 +22,13 @@ use crate::model::{Dialect, Entry, EntryKind, Server};
 pub(crate) use etcd::{IdNotation, JointStep, apply_change, joint_step};
 pub use program::{Program, RequestType, request_type};
 
-/// The servers of a cluster, in the order of the entry.
+/// The servers of a cluster, in the order in which the entry lists them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Membership {
     /// Every server.
     pub servers: Vec<Server>,
-    /// During joint consensus, the ids of the old voters and those of the new voters: a majority of
-    /// each set must agree. Otherwise empty.
+    /// During joint consensus, the ids of the old and the new voters: a majority of each set must
+    /// agree. Otherwise empty.
     pub joint: Vec<Vec<String>>,
     /// The name of the decoder.
     pub decoder: &'static str,
@@ -51,8 +51,8 @@ pub fn joint_majority(joint: &[Vec<String>]) -> Option<usize> {
     Some(old_majority + new_majority - in_both.min(old_majority).min(new_majority))
 }
 
-/// Whether two payloads of entries of one kind hold the same membership, or the same change of
-/// members, even if their bytes differ.
+/// Whether the payloads of two entries of `kind` hold the same membership or membership change,
+/// even if their bytes differ.
 pub fn same_meaning(dialect: Dialect, kind: EntryKind, a: &[u8], b: &[u8]) -> bool {
     let sets = |membership: &Membership| -> Vec<BTreeSet<String>> {
         membership.joint.iter().map(|set| set.iter().cloned().collect()).collect()
@@ -94,8 +94,8 @@ pub enum Values {
     Shown,
 }
 
-/// Decodes the payload of an entry of `kind`. Returns `None` if no decoder knows it. Commands are
-/// only decoded if their `program` is known.
+/// Decodes the payload of an entry of `kind`. Returns `None` if no decoder recognises it. Commands
+/// are only decoded if their `program` is known.
 pub fn decode(
     program: Option<Program>,
     dialect: Dialect,
@@ -171,14 +171,14 @@ fn change_or_membership(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> Op
     Some(Decoded { decoder: membership.decoder, value })
 }
 
-/// Whether payloads of `program` may only be shown through [`decode`], which hides their passwords,
-/// unless the user asks for the bytes. For such a program, [`decode`] returns something for every
-/// payload that is not empty.
+/// Whether payloads of `program` may hold passwords. Unless the user asks for the raw bytes, such
+/// payloads must be shown through [`decode`], which hides the passwords and returns `Some` for
+/// every non-empty payload.
 pub fn may_hold_passwords(program: Option<Program>) -> bool {
     program == Some(Program::Etcd)
 }
 
-/// hashicorp/raft's number for an entry with a complete membership.
+/// hashicorp/raft's type code for an entry with a complete membership.
 const CONFIGURATION_CODE: u32 = 5;
 
 /// Whether an entry carries a membership, and whether raftlog must be able to decode it.
@@ -186,17 +186,16 @@ const CONFIGURATION_CODE: u32 = 5;
 pub enum Carries {
     /// No membership.
     None,
-    /// A membership or a change of members, in an encoding that the program chose.
+    /// A membership or membership change, in an encoding chosen by the application.
     Any,
-    /// A membership or a change of members, in an encoding that raftlog must be able to decode.
+    /// A membership or membership change, in an encoding that raftlog must be able to decode.
     Known,
 }
 
-/// Whether an entry carries a membership. `memberships` lists the kinds of entries whose
-/// memberships are encoded by the Raft library or server that owns the format of the store, and not
-/// by the program that uses it. `kind_code` is the number of the kind in the file: only
-/// configurations of hashicorp/raft have the number 5. A store can also hold configurations of
-/// another library, which have another number or none.
+/// Whether an entry carries a membership. `memberships` lists the entry kinds whose encoding is
+/// fixed by the Raft library or server that owns the store format, rather than by the application.
+/// `kind_code` is the kind's code on disk. Only hashicorp/raft configurations have code 5; a store
+/// can also hold another library's configurations, which have a different code or none.
 pub fn carries(kind: EntryKind, kind_code: Option<u32>, memberships: &[EntryKind]) -> Carries {
     match kind {
         EntryKind::Configuration if kind_code != Some(CONFIGURATION_CODE) => Carries::Any,
@@ -210,9 +209,9 @@ pub fn carries(kind: EntryKind, kind_code: Option<u32>, memberships: &[EntryKind
     }
 }
 
-/// Whether the payload of an entry of `kind` decodes as a membership or as a change of members.
-/// `None` for a configuration that does not decode but is JSON or empty: a store of hashicorp/raft
-/// may hold the log of another library, which writes such configurations.
+/// Whether the payload of an entry of `kind` decodes as a membership or membership change. Returns
+/// `None` for an undecodable configuration that is JSON or empty, because a hashicorp/raft store
+/// may hold the log of another library that writes such configurations.
 pub fn tells_membership(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> Option<bool> {
     let dialect = if dialect == Dialect::Hashicorp { Dialect::Any } else { dialect };
     let is_change = || etcd::conf_change(dialect, kind, payload).is_some();
@@ -224,8 +223,8 @@ pub fn tells_membership(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> Op
     must_decode.then_some(false)
 }
 
-/// Applies the change of membership in an entry of `kind` to `servers`. Returns false if raftlog
-/// does not know the change.
+/// Applies the membership change in an entry of `kind` to `servers`. Returns false if raftlog does
+/// not recognise the change.
 pub fn take_change(kind: EntryKind, payload: &[u8], servers: &mut Vec<Server>) -> bool {
     take_change_of(Dialect::Any, kind, payload, servers)
 }
@@ -249,7 +248,7 @@ pub fn members_in(dialect: Dialect, entry: &Entry) -> &[u8] {
 }
 
 /// Decodes the membership that an entry of `kind` carries. `None` if there is no membership, or if
-/// the decoder of `dialect` does not know its encoding.
+/// the decoder for `dialect` does not recognise the encoding.
 pub fn membership(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> Option<Membership> {
     match (kind, dialect) {
         (EntryKind::Configuration, Dialect::Any) => {
@@ -269,7 +268,7 @@ mod tests {
     use crate::model::Suffrage;
 
     #[test]
-    fn servers_are_compared_in_any_order_however_many_they_are() {
+    fn long_server_lists_are_compared_regardless_of_order() {
         let server = |id: u32| Server {
             id: id.to_string(),
             address: "a:1".to_owned(),

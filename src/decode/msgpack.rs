@@ -1,5 +1,5 @@
-//! Reads msgpack, and turns it into JSON. `Input` splits bytes into tokens, and `Reader` turns the
-//! tokens into JSON.
+//! Converts msgpack to JSON. `Input` splits bytes into tokens, and `Reader` turns the tokens into
+//! JSON.
 
 use jiff::Timestamp;
 use rmp::Marker;
@@ -9,7 +9,7 @@ use crate::decode::readable;
 
 /// Maximum nesting depth of arrays and maps. No known program exceeds it.
 const DEPTH_MAX: usize = 64;
-/// The depth of a value outside of all arrays and maps.
+/// The depth of a value outside any array or map.
 const OUTERMOST: usize = 0;
 /// Maximum number of values in a payload. A value takes more memory as JSON than in the log.
 const VALUES_MAX: usize = 1 << 20;
@@ -21,16 +21,16 @@ pub(super) fn value(bytes: &[u8]) -> Option<Value> {
     Reader::new(bytes, is_go).single_value()
 }
 
-/// Decodes the single struct in `bytes`, which a Go program encoded. Go programs write byte strings
-/// as text, so bytes that are not text are shown with escapes. Times are recognised.
+/// Decodes `bytes` as a single struct encoded by a Go program. Go programs write byte strings as
+/// text, so bytes that are not text are shown with escapes. Times are recognised.
 pub(super) fn go_struct(bytes: &[u8]) -> Option<Value> {
     let is_go = true;
     let decoded = Reader::new(bytes, is_go).single_value().filter(Value::is_object);
     decoded.or_else(|| consul_entry(bytes))
 }
 
-/// Decodes a configuration entry of Consul: a byte string that contains the name of the entry's
-/// kind, and then a struct.
+/// Decodes a Consul configuration entry: a byte string that contains the entry's kind followed by a
+/// struct.
 fn consul_entry(bytes: &[u8]) -> Option<Value> {
     let mut input = Input { rest: bytes };
     let (Token::Text(inner) | Token::Bytes(inner)) = input.token()? else { return None };
@@ -45,8 +45,8 @@ fn consul_entry(bytes: &[u8]) -> Option<Value> {
     Some(value)
 }
 
-/// The bytes that were not read yet. Every step consumes at least one byte or fails, so a wrong
-/// count cannot cause an endless loop.
+/// The unread bytes. Every step consumes at least one byte or fails, so a wrong count cannot cause
+/// an endless loop.
 pub(super) struct Input<'b> {
     pub(super) rest: &'b [u8],
 }
@@ -61,10 +61,10 @@ pub(super) enum Token<'b> {
     Float(f64),
     Text(&'b [u8]),
     Bytes(&'b [u8]),
-    /// A type that programs define themselves: its number, and the bytes.
+    /// An application-defined type: its type code and its data.
     Extension(u8, &'b [u8]),
     Array(usize),
-    /// The number of pairs of key and value.
+    /// The number of key-value pairs.
     Map(usize),
 }
 
@@ -150,7 +150,7 @@ struct Reader<'b> {
     input: Input<'b>,
     /// How many more values may be read before the payload is refused.
     values_left: usize,
-    /// Whether a program in Go wrote the bytes.
+    /// Whether a Go program wrote the bytes.
     is_go: bool,
 }
 
@@ -166,7 +166,7 @@ impl<'b> Reader<'b> {
     }
 
     fn value(&mut self, depth: usize) -> Option<Value> {
-        /// The extension type that msgpack itself defines for times.
+        /// The type code of msgpack's timestamp extension.
         const TIME: u8 = 0xff;
         self.values_left = self.values_left.checked_sub(1)?;
         if depth > DEPTH_MAX {
@@ -203,14 +203,14 @@ impl<'b> Reader<'b> {
     fn map(&mut self, count: usize, depth: usize) -> Option<Value> {
         let mut fields = Map::new();
         for _ in 0..count {
-            // A struct that is used as a key becomes JSON text. If such a struct had another struct
-            // as a key, the quotes of the inner text would be escaped again, and with each level
-            // the text would double. For this reason a key is read as if only one level were left:
-            // it can be a struct, but it cannot contain one.
+            // A struct used as a key becomes JSON text. With nested struct keys, the quotes would
+            // be escaped again at each level, doubling the text every time. To prevent that, a key
+            // is read with only one level of nesting left: it can be a struct, but it cannot
+            // contain one.
             let key = match self.value((depth + 1).max(DEPTH_MAX - 1))? {
                 Value::String(text) => text,
                 Value::Number(number) => number.to_string(),
-                // Nomad names a job by its id and its namespace.
+                // Nomad keys jobs by a struct of id and namespace.
                 key @ Value::Object(_) if self.is_go => key.to_string(),
                 _ => return None,
             };
@@ -221,8 +221,8 @@ impl<'b> Reader<'b> {
 }
 
 /// Decodes a time in Go's binary form: a version, seconds since the year 1, nanoseconds, and the
-/// offset from UTC in minutes. Version 2 adds the seconds of the offset. The version is a control
-/// character, with which no text begins.
+/// offset from UTC in minutes. Version 2 adds the seconds of the offset. The version byte is a
+/// control character, so text is not mistaken for a time.
 fn go_time(bytes: &[u8]) -> Option<Value> {
     const YEAR_1_UNIX_SECONDS: i64 = -62_135_596_800;
     let (version, rest) = bytes.split_first()?;
@@ -235,7 +235,7 @@ fn go_time(bytes: &[u8]) -> Option<Value> {
     timestamp(seconds, i32::from_be_bytes(*nanoseconds))
 }
 
-/// Decodes a time in the form that msgpack itself defines.
+/// Decodes msgpack's timestamp extension.
 fn time(bytes: &[u8]) -> Option<Value> {
     const SECONDS_BITS: u32 = 34;
     let number = |bytes: &[u8]| bytes.iter().fold(0, |all, byte| (all << 8) | u64::from(*byte));
@@ -265,8 +265,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_struct_of_go_keeps_numbers_bytes_and_times() {
-        // A map with the keys `a` to `g`. Each value has another type.
+    fn a_go_struct_keeps_numbers_bytes_and_times() {
+        // A map with the keys `a` to `g`. Each value has a different type.
         let mut bytes = vec![0x87, 0xa1, b'a', 0xff, 0xa1, b'b', 0xd1, 0xff, 0x38];
         bytes.extend([0xa1, b'c', 0xcb, 0x3f, 0xf8, 0, 0, 0, 0, 0, 0]);
         bytes.extend([0xa1, b'd', 0xa3, b'k', 0xff, b'8']);
@@ -280,21 +280,21 @@ mod tests {
             "f": "1970-01-01T00:00:01Z", "g": { "{\"ID\":\"j\"}": null },
         });
         assert_eq!(go_struct(&bytes), Some(wanted));
-        assert_eq!(value(&bytes), None, "bytes are no text");
+        assert_eq!(value(&bytes), None, "the bytes are not UTF-8");
         for len in 0..bytes.len() {
             assert_eq!(go_struct(&bytes[..len]), None, "cut at {len}");
         }
     }
 
     #[test]
-    fn a_configuration_entry_of_consul_is_decoded_with_its_kind() {
-        // A text of 0x14 bytes that contains the kind and the struct.
+    fn a_consul_configuration_entry_is_decoded_with_its_kind() {
+        // A string of 0x14 bytes that contains the kind and the struct.
         let bytes = b"\xd9\x14\xaeservice-router\x81\xa2Op\xa0";
         assert_eq!(go_struct(bytes), Some(json!({ "Kind": "service-router", "Op": "" })));
     }
 
     #[test]
-    fn values_that_would_need_much_more_memory_are_not_decoded() {
+    fn values_that_would_need_too_much_memory_are_not_decoded() {
         let nils =
             |count: u32| [&[0xdd][..], &count.to_be_bytes(), &vec![0xc0; count as usize]].concat();
         assert!(value(&nils(1_000)).is_some());

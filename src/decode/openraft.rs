@@ -1,13 +1,14 @@
-//! Decodes memberships of the Raft libraries openraft and sorock. They have the same encoding as
-//! the entries of the log. If it is not known, each encoding is tried until one consumes all bytes.
+//! Decodes memberships of the Raft libraries openraft and sorock. Memberships use the same encoding
+//! as the log entries. If that encoding is unknown, each candidate is tried until one consumes all
+//! bytes.
 //!
 //! openraft's `Membership` has two fields. `configs` holds the sets of voters: two of them during
 //! joint consensus. `nodes` holds the data of each node: an address (openraft's `BasicNode`),
-//! nothing, or a type that the program defines. Nodes in no set are learners.
+//! nothing, or a type that the program defines. Nodes that are not in any voter set are learners.
 //!
-//! JSON and msgpack store the types of values, and mostly the names of fields. postcard and bincode
-//! store neither: they are called plain here. A plain membership is only recognised if the data of
-//! its nodes are addresses or nothing, and no byte is left.
+//! JSON and msgpack store value types and usually field names. postcard and bincode store neither,
+//! and are called "plain" here. A plain membership is recognised only if its node data is an
+//! address or empty, and there are no trailing bytes.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -52,8 +53,8 @@ fn plain(encoding: (Plain, NodeIds), payload: &[u8]) -> Option<Membership> {
     kinds.into_iter().find_map(|data| decode_plain(encoding, data, payload))
 }
 
-/// Reads a membership from decoded JSON or msgpack: an object with the names of the fields, or an
-/// array in the order of the fields.
+/// Reads a membership from decoded JSON or msgpack: an object with named fields, or an array of the
+/// fields in order.
 fn decode_value(value: &Value, decoder: &'static str) -> Option<Membership> {
     let (configs, nodes) = match value {
         Value::Object(fields) => (fields.get("configs")?, fields.get("nodes")?),
@@ -91,8 +92,8 @@ fn id_of(id: &Value) -> Option<String> {
     }
 }
 
-/// Finds the address in the data of a node, whose type the program may define: the data itself if
-/// it is text, a field with a usual name for addresses, or the first text in an array.
+/// Finds the address in a node's data, whose type may be application-defined. A string is itself
+/// the address. In an object, it is a field with a name like `addr`; in an array, the first string.
 fn address(node: &Value) -> String {
     let text = |value: &Value| value.as_str().map(str::to_owned);
     let found = match node {
@@ -105,8 +106,8 @@ fn address(node: &Value) -> String {
     found.unwrap_or_default()
 }
 
-/// The membership with these sets of voters. `nodes` maps ids to addresses. The servers are sorted
-/// by their ids, as numbers if they are numbers.
+/// Builds a membership from the voter sets. `nodes` maps ids to addresses. The servers are sorted
+/// by id, numerically where possible.
 fn membership_of(
     sets: &[Vec<String>],
     mut nodes: BTreeMap<String, String>,
@@ -148,7 +149,7 @@ enum NodeData {
     Nothing,
 }
 
-/// The bytes of a plain membership that were not read yet.
+/// The unread bytes of a plain membership.
 struct Input<'a> {
     cursor: Cursor<'a>,
     encoding: Plain,
@@ -210,7 +211,7 @@ fn decode_plain(
     input.cursor.is_empty().then(|| membership_of(&sets, nodes, decoder))?
 }
 
-/// Decodes a membership of sorock: a set of addresses in bincode. Each is a voter.
+/// Decodes a sorock membership: a set of addresses in bincode. Each is a voter.
 fn sorock(payload: &[u8]) -> Option<Membership> {
     let mut input = Input { cursor: Cursor::new(payload, 0), encoding: Plain::Bincode };
     let mut servers = Vec::new();
@@ -241,7 +242,7 @@ mod tests {
     const WANTED: [&str; 3] = ["1 h1:1 voter", "2 h2:1 voter", "3 h3:1 nonvoter"];
 
     #[test]
-    fn a_joint_membership_with_a_learner_reads_alike_in_every_encoding() {
+    fn a_joint_membership_with_a_learner_decodes_the_same_in_every_encoding() {
         let json = br#"{"configs":[[1],[1,2]],"nodes":{"1":{"addr":"h1:1"},"2":{"addr":"h2:1"},
             "3":{"addr":"h3:1"}}}"#;
         assert_eq!(servers_of(json), WANTED);
@@ -288,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn a_byte_more_or_less_is_no_membership() {
+    fn a_truncated_or_extended_membership_is_refused() {
         let postcard = b"\x01\x01\x01\x01\x01\x04h1:1";
         assert_eq!(servers_of(postcard), ["1 h1:1 voter"]);
         for len in 0..postcard.len() {
@@ -298,7 +299,7 @@ mod tests {
             assert_eq!(servers_of(&postcard[..len]), expected, "{len}");
         }
         assert_eq!(servers_of(&[&postcard[..], b"\0"].concat()).len(), 0);
-        // Counts of elements that do not follow.
+        // Huge element counts with no elements after them.
         assert_eq!(servers_of(b"\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01").len(), 0);
         assert_eq!(servers_of(&[0xdd, 0xff, 0xff, 0xff, 0xff]).len(), 0);
     }
@@ -309,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn more_nodes_than_any_cluster_has_are_no_membership_in_any_encoding() {
+    fn a_membership_with_too_many_nodes_is_refused() {
         let found =
             membership(Dialect::Any, &json_with_voters(100)).map(|found| found.servers.len());
         assert_eq!(found, Some(100));

@@ -1,7 +1,7 @@
 //! Decodes the commands of known programs, and identifies their types.
 //!
-//! Programs store the type of a command in different ways: as the first byte, as the number of a
-//! protobuf field, or, in Vault and OpenBao, for each operation in a list.
+//! Programs store the command type as the first byte or as a protobuf field number. In Vault and
+//! OpenBao, a command is a list of operations, each with its own type.
 
 mod dgraph;
 mod dkron;
@@ -19,7 +19,7 @@ use crate::decode::{Decoded, Values, etcd};
 use messages::decode_message;
 pub(super) use written_keys::{contains_key, writes};
 
-/// The program whose commands a log holds. The commands themselves do not say which one it is.
+/// The program whose commands a log holds. The commands themselves do not identify the program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Program {
     /// Dkron: a type byte and a protobuf message.
@@ -34,9 +34,9 @@ pub enum Program {
     OpenBao,
     /// etcd: protobuf requests.
     Etcd,
-    /// An Alpha server of Dgraph: 8 bytes and a protobuf proposal.
+    /// A Dgraph Alpha server: 8 bytes and a protobuf proposal.
     DgraphAlpha,
-    /// A Zero server of Dgraph: the same encoding with other proposals.
+    /// A Dgraph Zero server: the same encoding as `DgraphAlpha`, with different proposals.
     DgraphZero,
 }
 
@@ -91,9 +91,9 @@ impl From<(&'static str, u64)> for RequestType {
     }
 }
 
-/// The type of a list of operations: the type that all of them have, or a word for a mixed list.
-/// Newer types have higher numbers. The number is the highest one in the list, because a server
-/// must know this type to read the list.
+/// The type of a list of operations. The name is the operations' common type, or else "transaction"
+/// or "several operations". The number is the highest in the list: newer types have higher numbers,
+/// and a server must know the newest type to read the list.
 fn operations_type(name: fn(u64) -> Option<&'static str>, payload: &[u8]) -> Option<RequestType> {
     let (mut name_so_far, mut newest) = (None, 0);
     for field in fields(payload) {
@@ -114,9 +114,9 @@ fn operations_type(name: fn(u64) -> Option<&'static str>, payload: &[u8]) -> Opt
     Some((name_so_far?, newest).into())
 }
 
-/// Decodes a list of operations of Vault or OpenBao: kind, key and size of the value.
+/// Decodes a list of Vault or OpenBao operations, each as its kind, key and value size.
 fn decode_operations(name: fn(u64) -> Option<&'static str>, payload: &[u8]) -> Option<Value> {
-    /// Vault can verify its log, and writes checkpoints for that. A checkpoint is only this byte.
+    /// Vault's log verifier writes checkpoints that consist of this single byte.
     const CHECKPOINT: [u8; 1] = [16];
     if payload == CHECKPOINT {
         return Some(json!({ "verifier_checkpoint": true }));
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn messages_of_consul_and_nomad_are_named_and_their_bodies_kept_and_decoded() {
+    fn consul_and_nomad_messages_show_their_type_and_their_raw_and_decoded_body() {
         let decoded =
             |program, payload: &[u8]| command(program, payload).map(|decoded| decoded.value);
         let kvs = decoded(Program::Consul, &[0x82, 0x80]).expect("known");
@@ -182,13 +182,13 @@ mod tests {
             decoded(Program::Nomad, &[127]).expect("known")["message"],
             "SystemInitialization"
         );
-        assert_eq!(decoded(Program::Nomad, &[63]), None, "a type that nobody knows");
+        assert_eq!(decoded(Program::Nomad, &[63]), None, "an unknown type");
         assert_eq!(decoded(Program::Consul, &[]), None);
     }
 
     /// The commands are in the encoding of go-msgpack 0.5.5.
     #[test]
-    fn a_key_and_a_configuration_entry_of_consul_are_decoded_into_fields() {
+    fn consul_keys_and_configuration_entries_are_decoded_into_fields() {
         let key = b"\x02\x84\xaaDatacenter\xa3dc1\xa6DirEnt\x87\xabCreateIndex\x00\xa5Flags\x00\
                     \xa3Key\xa5app/a\xa9LockIndex\x00\xabModifyIndex\x00\xa7Session\xa0\
                     \xa5Value\xa2\xff\x01\xa2Op\xa3set\xa5Token\xa6secret";
@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn operations_of_vault_and_openbao_show_no_values() {
+    fn vault_and_openbao_operations_show_no_values() {
         let put = [0x0a, 12, 0x08, 2, 0x1a, 4, b'k', b'v', b'/', b'a', 0x22, 2, 7, 8];
         for program in [Program::Vault, Program::OpenBao] {
             let decoded = command(program, &put).expect("known").value;

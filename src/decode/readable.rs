@@ -1,5 +1,5 @@
-//! Shows payloads to people who read or search them: bytes that are not text become escapes, and
-//! nothing is in base64.
+//! Renders payloads for reading and searching: non-text bytes become escapes, and nothing is in
+//! base64.
 
 use data_encoding::BASE64;
 use serde_json::Value;
@@ -9,7 +9,7 @@ use crate::decode::{Decoded, msgpack};
 /// Larger payloads are shown as text, because parsed JSON needs many times as much memory.
 const PARSED_BYTES_MAX: usize = 16 << 20;
 
-/// Keeps valid UTF-8, and replaces every other byte by an escape like `\xff`.
+/// Keeps valid UTF-8, and replaces each invalid byte with an escape like `\xff`.
 pub fn text(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len());
     for chunk in bytes.utf8_chunks() {
@@ -35,7 +35,7 @@ pub(super) fn size_text(bytes: &[u8]) -> String {
     format!("<{} bytes>", bytes.len())
 }
 
-/// Replaces base64 by text in a decoded payload.
+/// Replaces base64 with text in a decoded payload.
 pub(super) fn without_base64(mut value: Value) -> Value {
     if let Value::Object(fields) = &mut value
         && let Some(body) = fields.remove("body_b64")
@@ -47,7 +47,7 @@ pub(super) fn without_base64(mut value: Value) -> Value {
     value
 }
 
-/// Replaces every `{"b64": ...}` by text.
+/// Replaces every `{"b64": ...}` with text.
 fn replace_base64(value: &mut Value) {
     match value {
         Value::Array(list) => list.iter_mut().for_each(replace_base64),
@@ -62,14 +62,14 @@ fn replace_base64(value: &mut Value) {
     }
 }
 
-/// Decodes base64, and shows the bytes as `show` does.
+/// Decodes base64, and renders the bytes with `show`.
 fn from_base64(text: &Value, show: fn(&[u8]) -> String) -> Option<Value> {
     let bytes = BASE64.decode(text.as_str()?.as_bytes()).ok()?;
     Some(show(&bytes).into())
 }
 
-/// Decodes a payload whose encoding names its fields, so that the program need not be known: an
-/// object in JSON or msgpack, or a list in JSON.
+/// Decodes a self-describing payload, for which the program need not be known: a JSON or msgpack
+/// object, or a JSON array.
 pub(super) fn self_describing(payload: &[u8]) -> Option<Decoded> {
     if payload.len() > PARSED_BYTES_MAX {
         return None;

@@ -1,5 +1,5 @@
-//! Decodes memberships of SOFAJRaft. They are not in the payload, but in separate fields of the
-//! entry. raftlog keeps these fields as the note of the entry.
+//! Decodes SOFAJRaft memberships. SOFAJRaft stores them in separate fields of the entry, not in the
+//! payload. raftlog keeps these fields in the entry's `note`.
 //!
 //! A note is a header and a protobuf message. Each member is a field of the message.
 
@@ -14,11 +14,11 @@ const HEADER_BYTES: usize = 6;
 /// Size of the prefix before the header: a zero byte and a length. A note has this prefix if its
 /// entry has data, even empty data.
 const LENGTH_BYTES: usize = 5;
-/// The field of a voter.
+/// The protobuf field number of a voter.
 const VOTER: u64 = 4;
-/// The field of an old voter during joint consensus.
+/// The field number of an old voter during joint consensus.
 const OLD_VOTER: u64 = 5;
-/// The field of a learner.
+/// The field number of a learner.
 const LEARNER: u64 = 8;
 /// Maximum number of members. No real cluster has more.
 const SERVERS_MAX: usize = 1 << 16;
@@ -56,8 +56,7 @@ mod tests {
 
     #[test]
     fn members_and_learners_are_read_around_empty_data() {
-        // The note of an entry with empty data has the parts of the entry before and after the
-        // data.
+        // If an entry has data, even empty data, its note holds the bytes around that data.
         let before = [&[0xbb, 0xd2, 1, 0, 0, 0, 8, 3][..], &[0x22, 3], b"a:1", &[0x32, 0]].concat();
         let after = [&[0x42, 3][..], b"b:2"].concat();
         let len = (before.len() as u32).to_le_bytes();

@@ -11,9 +11,8 @@ use crate::model::{
 pub(super) type Report<'r> = &'r mut dyn FnMut(&GroupId, Option<LogIndex>, Field);
 
 impl LogPair {
-    /// Compares the state of a group in the second log with `first`, its state in the first log.
-    /// Returns the first field that differs. A group that was not copied to the second log yet is
-    /// not compared.
+    /// Compares a group's state in the second log with `first`, its state in the first log. Returns
+    /// the first field that differs. Skips a group that has not been copied to the second log yet.
     pub(super) fn compare_state(
         &self,
         group: &GroupId,
@@ -25,9 +24,9 @@ impl LogPair {
         Ok(state_difference(first, self.second.state(group)?.as_ref()))
     }
 
-    /// Compares the entries of a group in the second log with `first`, the entries in the first
-    /// log. Returns each index with a difference, and the field that differs. A group that was not
-    /// copied to the second log yet is not compared.
+    /// Compares a group's entries in the second log with `first`, its entries in the first log.
+    /// Returns the index and field of each difference. Skips a group that has not been copied to
+    /// the second log yet.
     pub(super) fn compare_entries(
         &self,
         group: &GroupId,
@@ -40,7 +39,7 @@ impl LogPair {
         Ok(entry_differences(first, &self.second.entries(group, range)?))
     }
 
-    /// Compares all groups. Fails if a group was not copied to the second log yet.
+    /// Compares all groups. Fails if a group has not been copied to the second log yet.
     pub(super) fn compare(&self, report: Report<'_>) -> Result<(), Error> {
         self.require_second()?;
         let groups = in_log(Side::First, self.first.groups())?;
@@ -92,7 +91,7 @@ fn state_difference(a: Option<&LogState>, b: Option<&LogState>) -> Option<Field>
     }
 }
 
-/// The differences between two lists of entries, which are sorted by index.
+/// The differences between two entry lists. Both must be sorted by index.
 fn entry_differences(a: &[Entry], b: &[Entry]) -> Vec<(LogIndex, Field)> {
     let (mut a, mut b) = (a.iter().peekable(), b.iter().peekable());
     let mut found = Vec::new();

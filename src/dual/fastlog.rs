@@ -22,9 +22,9 @@ impl NodeLog for FastLog {
         Ok(entries.map(|placed| placed.map(|placed| placed.entry)).collect::<Result<_, _>>()?)
     }
 
-    /// Writes the changes in as few batches as possible. A batch cannot create a group, so the
-    /// creation of a group comes between two batches. The removal of a group ends a batch: later
-    /// changes may belong to a new group of the same name, which has another number.
+    /// Writes the changes in as few batches as possible. A batch cannot create a group, so groups
+    /// are created between batches. Removing a group ends a batch, because later changes may belong
+    /// to a new group with the same name but a different number.
     fn write(&self, changes: &[Change]) -> Result<(), Failure> {
         let mut batch = Batch::new();
         for Change { group, action } in changes {

@@ -1,15 +1,15 @@
 //! Two logs behind one interface, to move a running node from one log engine to another.
 //!
-//! The node works with the first log. The second one gets the same changes, and every read compares
-//! both logs. A difference becomes a finding and never stops the node. When the logs are equal,
-//! [`DualLog::switch_over`] exchanges them while the node runs.
+//! The node runs on the first log. The second log receives the same changes, and every read
+//! compares both logs. A difference becomes a finding and never stops the node. When the logs are
+//! equal, [`DualLog::switch_over`] swaps them while the node runs.
 //!
 //! 1. [`DualLog::new`] with the old log first and an empty new one second.
-//! 2. [`DualLog::catch_up`] copies the first log, group by group. From then on, the second one gets
-//!    every change of these groups.
-//! 3. Let the node run, and look at [`DualLog::findings`].
+//! 2. [`DualLog::catch_up`] copies the first log, group by group. From then on, every change to
+//!    these groups is mirrored to the second log.
+//! 3. Let the node run, and check [`DualLog::findings`].
 //! 4. [`DualLog::switch_over`]. The old log still gets every change, so you can switch back.
-//! 5. [`DualLog::into_logs`] returns both logs, and the node goes on with the new one alone.
+//! 5. [`DualLog::into_logs`] returns both logs, and the node continues with the new log alone.
 //!
 //! If you pass an engine to [`DualLog::new`] as an `Arc`, you can also call the engine directly.
 //!
@@ -37,13 +37,13 @@ use crate::model::{
 };
 use crate::node::group_words;
 
-/// Maximum number of findings that are kept; all are counted.
+/// Maximum number of findings that are kept. Further findings are only counted.
 pub const FINDINGS_MAX: usize = 1000;
 
 /// The error of a log engine.
 pub type Failure = Box<dyn std::error::Error + Send + Sync>;
 
-/// A change of a group.
+/// A change to a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
     /// Creates the group, without entries.
@@ -60,8 +60,8 @@ pub enum Action {
     Compact(LogId, AppliedAndSynced),
     /// Starts an empty group after this entry, as if the entry had been compacted.
     StartAfter(LogId),
-    /// Records a snapshot that replaces all entries through its index. The index may be higher than
-    /// that of the last entry.
+    /// Records a snapshot that replaces all entries through its index. The index may be past the
+    /// last entry.
     Marker(SnapshotNote, AppliedAndSynced),
     /// Records the newest snapshot, and removes no entries.
     Note(SnapshotNote),
@@ -82,8 +82,8 @@ pub struct Change {
     pub action: Action,
 }
 
-/// The functions of a log engine that a node needs. [`crate::fastlog::FastLog`] has them; for other
-/// engines, write an adapter.
+/// The operations that a node needs from a log engine. [`crate::fastlog::FastLog`] implements them;
+/// for other engines, write an adapter.
 pub trait NodeLog: Send + Sync {
     /// The groups, in any order.
     ///
@@ -100,8 +100,8 @@ pub trait NodeLog: Send + Sync {
     /// # Errors
     /// When the engine fails.
     fn entries(&self, group: &GroupId, range: IndexRange) -> Result<Vec<Entry>, Failure>;
-    /// Applies all `changes` in order. They are durable when this returns `Ok`. Creations and
-    /// removals of groups divide the changes into parts. Each part is atomic, even after an error
+    /// Applies all `changes` in order. They are durable when this returns `Ok`. Group creations and
+    /// removals split the changes into parts. Each part is applied atomically, even across an error
     /// or a crash.
     ///
     /// # Errors
@@ -160,7 +160,7 @@ pub enum Finding {
         /// The first field that differs.
         field: Field,
     },
-    /// The second log failed. It is not used any more.
+    /// The second log failed and is no longer used.
     SecondFailed {
         /// What failed.
         action: &'static str,
@@ -177,13 +177,13 @@ pub enum Error {
     Log {
         /// Which log.
         side: Side,
-        /// Its error.
+        /// The engine's error.
         source: Failure,
     },
-    /// The second log failed earlier and is not used any more.
+    /// The second log failed earlier and is no longer used.
     #[error("the second log failed earlier and is no longer written")]
     SecondLost,
-    /// A group was not copied to the second log yet.
+    /// A group has not been copied to the second log yet.
     #[error("{}: the second log has no current copy; call catch_up", group_words(group))]
     Behind {
         /// The group.
@@ -204,8 +204,8 @@ fn side_words(side: Side) -> &'static str {
     }
 }
 
-/// Two logs, of which the second gets the same changes as the first. Share it by reference: all
-/// methods may be called concurrently. Writes are serialised, in the same order in both logs.
+/// Two logs, the second mirroring the first. Share it by reference: all methods may be called
+/// concurrently. Writes are serialised, in the same order in both logs.
 pub struct DualLog {
     logs: RwLock<LogPair>,
     findings: Mutex<Findings>,
@@ -226,19 +226,19 @@ pub struct Logs {
 }
 
 impl DualLog {
-    /// Joins two logs. The node works with `first`. `second` gets no changes of existing groups
-    /// before [`DualLog::catch_up`].
+    /// Joins two logs. The node runs on `first`. Existing groups are not mirrored to `second` until
+    /// [`DualLog::catch_up`] is called.
     pub fn new(first: Box<dyn NodeLog>, second: Box<dyn NodeLog>) -> DualLog {
         DualLog { logs: RwLock::new(LogPair::new(first, second)), findings: Mutex::default() }
     }
 
-    /// Makes all `changes` durable in the first log. Then makes the changes of new groups, and of
-    /// groups that were copied, durable in the second log.
+    /// Makes all `changes` durable in the first log. Changes to new or already copied groups are
+    /// then made durable in the second log too.
     ///
     /// # Errors
     /// When the first log fails. It may have applied some of the changes, and the second log got
-    /// none, so the changed groups need [`DualLog::catch_up`] again. An error of the second log is
-    /// a finding.
+    /// none, so the changed groups need [`DualLog::catch_up`] again. An error in the second log
+    /// becomes a finding.
     pub fn write(&self, changes: &[Change]) -> Result<(), Error> {
         let mut logs = self.write_lock();
         if let Err(source) = logs.first.write(changes) {
@@ -256,7 +256,7 @@ impl DualLog {
     /// Frees the space of compacted entries in both logs.
     ///
     /// # Errors
-    /// When the first log fails. An error of the second log is a finding.
+    /// When the first log fails. An error in the second log becomes a finding.
     pub fn purge(&self) -> Result<(), Error> {
         let logs = self.write_lock();
         in_log(Side::First, logs.first.purge())?;
@@ -335,7 +335,7 @@ impl DualLog {
         self.compare_all(&self.write_lock())
     }
 
-    /// Exchanges the logs if they are completely equal. Reads and writes wait meanwhile.
+    /// Swaps the logs if they are identical. Reads and writes wait meanwhile.
     ///
     /// # Errors
     /// `Unequal`, with findings; otherwise as [`DualLog::compare`]. After an error nothing has
@@ -350,7 +350,7 @@ impl DualLog {
         Ok(())
     }
 
-    /// The first [`FINDINGS_MAX`] findings, and the number of all findings.
+    /// The first [`FINDINGS_MAX`] findings, and the total number of findings.
     pub fn findings(&self) -> (Vec<Finding>, u64) {
         let findings = self.lock_findings();
         (findings.kept.clone(), findings.count)

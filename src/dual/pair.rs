@@ -9,17 +9,17 @@ use crate::model::{Entry, GroupId, IndexRange, LogIndex, LogState};
 
 /// Number of entries that are read at once.
 pub(super) const CHUNK_ENTRIES: u64 = 256;
-/// Maximum number of bytes of entries that are written at once, unless a single entry has more.
+/// Maximum total size of the entries in one write, unless a single entry is larger.
 const BATCH_BYTES_MAX: usize = 8 << 20;
 
 pub(super) struct LogPair {
     /// Serves the node's reads.
     pub(super) first: Box<dyn NodeLog>,
-    /// Gets the same changes, but only those of the groups in `mirrored_groups`.
+    /// Receives the same changes, but only for the groups in `mirrored_groups`.
     pub(super) second: Box<dyn NodeLog>,
     /// The groups that were copied to the second log or created in both logs.
     pub(super) mirrored_groups: BTreeSet<GroupId>,
-    /// Whether the second log failed. It is not used any more then.
+    /// Whether the second log has failed and is no longer used.
     pub(super) is_second_lost: AtomicBool,
 }
 
@@ -34,7 +34,7 @@ impl LogPair {
         !self.is_second_lost.load(Ordering::Relaxed)
     }
 
-    /// Whether the second log gets the changes of this group, so that both copies should be equal.
+    /// Whether changes to this group reach the second log, so that both copies should be equal.
     pub(super) fn is_mirrored(&self, group: &GroupId) -> bool {
         self.has_second() && self.mirrored_groups.contains(group)
     }
@@ -44,8 +44,8 @@ impl LogPair {
         if self.has_second() { Ok(()) } else { Err(Error::SecondLost) }
     }
 
-    /// Applies the changes of mirrored groups to the second log. A group that is created now is
-    /// mirrored from its beginning.
+    /// Applies the changes for mirrored groups to the second log. A newly created group is mirrored
+    /// from the start.
     pub(super) fn mirror(&mut self, changes: &[Change]) -> Result<(), Failure> {
         if !self.has_second() {
             return Ok(());
@@ -69,8 +69,8 @@ impl LogPair {
         std::mem::swap(&mut self.first, &mut self.second);
     }
 
-    /// Makes a group in the second log equal to the same group in the first log. Returns whether it
-    /// was copied.
+    /// Makes a group in the second log equal to the same group in the first log. Returns whether
+    /// the group had to be copied.
     pub(super) fn catch_up(&mut self, group: &GroupId) -> Result<bool, Error> {
         self.require_second()?;
         let Some(state) = in_log(Side::First, self.first.state(group))? else {
@@ -89,9 +89,9 @@ impl LogPair {
         Ok(must_copy)
     }
 
-    /// Removes the groups that only the second log has, and returns their number. The second log
-    /// had them from the start, or they were removed from the first log while the second one did
-    /// not get the changes.
+    /// Removes the groups that only the second log has, and returns how many there were. Such a
+    /// group was either in the second log from the start, or removed from the first log while it
+    /// was not mirrored.
     pub(super) fn remove_extra_groups(&mut self) -> Result<u64, Error> {
         self.require_second()?;
         let first_groups: BTreeSet<GroupId> =

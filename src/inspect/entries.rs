@@ -13,7 +13,7 @@ use crate::store::detect::{product_of, product_of_requests};
 use crate::store::open::memberships;
 use crate::store::{HeadPiece, Located, Store};
 
-/// Streams entries, one group after the other, in index order. `visit` may end the stream.
+/// Streams entries, group by group, in index order. `visit` may end the stream.
 ///
 /// # Errors
 /// When the store cannot be read. Damage is not an error: `visit` gets a finding instead of the
@@ -59,7 +59,7 @@ pub fn entries(
             }
         }
     }
-    // With these options only a part of the log may have been read. If no entry was found there,
+    // With these options only part of the log may have been read. If no entry was found there,
     // damage elsewhere in the log may be the reason.
     let may_be_partial = options.index != Selection::ALL || options.term.needs_highest();
     if may_be_partial && stream.streamed.items == 0 && stream.streamed.findings.total() == 0 {
@@ -103,7 +103,7 @@ struct ShownRange {
     entries: u64,
 }
 
-/// Finds out which entries of a group are shown. `None` if there are none.
+/// Determines which entries of a group are shown. `None` if there are none.
 fn shown_range(
     store: &dyn Store,
     group: &GroupId,
@@ -113,7 +113,7 @@ fn shown_range(
     let bounds = match store.state(group) {
         Ok(state) => state.bounds,
         Err(error) => {
-            // The entries may be readable although the state is not, so all indexes are tried.
+            // The entries may be readable even if the state is not, so all indexes are tried.
             let _wants_to_stop = stream.finding(only_damage(error)?);
             Some(IndexRange::ALL)
         }
@@ -154,7 +154,7 @@ fn last_term(
     group: &GroupId,
     last_index: Option<LogIndex>,
 ) -> Result<Option<Term>, Error> {
-    /// How far before the last index a readable entry is searched.
+    /// How far back from the last index to search for a readable entry.
     const SEARCHED_INDEXES: u64 = 1_000;
     let Some(last_index) = last_index else { return Ok(None) };
     let from = LogIndex(last_index.0.saturating_sub(SEARCHED_INDEXES));
@@ -176,17 +176,18 @@ pub(super) struct Stream<'v> {
     pub(super) streamed: Streamed,
     /// How the entries of the current group are decoded.
     pub(super) decoding: Decoding,
-    /// Length of the payload of the current entry, if the store withholds the payload because it
-    /// is encrypted or damaged.
+    /// Payload length of the current entry, if the store withholds the payload because it is
+    /// encrypted or damaged.
     withheld_bytes: Option<u64>,
 }
 
 /// The program that wrote the commands, and how memberships are encoded.
 pub(super) type Decoding = (Option<Program>, Dialect);
 
-/// How the entries of a group are decoded. If the options do not name the program, the state of a
-/// converted log may name it. If not, readable output and searches guess it from the requests in
-/// the log, because secrets in requests can only be hidden if the program is known.
+/// Chooses how to decode a group's entries. The program comes from the options or, failing that,
+/// from the state of a converted log. As a last resort, readable output and searches guess the
+/// program from the requests in the log, because secrets can only be hidden if the program is
+/// known.
 pub(super) fn decoding_of(store: &dyn Store, group: &GroupId, options: &EntryOptions) -> Decoding {
     let program = options.product.and_then(program_of);
     let decoding_modes = [PayloadMode::Auto, PayloadMode::Utf8, PayloadMode::Readable];
@@ -223,8 +224,8 @@ impl<'v> Stream<'v> {
         flow
     }
 
-    /// The decoded payload, if the filter selects the entry by its contents. Counts the entry if
-    /// its key is not known.
+    /// The decoded payload, if the filter selects the entry by its contents. Counts the entry as
+    /// `keyless` if the key that it writes is unknown.
     fn matching_payload(&mut self, entry: &Entry) -> Option<PayloadView> {
         let payload = PayloadView::of(entry, PayloadMode::Readable, self.decoding);
         let is_selected = self.options.filter.selects(self.decoding.0, entry.kind, &payload);

@@ -24,7 +24,7 @@ impl Filter {
         self.text.is_some() || self.key.is_some()
     }
 
-    /// Whether entries are selected by their times.
+    /// Whether entries are selected by append time.
     pub fn selects_by_time(&self) -> bool {
         self.since.is_some() || self.until.is_some()
     }
@@ -39,8 +39,8 @@ impl Filter {
         Some(is_after_since && self.until.is_none_or(|until| time <= until))
     }
 
-    /// Whether an entry with this payload is selected by its contents. `None` if the filter wants a
-    /// key, and it is not known which key the entry writes.
+    /// Whether an entry with this payload is selected by its contents. `None` if the filter names a
+    /// key but the key that the entry writes is unknown.
     pub(super) fn selects(
         &self,
         program: Option<Program>,
@@ -58,7 +58,7 @@ impl Filter {
     }
 }
 
-/// Whether `data` contains `text`, either unchanged or with the escapes of JSON.
+/// Whether `data` contains `text`, either verbatim or JSON-escaped.
 fn has_text(data: &Option<Data>, text: &str) -> bool {
     match data {
         None => text.is_empty(),
@@ -70,7 +70,7 @@ fn has_text(data: &Option<Data>, text: &str) -> bool {
     }
 }
 
-/// `text` with the escapes that it has between the quotes of a JSON string.
+/// Escapes `text` as a JSON string, without the surrounding quotes.
 pub fn in_json(text: &str) -> String {
     let quoted = serde_json::Value::from(text).to_string();
     let inside = quoted.strip_prefix('"').and_then(|quoted| quoted.strip_suffix('"'));
@@ -93,7 +93,7 @@ pub fn refuse_without_times(store: &dyn Store, group: Option<&GroupId>) -> Resul
             match located {
                 Ok(located) if time_of(&located.entry).is_some() => return Ok(()),
                 Ok(_) => is_empty = false,
-                // Damage is skipped, every other error ends the search.
+                // Damage is skipped. Any other error ends the search.
                 Err(error) => drop(only_damage(error)?),
             }
             // If the format cannot store times, no later entry has a time either.

@@ -1,8 +1,8 @@
 //! `inspect --entries --follow`: shows the entries of a log while another process writes it.
 //!
 //! The store is opened and read once. Then it is polled with [`Follow::look`], which returns the
-//! entries that were written since the previous call. If the log was deleted or replaced, the store
-//! is reopened, and the output continues with the entries that were not shown yet.
+//! entries written since the previous call. If the log is deleted or replaced, the store is
+//! reopened, and the output resumes with the entries not yet shown.
 
 mod shown;
 
@@ -25,8 +25,8 @@ use crate::vfs::Clock;
 const PAUSE_MIN: Duration = Duration::from_millis(10);
 /// Longest pause between two polls.
 const PAUSE_MAX: Duration = Duration::from_millis(200);
-/// Unreadable bytes after the last entry may be a write in progress, and a store that is gone may
-/// come back. Both are only reported after this time.
+/// Unreadable bytes after the last entry may be a write in progress, and a missing store may come
+/// back. Neither is reported until it has lasted this long.
 const REPORT_AFTER: Duration = Duration::from_secs(5);
 /// Reading may fail while a writer replaces files. After this many failures in a row, following
 /// ends with the error.
@@ -47,16 +47,16 @@ pub struct Audience<'a> {
     /// Gets the location of bytes after the last entry that have been unreadable for some time.
     /// Called once for each location.
     pub unread: &'a mut dyn FnMut(&Place),
-    /// Called once each time that the store has been gone for a while.
+    /// Called when the store has been missing for a while, once per disappearance.
     pub gone: &'a mut dyn FnMut(),
 }
 
 /// Streams the entries of a store, and then the entries that a running process appends, until
 /// `audience` ends it or the limit is reached.
 ///
-/// After a conflict, entries that replace others are shown under the same index with another term.
-/// If the whole log is replaced, the new one is shown from the first difference on. If the store is
-/// removed, this waits until it is back.
+/// After a conflict, replacement entries are shown with the same index and a different term. If the
+/// whole log is replaced, the new log is shown starting at the first difference. If the store is
+/// removed, this function waits for it to reappear.
 ///
 /// # Errors
 /// When the store cannot be opened, or could not be read for some time. `Store` with `Unsupported`
@@ -87,9 +87,9 @@ pub fn follow(
     Ok(following.stream.streamed)
 }
 
-/// How far a group was shown, and which of its entries the operator wants to see.
+/// How much of a group has been shown, and which of its entries the operator wants to see.
 struct Position {
-    /// The first index that was not shown yet.
+    /// The first index not yet shown.
     next: LogIndex,
     /// The first index that the operator wants to see.
     first: LogIndex,
@@ -97,10 +97,10 @@ struct Position {
     last: LogIndex,
     /// The first and the last term that the operator wants to see.
     terms: (Term, Term),
-    /// Whether an entry of the group was read before. If not, entries before the beginning of the
-    /// log are not reported as missing.
+    /// Whether any entry of the group has been read. Until then, entries that precede the start of
+    /// the log are not reported as missing.
     has_entries: bool,
-    /// The entries that were shown. If the log now has other entries, it was replaced.
+    /// The entries that were shown. If the log no longer matches them, it was replaced.
     shown: ShownEntries,
     decoding: Decoding,
 }
@@ -108,7 +108,7 @@ struct Position {
 /// Tracks transient failures: a writer replaces files, or somebody replaces the whole store.
 struct Failures<'f> {
     in_a_row: u32,
-    /// Since when the store has been gone, and whether that was reported. `None` if it is there.
+    /// When the store disappeared, and whether that was reported. `None` if the store exists.
     gone: Option<(Duration, bool)>,
     report_gone: &'f mut dyn FnMut(),
 }
@@ -140,7 +140,7 @@ impl Failures<'_> {
 
 /// Unreadable bytes after the last entry.
 struct Unreadable<'f> {
-    /// Where they are, since when, and whether that was reported.
+    /// The location, when it was first seen, and whether it was reported.
     first_seen: Option<(Place, Duration, bool)>,
     report: &'f mut dyn FnMut(&Place),
 }
@@ -249,7 +249,7 @@ impl Following<'_> {
         Ok(flow)
     }
 
-    /// Shows the entries of an opened store that were not shown yet.
+    /// Shows the entries of an opened store that have not been shown yet.
     fn show_new_entries(
         &mut self,
         store: &dyn Store,
@@ -355,8 +355,8 @@ impl Following<'_> {
     }
 }
 
-/// The position in a group of which nothing was shown yet. Options that count from the end of the
-/// log, such as "the last 10 entries", do not apply to such a group.
+/// The initial position for a group that has not been shown yet. Options that count from the end of
+/// the log, such as "the last 10 entries", do not apply to such a group.
 fn new_position(options: &EntryOptions) -> Position {
     let range = |selection: Selection| match selection.needs_highest() {
         true => (0, u64::MAX),
@@ -371,7 +371,7 @@ fn new_position(options: &EntryOptions) -> Position {
 }
 
 /// As [`new_position`], for a group that is in the store when the store is opened. Options that
-/// count from the end of the log count from its present end.
+/// count from the end of the log use its current end.
 fn first_position(
     store: &dyn Store,
     group: &GroupId,

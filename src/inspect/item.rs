@@ -1,5 +1,5 @@
-//! The lines that `inspect --entries` and `inspect --records` print in JSON: one for each entry, or
-//! for each record of a file.
+//! The JSON lines that `inspect --entries` and `inspect --records` print: one per entry or per
+//! on-disk record.
 
 use std::borrow::Cow;
 
@@ -27,26 +27,26 @@ pub enum EntryItem<'i> {
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 #[serde(tag = "type", rename = "entry")]
 pub struct EntryLine {
-    /// Name of its group; null for the unnamed group.
+    /// The group name; null for the unnamed group.
     pub group: GroupId,
     /// Position in the log.
     pub index: LogIndex,
-    /// Term in which it was proposed.
+    /// Term in which the entry was proposed.
     pub term: Term,
-    /// Its kind.
+    /// The entry kind.
     pub kind: EntryKind,
-    /// The number that stands for its kind in the file; null if there is none.
+    /// The kind's numeric code on disk; null if there is none.
     pub kind_code: Option<u32>,
-    /// Bytes of the payload.
+    /// Payload size in bytes.
     pub size_bytes: u64,
-    /// When the leader received it. Null if the time is missing, zero, or not in the years 0 to
-    /// 9999.
+    /// When the leader received the entry. Null if the time is missing, zero, or not in the years 0
+    /// to 9999.
     pub appended_at: Option<UtcTime>,
-    /// Bytes of the extensions.
+    /// Size of the extensions in bytes.
     pub extensions_bytes: u64,
-    /// Its file, offset and length.
+    /// The entry's file, offset and length.
     pub place: Option<Place>,
-    /// The payload, as `--payload` asks for it.
+    /// The payload, in the form chosen by `--payload`.
     #[serde(flatten)]
     pub payload: PayloadView,
 }
@@ -59,18 +59,18 @@ pub enum PayloadMode {
     None,
     /// As their SHA-256.
     Digest,
-    /// In hexadecimal digits, extensions also.
+    /// In hexadecimal, along with the extensions.
     Hex,
-    /// In base64, extensions also.
+    /// In base64, along with the extensions.
     Base64,
-    /// As text if they are UTF-8, otherwise in base64. Payloads of etcd are decoded as by `Auto`,
-    /// but with full values instead of their sizes.
+    /// As text if they are UTF-8, otherwise in base64. etcd payloads are decoded as in `Auto`, but
+    /// with full values instead of their sizes.
     Utf8,
-    /// Decoded if there is a decoder, otherwise in base64. Payloads of etcd that do not decode are
-    /// hidden, because they may have passwords.
+    /// Decoded if there is a decoder, otherwise in base64. Undecodable etcd payloads are hidden,
+    /// because they may contain passwords.
     Auto,
     /// For people: decoded, or as text with `\xff` for bytes that are not text. Never in base64,
-    /// and without tokens and passwords of Consul, etcd and Nomad.
+    /// and with Consul, etcd and Nomad tokens and passwords hidden.
     Readable,
 }
 
@@ -100,7 +100,7 @@ impl PayloadMode {
     }
 }
 
-/// A payload as it is shown. Nil payloads and extensions are null, empty ones are empty text.
+/// A payload as it is shown. Nil payloads and extensions are null; empty ones are empty strings.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]
 pub struct PayloadView {
     /// SHA-256 of the payload, hexadecimal.
@@ -244,15 +244,15 @@ impl From<Timestamp> for UtcTime {
 }
 
 impl UtcTime {
-    /// Full seconds since an `earlier` time.
+    /// Whole seconds since an `earlier` time.
     pub fn seconds_since(self, earlier: UtcTime) -> u64 {
         u64::try_from(self.0.as_second().saturating_sub(earlier.0.as_second())).unwrap_or(0)
     }
 
-    /// `None` for times outside of the years 0 to 9999, which RFC 3339 cannot express.
+    /// `None` for times outside the years 0 to 9999, which RFC 3339 cannot express.
     pub fn of(instant: &AppendInstant) -> Option<UtcTime> {
-        /// From 0000-01-01T00:00:00Z to 9999-12-30T22:00:00Z, the last second that the crate `jiff`
-        /// can represent.
+        /// From 0000-01-01T00:00:00Z to 9999-12-30T22:00:00Z, the last second that `jiff` can
+        /// represent.
         const UNIX_SECONDS: std::ops::RangeInclusive<i64> = -62_167_219_200..=253_402_207_200;
         if !UNIX_SECONDS.contains(&instant.unix_seconds) {
             return None;
@@ -297,23 +297,23 @@ pub enum RecordItem<'i> {
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 #[serde(tag = "type", rename = "record")]
 pub struct RecordLine {
-    /// Its file, offset and length.
+    /// The record's file, offset and length.
     pub place: Place,
-    /// Its kind, as the format calls it.
+    /// The format's name for this kind of record.
     pub record_kind: String,
-    /// Name of its group; null for the unnamed group, and if it belongs to none.
+    /// The group name; null for the unnamed group, or if the record belongs to no group.
     pub group: Option<GroupId>,
-    /// First index that it contains or refers to.
+    /// First index that the record contains or refers to.
     pub first_index: Option<LogIndex>,
-    /// Last index that it contains or refers to.
+    /// Last index that the record contains or refers to.
     pub last_index: Option<LogIndex>,
-    /// Number of entries in it.
+    /// Number of entries in the record.
     pub entries: u64,
-    /// Whether its checksum is right.
+    /// Whether the checksum matches.
     pub checksum: Checksum,
-    /// Whether it is a part of the current log.
+    /// Whether the record is part of the current log.
     pub status: Status,
-    /// Term of its entry, snapshot or state, if it has a single one.
+    /// Term of the record's entry, snapshot or state, if there is exactly one term.
     pub term: Option<Term>,
     /// In a record of the node's state: the id of the member voted for, in decimal.
     pub vote: Option<String>,
@@ -321,29 +321,29 @@ pub struct RecordLine {
     pub commit: Option<LogIndex>,
 }
 
-/// Whether the checksum of a record is right.
+/// Whether a record's checksum matches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Checksum {
-    /// It is right.
+    /// The checksum matches.
     Ok,
-    /// It is wrong.
+    /// The checksum does not match.
     Bad,
-    /// The record has none.
+    /// The record has no checksum.
     None,
 }
 
-/// Whether a record is a part of the current log.
+/// Whether a record is part of the current log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Status {
-    /// A part of the log, as a node would read it.
+    /// Part of the log, as a node would read it.
     Live,
     /// Replaced by a later record.
     Superseded,
     /// Removed by a later record, or no longer reachable.
     Dead,
-    /// A part of a torn write at the end.
+    /// Part of a torn write at the end of the log.
     Torn,
     /// Damaged.
     Damaged,

@@ -34,7 +34,7 @@ pub use view::{
 pub struct Source<'s> {
     /// The store.
     pub store: &'s dyn Store,
-    /// The snapshots beside it.
+    /// The snapshots next to the store.
     pub snapshots: Option<&'s Snapshots>,
 }
 
@@ -80,8 +80,7 @@ impl Default for EntryOptions {
     }
 }
 
-/// The program whose decoder reads the commands in the log of `product`. `None` if there is no such
-/// decoder.
+/// Selects the command decoder for `product`. `None` if there is none.
 fn program_of(product: Product) -> Option<Program> {
     match product {
         Product::Dkron => Some(Program::Dkron),
@@ -112,13 +111,13 @@ pub struct Outcome {
 pub struct Streamed {
     /// Number of entries or records, without findings.
     pub items: u64,
-    /// Records among them that are damaged.
+    /// How many of the records are damaged.
     pub damaged: u64,
-    /// Records among them that belong to a torn write at the end.
+    /// How many of the records belong to a torn write at the end of the log.
     pub torn: u64,
-    /// Commands that a search for a key skipped, because their key is not known.
+    /// Commands that the key filter skipped because their key is unknown.
     pub keyless: u64,
-    /// Entries that a search for a time skipped, because they have none.
+    /// Entries that the time filter skipped because they have no append time.
     pub timeless: u64,
     /// The findings that were passed to the visitor.
     pub findings: Findings,
@@ -138,13 +137,13 @@ pub enum Error {
         /// The groups of the store.
         present: Vec<GroupId>,
     },
-    /// A time was asked for, but the log has no times.
+    /// A time filter was given, but the log has no append times.
     #[error("this log does not record when entries were appended")]
     NoTimes {
-        /// Its format.
+        /// The log's format.
         format: Format,
     },
-    /// The operator stopped it.
+    /// The operator cancelled the inspection.
     #[error("cancelled")]
     Cancelled,
 }
@@ -195,7 +194,7 @@ fn chosen_groups(store: &dyn Store, group: Option<&GroupId>) -> Result<Vec<Group
     }
 }
 
-/// Leaves out R127 (unusual index), which the overview reports when it checks the rules of Raft.
+/// Leaves out R127 (unusual index), which the overview reports when it checks Raft's invariants.
 fn without_r127(faults: Vec<Fault>) -> impl Iterator<Item = Fault> {
     faults.into_iter().filter(|fault| fault.code != Code::R127)
 }

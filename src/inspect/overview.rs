@@ -13,7 +13,7 @@ use crate::model::{EntryHead, EntryKind, GroupId};
 use crate::node::{self, EachHead, Log, Node};
 use crate::store::{Description, Level};
 
-/// Maximum number of rows of the statistics by term.
+/// Maximum number of rows in the per-term statistics.
 const TERM_ROWS_MAX: usize = 10_000;
 
 /// Summarises every group, or the chosen one: bounds, counts, state and members.
@@ -96,8 +96,8 @@ pub fn look(
 #[derive(Default)]
 struct Counts {
     sizes: Histogram,
-    /// Entries by their size, rounded up to a power of two. `sizes` cannot provide this, because
-    /// its buckets hold a power of two together with larger sizes.
+    /// Entry counts by size, rounded up to a power of two. These cannot be derived from `sizes`,
+    /// where a power of two shares its bucket with slightly larger sizes.
     by_size: BTreeMap<u64, u64>,
     by_kind: [u64; EntryKind::ALL.len()],
     by_term: Vec<TermStats>,

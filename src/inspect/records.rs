@@ -1,4 +1,4 @@
-//! Lists the records of a store in the order of its files. A record is a unit in a file, such as a
+//! Lists the records of a store in file order. A record is a unit of on-disk storage, such as a
 //! batch of entries.
 
 use std::ops::ControlFlow;
@@ -12,7 +12,7 @@ use crate::store::Store;
 /// Passes each record to `visit`, which may end the stream.
 ///
 /// # Errors
-/// When the store cannot be read. A damaged record is an item of the stream.
+/// When the store cannot be read. A damaged record is not an error: it is passed to `visit`.
 pub fn records(
     store: &dyn Store,
     options: &RecordOptions,

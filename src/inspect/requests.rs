@@ -1,6 +1,6 @@
-//! Counts entries by the type of their request and by the time when they were appended, to show
-//! what fills a log. The request is the command in an entry, such as "write a key". The time from
-//! the first entry to the last is divided into equal intervals, called steps.
+//! Counts entries by request type and append time, to show what fills a log. The request is the
+//! command in an entry, such as "write a key". The time from the first entry to the last is divided
+//! into equal intervals, called steps.
 
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -13,10 +13,10 @@ use crate::store::detect::product_of;
 use crate::store::releases::Release;
 use crate::store::{Product, Store};
 
-/// Maximum number of steps into which the time of a log is divided.
+/// Maximum number of steps in a log's time span.
 const STEPS_MAX: usize = 32;
 /// Maximum number of request types that are counted separately. The entries of all further types
-/// are counted as "other". No known program has so many types.
+/// are counted as "other". No known program has that many types.
 const TYPES_MAX: usize = 1_000;
 
 /// Counts the entries of `groups` by type. The type with the most bytes comes first.
@@ -63,8 +63,8 @@ pub(super) fn count(
     Ok((stats, times.view()))
 }
 
-/// Name and number of the type of the request in an entry. For an entry without a request: its
-/// kind, and no number.
+/// The name and number of an entry's request type. An entry without a request yields its kind and
+/// no number.
 fn type_of(entry: &Entry, program: Option<Program>) -> (Cow<'static, str>, Option<u64>) {
     let command = (entry.kind == EntryKind::Command).then_some(program).flatten();
     match command.and_then(|program| request_type(program, entry.payload_bytes())) {
@@ -78,9 +78,9 @@ fn type_of(entry: &Entry, program: Option<Program>) -> (Cow<'static, str>, Optio
 struct TypeCounts {
     entries: u64,
     bytes: u64,
-    /// Payload bytes and index of the entry with the largest payload.
+    /// Payload size and index of the largest entry.
     largest: (u64, LogIndex),
-    /// The first release of the program that knows all these requests; `None` if every release
+    /// The first release of the program that supports all these requests; `None` if every release
     /// does.
     known_from: Option<Release>,
     /// Number of entries in each step.
@@ -90,8 +90,8 @@ struct TypeCounts {
 }
 
 impl TypeCounts {
-    /// Adds an entry with a payload of `bytes`. `step` is the step in which it was appended, and
-    /// the length of a step, as [`Timeline::step`] returns them.
+    /// Adds an entry with a payload of `bytes`. `step` is the result of [`Timeline::step`] for the
+    /// entry's append time.
     fn add(&mut self, entry: &Entry, bytes: u64, step: Option<(usize, i64)>) {
         if self.entries == 0 || bytes > self.largest.0 {
             self.largest = (bytes, entry.index);
@@ -136,8 +136,8 @@ impl TypeCounts {
     }
 }
 
-/// Divides the time of a log into steps. Their length doubles whenever there would be more than
-/// [`STEPS_MAX`] of them.
+/// Divides a log's time span into steps. The step length doubles whenever there would be more than
+/// [`STEPS_MAX`] steps.
 struct Timeline {
     /// Time of the first entry, in Unix seconds.
     first_s: Option<i64>,
@@ -152,8 +152,8 @@ impl Timeline {
         Timeline { first_s: None, last_s: i64::MIN, width_s: 1 }
     }
 
-    /// The step that contains `time_s`, and the present length of a step. If the clock was set
-    /// back, a time can be earlier than that of the first entry. It then belongs to the first step.
+    /// The step that contains `time_s`, and the current step length. A time earlier than the first
+    /// entry's, which occurs if the clock was set back, belongs to the first step.
     fn step(&mut self, time_s: i64) -> (usize, i64) {
         let first_s = *self.first_s.get_or_insert(time_s);
         self.last_s = self.last_s.max(time_s);

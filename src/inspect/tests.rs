@@ -1,5 +1,5 @@
-//! Tests of `inspect` with a store in memory. [`MemoryStore::of`] creates a log from pairs of index
-//! and term; the payload of each entry is `payload`, a space and its index.
+//! Tests `inspect` on an in-memory store. [`MemoryStore::of`] creates a log from (index, term)
+//! pairs; the payload of entry N is `payload N`.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -25,7 +25,7 @@ fn overview_of(store: &MemoryStore) -> Outcome {
     overview(source_of(store), None, &mut Unobserved).expect("readable")
 }
 
-/// Index of each entry and code of each finding, in the order of the stream.
+/// Index of each entry and code of each finding, in stream order.
 fn list_items(store: &MemoryStore, options: &EntryOptions) -> Vec<String> {
     let mut lines = Vec::new();
     let mut visit = |item: EntryItem<'_>| {
@@ -39,7 +39,7 @@ fn list_items(store: &MemoryStore, options: &EntryOptions) -> Vec<String> {
     lines
 }
 
-/// The line of `entry` in JSON.
+/// The JSON line for `entry`.
 fn json(entry: Entry, payload: PayloadMode) -> serde_json::Value {
     let mut store = MemoryStore::default();
     store.groups.insert(GroupId::named("g"), (LogState::default(), vec![Ok(located(entry))]));
@@ -80,13 +80,13 @@ fn an_empty_group_has_no_bounds_and_holes_are_listed_up_to_a_limit() {
 }
 
 #[test]
-fn damage_is_a_finding_and_an_undecodable_entry_is_no_hole() {
+fn damage_is_a_finding_and_an_undecodable_entry_is_not_a_hole() {
     let mut store = MemoryStore::of(&[(1, 1), (3, 1)]);
     // R119: damaged database file. R122: an entry does not decode.
     store.opening.push(fault(Code::R119, 1));
     let log = &mut store.group(&GroupId::Unnamed).1;
     log.insert(1, Err(Box::new(fault(Code::R122, 2).at_index(LogIndex(2)))));
-    // The fault that opening the store reported is found again.
+    // Reading runs into the same fault that was reported on opening.
     log.insert(1, Err(Box::new(fault(Code::R119, 1))));
     let outcome = overview_of(&store);
     assert_eq!(outcome.overview.groups[0].holes, []);
@@ -276,7 +276,7 @@ fn nil_payloads_are_null_and_readable_payloads_are_in_data() {
 }
 
 #[test]
-fn times_that_rfc_3339_cannot_write_are_left_out() {
+fn times_that_rfc_3339_cannot_express_are_left_out() {
     let at = |unix_seconds| AppendInstant {
         unix_seconds,
         nanoseconds: 7,

@@ -14,7 +14,7 @@ use crate::node::{Log, Membership};
 use crate::store::etcd_wal::NODE_ID_KEY;
 use crate::store::{Snapshots, Space};
 
-/// `result` of the overview and of `--state`.
+/// The `result` field of the overview and of `--state`.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 pub struct Overview {
     /// One for each group. The unnamed group comes first.
@@ -28,10 +28,11 @@ pub struct Overview {
     pub stats: Option<Stats>,
 }
 
-/// The summary of a group. Null means that the store does not record a value; 0 is a value.
+/// The summary of a group. Null means that the store does not record a value, which is different
+/// from 0.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 pub struct GroupView {
-    /// Its name; null for the unnamed group.
+    /// The group name; null for the unnamed group.
     pub group: GroupId,
     /// First index present.
     pub first_index: Option<LogIndex>,
@@ -43,34 +44,35 @@ pub struct GroupView {
     pub last_term: Option<Term>,
     /// Number of entries that could be read.
     pub entries: u64,
-    /// Bytes of their payloads.
+    /// Total payload size of those entries.
     pub payload_bytes: u64,
-    /// Holes: missing indexes between entries, the first 1,000 ranges.
+    /// The first 1,000 holes. A hole is a range of missing indexes between entries.
     pub holes: Vec<IndexRange>,
-    /// Number of all holes.
+    /// Total number of holes.
     pub holes_total: u64,
     /// Entries by kind.
     pub by_kind: BTreeMap<String, u64>,
     /// Term, vote and commit index.
     pub hard_state: HardStateView,
     /// State keys, in which a node stores its term, its vote and similar facts. A key that is not
-    /// UTF-8 is shown as `hex:` and its bytes.
+    /// UTF-8 is shown as `hex:` followed by its bytes.
     pub stable: BTreeMap<String, StableView>,
     /// The last compacted entry. The log begins after it.
     pub compacted: Option<LogIdView>,
-    /// The entries that the node itself no longer has. They come from the archive of its log.
+    /// The entries that the node itself no longer has. They are read from the log's archive.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub archived: Option<IndexRange>,
-    /// The last entry that was applied to the database beside the log, such as that of etcd; null
-    /// without a database.
+    /// The last entry applied to the database next to the log, such as etcd's; null if there is no
+    /// database.
     pub applied: Option<LogIndex>,
-    /// The newest known snapshot, in the store or beside it. Its contents are not verified here.
+    /// The newest known snapshot, in the store or next to it. Its contents are not verified here.
     pub snapshot: Option<SnapshotView>,
-    /// Number of snapshots beside the log; null if it is not known where the server keeps them.
+    /// Number of snapshots next to the log; null if it is not known where the server keeps them.
     pub snapshots: Option<u64>,
     /// The newest membership that decodes, in the log or in the snapshot.
     pub membership: Option<MembershipView>,
-    /// What the next start does with a `peers.json` beside the log; null if there is none.
+    /// What the server will do on its next start with the `peers.json` next to the log; null if
+    /// there is no such file.
     pub recovery: Option<String>,
 }
 
@@ -107,7 +109,7 @@ impl GroupView {
         }
     }
 
-    /// Whether it is a log of etcd, which writes the ids of members in hex.
+    /// Whether this is an etcd log. etcd writes member ids in hexadecimal.
     pub fn is_from_etcd(&self) -> bool {
         self.stable.keys().any(|key| key.as_bytes() == NODE_ID_KEY)
     }
@@ -116,9 +118,9 @@ impl GroupView {
 /// The value of a state key.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 pub struct StableView {
-    /// Its bytes.
+    /// The bytes, in hexadecimal.
     pub hex: String,
-    /// The number, if it is one.
+    /// The value as a number, if it is one.
     pub u64: Option<u64>,
     /// The text, if it is printable UTF-8 and not a number.
     pub text: Option<String>,
@@ -129,19 +131,19 @@ pub struct StableView {
 pub struct LogIdView {
     /// The index.
     pub index: LogIndex,
-    /// Its term.
+    /// The term.
     pub term: Term,
 }
 
 /// A membership.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 pub struct MembershipView {
-    /// Index of the entry that introduced it.
+    /// Index of the entry that introduced the membership.
     pub index: LogIndex,
     /// The servers.
     pub servers: Vec<Server>,
-    /// During joint consensus, the ids of the old voters and of the new ones: a majority of each
-    /// set must agree. Otherwise empty.
+    /// During joint consensus, the ids of the old and the new voters: a majority of each set must
+    /// agree. Otherwise empty.
     pub joint: Vec<Vec<String>>,
 }
 
@@ -152,11 +154,11 @@ pub struct SpaceView {
     pub file_bytes: u64,
     /// Bytes of live records or reachable pages.
     pub live_bytes: u64,
-    /// Free bytes that will be used again; null if the format does not say.
+    /// Free bytes that will be reused; null if the format does not record them.
     pub free_bytes: Option<u64>,
 }
 
-/// `result.stats` of `--stats`, over all groups shown.
+/// The `result.stats` field of `--stats`, covering all groups shown.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 pub struct Stats {
     /// Entries by kind.
@@ -169,41 +171,41 @@ pub struct Stats {
     pub file_bytes: u64,
     /// Bytes of live records or reachable pages.
     pub live_bytes: u64,
-    /// Free bytes that will be used again; null if the format does not say.
+    /// Free bytes that will be reused; null if the format does not record them.
     pub free_bytes: Option<u64>,
-    /// Entries by payload size: powers of two.
+    /// Entries by payload size, in power-of-two buckets.
     pub size_histogram: Vec<SizeBucket>,
-    /// Entries by the type of their request. The type with the most bytes comes first.
+    /// Entries by request type. The type with the most bytes comes first.
     pub by_request: Vec<RequestStats>,
     /// The period in which the log was written; null if its entries have no times.
     pub times: Option<TimesView>,
 }
 
-/// The entries of one type of requests.
+/// The entries of one request type.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct RequestStats {
-    /// The type, as the program of the log calls it. For entries without a request, their kind.
+    /// The program's name for the request type, or the entry kind for entries without a request.
     pub request: String,
     /// Number of entries.
     pub entries: u64,
-    /// Bytes of their payloads.
+    /// Total payload size.
     pub bytes: u64,
-    /// Bytes of the largest payload.
+    /// Size of the largest payload.
     pub largest_bytes: u64,
     /// Index of the entry with the largest payload.
     pub largest_index: LogIndex,
-    /// The first release of the program that knows the type; null if all releases do.
+    /// The first release of the program that supports the type; null if all releases do.
     pub known_from: Option<String>,
-    /// Number of entries in each step of `times`. Empty without times.
+    /// Number of entries in each step of `times`. Empty if the log has no append times.
     pub over_time: Vec<u64>,
 }
 
 /// The period in which a log was written, divided into equal steps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct TimesView {
-    /// When its first entry was appended.
+    /// When the first entry was appended.
     pub first: UtcTime,
-    /// When its last entry was appended.
+    /// When the last entry was appended.
     pub last: UtcTime,
     /// Length of a step.
     pub step_seconds: u64,
@@ -231,8 +233,8 @@ pub struct TermStats {
     pub last_index: LogIndex,
 }
 
-/// Payload sizes in bytes. Percentiles are upper bounds, at most 1.6 % above the exact value;
-/// `min` and `max` are exact. All zero without entries.
+/// Payload sizes in bytes. Percentiles are upper bounds, at most 1.6 % above the exact value; `min`
+/// and `max` are exact. All are zero if there are no entries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct SizeStats {
     /// Smallest.
@@ -249,8 +251,7 @@ pub struct SizeStats {
     pub total: u64,
 }
 
-/// Entries whose payload is at most as large as `up_to_bytes`, and too large for the previous
-/// bucket.
+/// Entries whose payload is at most `up_to_bytes` long, and too large for the previous bucket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct SizeBucket {
     /// Largest size in this bucket.

@@ -1,6 +1,7 @@
 //! Counts the append times of a migration by their encoding, and reports which servers can read
 //! them. An append time records when the leader received an entry. go-msgpack has an old and a new
-//! form for times. Some servers read only one of the two, and do not start on a log with the other.
+//! form for times. Some servers read only one of the two, and fail to start if the log contains the
+//! other form.
 
 use crate::model::{AppendInstant, AppendTime, TimeForm, Zone};
 use crate::store::Product;
@@ -14,13 +15,13 @@ pub(super) struct AppendTimeCounts {
     old: u64,
     /// Times in the new form.
     new: u64,
-    /// Times that have another zone than UTC in the source, but are written in UTC.
+    /// Times that lose their non-UTC zone because they are written in UTC.
     zones_lost: u64,
 }
 
 impl AppendTimeCounts {
-    /// Counts the time of an entry, in the form in which it is written: the `chosen` form, or its
-    /// own form if none was chosen.
+    /// Counts an entry's time under the form that will be written: `chosen` if given, otherwise the
+    /// time's existing form.
     pub(super) fn add(&mut self, time: AppendTime, chosen: Option<TimeForm>) {
         let written = chosen.map_or(time, |form| time_in_form(time, form));
         let zone = |time| match time {
@@ -67,8 +68,8 @@ impl AppendTimeCounts {
         Some(format!("append times: {count} in the {word} form, {}", readers_of_times(form)))
     }
 
-    /// If some servers of `product` cannot read the times: the reason, and the form that they can
-    /// read.
+    /// If some releases of `product` cannot read the times, returns the reason and the form that
+    /// those releases can read.
     pub(super) fn unreadable_by(self, product: Product) -> Option<(String, TimeForm)> {
         let server = product.server();
         let forms = [

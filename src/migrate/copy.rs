@@ -10,8 +10,8 @@ use crate::store::ahead::read_ahead;
 use crate::store::target::Sealed;
 use crate::store::{LogSink, Store, StoreError};
 
-/// Copies every group into `sink` and completes the target. Another thread reads entries of the
-/// source while this one writes.
+/// Copies every group into `sink` and completes the target. A second thread reads ahead in the
+/// source while this thread writes.
 pub(super) fn copy(
     source: &dyn Store,
     groups: &[Group],
@@ -38,7 +38,7 @@ pub(super) fn copy(
     Ok(writer.seal()?)
 }
 
-/// Adds the group's name in the source to a fault. In the target, the group may be unnamed.
+/// Tags a fault with the source's name for the group. In the target, the group may be unnamed.
 fn with_group(error: StoreError, group: &GroupId) -> StoreError {
     match error {
         StoreError::Fault(fault) if fault.group.is_none() => fault.in_group(group).into(),
@@ -96,8 +96,8 @@ fn check_target(target: &dyn Store, groups: &[Group], options: &Options) -> Resu
         return different(fault.to_string());
     }
     let mut present = target.groups().map_err(Rejection::of_target)?;
-    // A target whose format holds a single log has that log even if the source has no group. The
-    // log must then be empty.
+    // A single-log format always has one group, even if the source has none. That group must then
+    // be empty.
     if groups.is_empty() && present == [GroupId::Unnamed] {
         let state = target.state(&GroupId::Unnamed).map_err(Rejection::of_target)?;
         let is_empty = state.bounds.is_none() && state.stable.is_empty();
@@ -109,7 +109,7 @@ fn check_target(target: &dyn Store, groups: &[Group], options: &Options) -> Resu
     Ok(())
 }
 
-/// Compares the state of a group in the target with the one that should have been written.
+/// Compares a group's state in the target with the expected state.
 fn compare_states(expected: &LogState, written: &LogState, group: &Group) -> Result<(), Rejection> {
     let differences = expected.differences(written, &group.fit.state_fields());
     let is_allowed = |field: &Field, is_added: bool| {

@@ -1,5 +1,5 @@
-//! Decides which parts of a log the target can hold. Plan, copy and comparison all use this module,
-//! so that they agree.
+//! Decides which parts of a log the target can hold. Planning, copying and comparing all use this
+//! module, so that they agree.
 
 use crate::migrate::LossName;
 use crate::model::{
@@ -8,15 +8,15 @@ use crate::model::{
 use crate::store::codec::in_time_form;
 use crate::store::{Profile, VoteForm};
 
-/// Each format has a number for every kind of entry. This bit is set in the number of a kind that
-/// the target does not know.
+/// Each format has a numeric code for every entry kind. This bit is set in the code of a kind that
+/// the target does not support.
 const FOREIGN_KIND_BIT: u32 = 0x80;
-/// The largest number of a kind that every target can hold.
+/// The largest kind code that every target can hold.
 const KIND_CODE_MAX: u32 = 0xff;
 /// Stable keys that every target can hold. hashicorp/raft stores the term and the vote in them.
 const COMMON_KEYS: [&[u8]; 3] = [b"CurrentTerm", b"LastVoteTerm", b"LastVoteCand"];
 
-/// What the target can hold of one group.
+/// Which parts of one group the target can hold.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Fit {
     target: &'static Profile,
@@ -37,8 +37,8 @@ impl Fit {
         Fit { target, keeps_encoding: target.holds.notes || is_same_schema, time_form }
     }
 
-    /// Whether the target holds every part of any entry, so that losses can be counted without
-    /// reading contents.
+    /// Whether the target can hold every entry in full, so that losses can be counted without
+    /// reading entry contents.
     pub(super) fn holds_every_entry(&self) -> bool {
         let holds = &self.target.holds;
         holds.terms && holds.appended_at && holds.extensions && self.keeps_encoding
@@ -87,7 +87,7 @@ impl Fit {
         let holds = &self.target.holds;
         if !self.target.keeps_kind(entry.kind, entry.kind_code) {
             entry.kind = EntryKind::Unknown;
-            // The bit keeps the number from being mistaken for one of the target's own kinds.
+            // The bit keeps the code from being mistaken for one of the target's own kinds.
             let code = entry.kind_code.unwrap_or(KIND_CODE_MAX).min(KIND_CODE_MAX);
             entry.kind_code = Some(code | FOREIGN_KIND_BIT);
         }
@@ -124,7 +124,7 @@ impl Fit {
         }
         if holds.vote == VoteForm::Number {
             // This target stores no term with the vote: the vote applies to the current term. So a
-            // vote of an older term, which no longer matters, must not be written.
+            // vote from an older term, which no longer matters, must not be written.
             let term = state.hard.term;
             let is_binding = |vote: &Vote| vote.candidate.is_some() && vote.term.or(term) == term;
             state.hard.vote = state.hard.vote.filter(is_binding).map(|vote| Vote { term, ..vote });
@@ -179,10 +179,9 @@ impl Fit {
     }
 }
 
-/// A candidate that does not exist, for a vote whose candidate the target cannot store. Without a
-/// candidate the target would record no vote, and the node could vote a second time in the same
-/// term. With the placeholder the node refuses all candidates of this term, which costs one
-/// election at most.
+/// A nonexistent candidate that replaces one the target cannot store. Without a candidate the
+/// target would record no vote, and the node could vote a second time in the same term. With the
+/// placeholder the node refuses all candidates in this term, which costs one election at most.
 fn placeholder(candidate: &Candidate) -> Candidate {
     match candidate {
         // The text contains spaces, so it is never the address of a server.
@@ -193,8 +192,8 @@ fn placeholder(candidate: &Candidate) -> Candidate {
     }
 }
 
-/// Whether `key`, one of [`COMMON_KEYS`], stores a part of the HardState in an encoding that only
-/// the source's program reads. Then the key is not copied: the target uses its own encoding.
+/// Whether `key`, one of [`COMMON_KEYS`], stores part of the HardState in an encoding that only the
+/// source's program reads. Such a key is not copied: the target uses its own encoding.
 fn is_in_foreign_form(state: &LogState, key: &[u8]) -> bool {
     let vote = state.hard.vote.as_ref();
     let is_known = match key {

@@ -12,8 +12,8 @@ use crate::store::target::Target;
 use crate::store::{LogSink, OpenOptions, Profile, RedbSchema, Room, Store, StoreError};
 use crate::vfs::{Clock, Fs};
 
-/// Creates the target of a migration, and opens it again. [`RealTargets`] does it for real formats;
-/// tests have formats in memory.
+/// Creates and reopens a migration target. [`RealTargets`] implements this for real formats; tests
+/// use in-memory formats.
 pub trait TargetMaker {
     /// What a target can hold.
     ///

@@ -15,7 +15,7 @@ use crate::store::{Profile, Room};
 /// fields and methods describe what is written and what is lost.
 pub(super) struct Group {
     pub(super) id: GroupId,
-    /// Its name in the target: none if the target holds only one log.
+    /// The group's name in the target: unnamed if the target holds only one log.
     pub(super) written_as: GroupId,
     /// Which parts of the group the target can hold.
     pub(super) fit: Fit,
@@ -68,8 +68,8 @@ impl Group {
         if loses_name {
             losses.insert(LossName::Groups, 1);
         }
-        // The program of the source may write lower indexes than the program of the target, which
-        // would treat them as damage.
+        // The source's program may use lower indexes than the target's program, which would treat
+        // them as damage.
         let may_use_lowest = fit.keeps_encoding || source.index_usual_min >= target.index_usual_min;
         Group {
             written_as: if loses_name { GroupId::Unnamed } else { id.clone() },
@@ -92,7 +92,7 @@ impl Group {
         self.state.bounds
     }
 
-    /// Whether losses can only be counted if the contents of entries are read.
+    /// Whether counting the losses requires reading entry contents.
     pub(super) fn needs_contents(&self) -> bool {
         !self.fit.holds_every_entry() || self.target.holds.time_form_matters
     }
@@ -112,7 +112,7 @@ impl Group {
     pub(super) fn add_run(&mut self, run: &HeadRun) -> bool {
         let count = run.range.count();
         // The length of the longest entry is not known. It is at most the longest payload plus all
-        // bytes of the run that are not payload.
+        // of the run's non-payload bytes.
         let other_bytes = run.encoded_bytes.saturating_sub(run.payload_bytes);
         let longest_bytes = run.payload_bytes_max.saturating_add(other_bytes);
         let bytes_max = self.target.entry_bytes_max;
@@ -161,14 +161,15 @@ impl Group {
         true
     }
 
-    /// Whether each further byte of an entry needs exactly one byte in the target. Then the space
-    /// for a run can be computed from its total length. Files that consist of pages grow in steps.
+    /// Whether each extra byte of an entry takes exactly one byte in the target, so that the space
+    /// for a run follows from its total length. This is false for paged files, which grow in steps.
     fn space_grows_with_length(&self) -> bool {
         const SAMPLE_BYTES: u64 = 1_000;
         self.room.entry_bytes(SAMPLE_BYTES) == self.room.entry_bytes(0) + SAMPLE_BYTES
     }
 
-    /// Ends the group after its last entry. `snapshot` is the newest one, in the log or beside it.
+    /// Ends the group after its last entry. `snapshot` is the newest snapshot, in the log or next
+    /// to it.
     pub(super) fn finish(&mut self, snapshot: Option<&SnapshotNote>) {
         self.check_compaction_mark(snapshot);
         if let Some(hole) = self.last_hole
@@ -178,9 +179,9 @@ impl Group {
         }
     }
 
-    /// The compaction mark names the last entry that was compacted. In a target that cannot hold
-    /// holes, the first entry must directly follow it, or a snapshot must contain the entries that
-    /// are missing between the two. If the log does not record this snapshot, the mark is lost.
+    /// Checks the compaction mark, which identifies the last compacted entry. If the target cannot
+    /// hold holes, either the first entry must directly follow the mark or a snapshot must cover
+    /// the gap. If the log itself does not record that snapshot, the mark is lost.
     fn check_compaction_mark(&mut self, snapshot: Option<&SnapshotNote>) {
         let state = self.fit.reduced_state(&self.state);
         let mark = state.compacted.filter(|_| !self.target.holds.holes);
@@ -202,9 +203,9 @@ impl Group {
         }
     }
 
-    /// The state as it is written. If entries are missing between the compaction mark and the first
-    /// written entry, a target that cannot hold holes gets another mark: the end of the snapshot.
-    /// If the first written entry does not directly follow the snapshot, the target gets no mark.
+    /// The state to write. If the target cannot hold holes and there is a gap between the
+    /// compaction mark and the first written entry, the mark must change. It moves to the end of
+    /// the snapshot, or is dropped if the snapshot does not end right before that entry.
     pub(super) fn written_state(&self) -> LogState {
         let mut state = self.fit.reduced_state(&self.state);
         let before_first = self.written.first.and_then(LogIndex::previous);
@@ -221,7 +222,7 @@ impl Group {
         IndexRange::new(first, IndexRange::ALL.last()).unwrap_or(IndexRange::ALL)
     }
 
-    /// Space that the group needs in the target, at most.
+    /// Upper bound on the space that the group needs in the target.
     pub(super) fn target_bytes(&self) -> u64 {
         self.written.target_bytes.saturating_add(self.room.group_bytes(&self.state))
     }
@@ -238,7 +239,7 @@ impl Group {
     }
 }
 
-/// Whether the entries that are missing in `hole` are in the snapshot.
+/// Whether the snapshot covers all of `hole`.
 fn covers(snapshot: Option<&SnapshotNote>, hole: IndexRange) -> bool {
     snapshot.is_some_and(|snapshot| snapshot.index >= hole.last())
 }

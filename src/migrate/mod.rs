@@ -25,8 +25,8 @@ pub use formats::{RealTargets, TargetMaker};
 pub use formats::{RealTargets as Doors, TargetMaker as Ends};
 pub use plan::{Compared, Copied, GroupPlan, Loss, LossName, Migration, NoSuchLoss, Plan};
 
-/// Findings that an operator may accept by their codes, which `raftlog explain` describes: broken
-/// rules of Raft, and damaged snapshots (R109). Damage to the log itself is never among them.
+/// The findings that an operator may accept: violations of Raft's invariants, and damaged snapshots
+/// (R109). Damage to the log itself can never be accepted. `raftlog explain` describes each code.
 pub const ACCEPTABLE: [Code; 8] = [
     Code::R102,
     Code::R105,
@@ -80,9 +80,9 @@ impl Options {
 pub struct Source<'s> {
     /// The store.
     pub store: &'s dyn Store,
-    /// Its file or directory.
+    /// The store's file or directory.
     pub path: &'s Path,
-    /// The snapshots beside it. They are not migrated.
+    /// The snapshots next to the store. They are not migrated.
     pub snapshots: Option<&'s Snapshots>,
 }
 
@@ -96,7 +96,7 @@ impl<'s> From<&'s Opened> for Source<'s> {
     }
 }
 
-/// A one-line note that the snapshots beside a log are not migrated. `None` without snapshots.
+/// A one-line note that the snapshots next to a log are not migrated. `None` without snapshots.
 pub fn snapshots_kept(snapshots: &Snapshots) -> Option<String> {
     let newest = snapshots.list().first()?;
     let count = match snapshots.list().len() {
@@ -116,7 +116,7 @@ pub struct Outcome {
     pub findings: Findings,
 }
 
-/// Why a migration failed. There is no target then.
+/// Why a migration failed. A failed migration publishes no target.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// A store could not be read or written.
@@ -163,7 +163,7 @@ pub enum Error {
         /// The plan and the findings.
         outcome: Box<Outcome>,
     },
-    /// The target's file system has not enough free space.
+    /// The target's file system does not have enough free space.
     #[error("{} needs up to {needed_bytes} bytes, {free_bytes} are free", path.display())]
     Space {
         /// The target.
@@ -220,8 +220,8 @@ impl From<Stopped> for Error {
 /// run stops there. `maker` creates the target, and reopens it for the comparison.
 ///
 /// # Errors
-/// See [`Error`]. A target that lies inside its source, or contains it, is refused. After every
-/// error but `Mismatch`, what was written is removed. The source is never changed.
+/// See [`Error`]. A target that is inside its source, or contains it, is refused. On any error
+/// except `Mismatch`, the partial target is removed. The source is never changed.
 pub fn run(
     source: Source<'_>,
     target: Target,
@@ -255,8 +255,8 @@ pub fn run(
     Ok(outcome)
 }
 
-/// Size, time and other metadata of the files of the source. They are read before and after the
-/// copy. If they differ, somebody wrote to the source meanwhile, and the copy may be a mixture of
+/// The size, time and other metadata of the source's files, read before and after the copy. A
+/// difference means that something wrote to the source in between, and the copy may be a mixture of
 /// old and new entries.
 struct SourceFiles(Vec<(PathBuf, Option<Metadata>)>);
 

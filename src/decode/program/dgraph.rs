@@ -1,15 +1,15 @@
-//! Decodes the commands of Dgraph, which are called proposals. A Dgraph cluster has two kinds of
-//! servers: an Alpha stores data, and a Zero manages the cluster. Each kind has its own proposals.
-//! They are protobuf messages of Dgraph's `pb.proto`.
+//! Decodes Dgraph's commands, which it calls proposals. A Dgraph cluster has two kinds of servers:
+//! an Alpha stores data, and a Zero manages the cluster. Each kind has its own proposals, defined
+//! as protobuf messages in Dgraph's `pb.proto`.
 
 use serde_json::{Map, Value, json};
 
 use crate::bytes::{Field, fields};
 
-/// Size of the key before the message, by which a server recognises its own proposals.
+/// Size of the key that precedes the message. A server uses the key to recognise its own proposals.
 const KEY_BYTES: usize = 8;
 
-/// Names of the proposals of an Alpha, by the field that is set.
+/// Alpha proposal names, by protobuf field number.
 pub(super) const ALPHA_TYPES: [(u64, &str); 10] = [
     (MUTATIONS, "mutations"),
     (4, "key_values"),
@@ -25,7 +25,7 @@ pub(super) const ALPHA_TYPES: [(u64, &str); 10] = [
 const MUTATIONS: u64 = 2;
 const RESTORE: u64 = 12;
 
-/// Names of the proposals of a Zero, by the field that is set.
+/// Zero proposal names, by protobuf field number.
 pub(super) const ZERO_TYPES: [(u64, &str); 12] = [
     (1, "snapshot_timestamps"),
     (2, "member"),
@@ -42,7 +42,7 @@ pub(super) const ZERO_TYPES: [(u64, &str); 12] = [
 ];
 const CLUSTER_ID: u64 = 9;
 
-/// The type of a proposal, and its number. `names` is [`ALPHA_TYPES`] or [`ZERO_TYPES`].
+/// The name and number of a proposal's type. `names` is [`ALPHA_TYPES`] or [`ZERO_TYPES`].
 pub(super) fn type_of(
     names: &[(u64, &'static str)],
     payload: &[u8],
@@ -54,7 +54,7 @@ pub(super) fn type_of(
     })
 }
 
-/// Decodes a proposal of an Alpha: its type and size. Values are data of users and are not shown.
+/// Decodes an Alpha proposal: its type and size. Values are user data and are not shown.
 pub(super) fn decode_alpha(payload: &[u8]) -> Option<Value> {
     decode_proposal(payload, &ALPHA_TYPES, |number, bytes| match number {
         MUTATIONS => decode_mutations(bytes),
@@ -63,7 +63,7 @@ pub(super) fn decode_alpha(payload: &[u8]) -> Option<Value> {
     })
 }
 
-/// Decodes a proposal of a Zero.
+/// Decodes a Zero proposal.
 pub(super) fn decode_zero(payload: &[u8]) -> Option<Value> {
     decode_proposal(payload, &ZERO_TYPES, |number, bytes| match number {
         CLUSTER_ID => Some(std::str::from_utf8(bytes).ok()?.into()),
@@ -85,7 +85,7 @@ fn decode_proposal(
             Field::Bytes(bytes) => decode_part(number, bytes)?,
             Field::Fixed32(_) | Field::Fixed64(_) => return None,
         };
-        // A field may be repeated. Sizes are then added, and other values are replaced.
+        // If a field is repeated, sizes are summed. For other values, the last one wins.
         let size = |decoded: &Value| decoded["size_bytes"].as_u64();
         match decoded.get_mut(*name) {
             Some(known) => match (size(known), size(&value)) {
@@ -98,8 +98,8 @@ fn decode_proposal(
     Some(decoded.into())
 }
 
-/// Decodes changes of data: their group and start timestamp, and how many edges and parts of the
-/// schema they change.
+/// Summarises a mutations message: its group, its start timestamp, and the number of edges and
+/// schema updates.
 fn decode_mutations(message: &[u8]) -> Option<Value> {
     let (mut group, mut start, mut edges, mut schema, mut drop) = (0, 0, 0u64, 0u64, 0);
     for field in fields(message) {
@@ -124,28 +124,28 @@ fn decode_mutations(message: &[u8]) -> Option<Value> {
 mod tests {
     use super::*;
 
-    /// A proposal: a key, and then this message.
-    fn after_key(message: &[u8]) -> Vec<u8> {
+    /// Builds a proposal: a key followed by `message`.
+    fn proposal(message: &[u8]) -> Vec<u8> {
         [&[0, 1, 2, 3, 4, 5, 6, 7], message].concat()
     }
 
     #[test]
     fn proposals_are_named_and_their_values_hidden() {
-        let mutations = after_key(&[0x12, 8, 8, 1, 0x10, 6, 0x1a, 2, b's', b'!']);
+        let mutations = proposal(&[0x12, 8, 8, 1, 0x10, 6, 0x1a, 2, b's', b'!']);
         let wanted = json!({ "group": 1, "start_timestamp": 6, "edges": 1, "schema": 0 });
         assert_eq!(decode_alpha(&mutations), Some(json!({ "mutations": wanted })));
-        let restore = decode_alpha(&after_key(&[0x62, 2, b's', b'!'])).expect("known").to_string();
+        let restore = decode_alpha(&proposal(&[0x62, 2, b's', b'!'])).expect("known").to_string();
         assert!(restore.contains("restore") && !restore.contains("s!"), "{restore}");
-        assert_eq!(decode_alpha(&after_key(&[])), Some(json!({})));
-        assert_eq!(decode_alpha(&after_key(&[0x12, 9])), None);
+        assert_eq!(decode_alpha(&proposal(&[])), Some(json!({})));
+        assert_eq!(decode_alpha(&proposal(&[0x12, 9])), None);
         assert_eq!(decode_alpha(&[1, 2]), None);
     }
 
     #[test]
-    fn a_zero_has_other_numbers_for_its_proposals() {
-        let lease = after_key(&[0x20, 0x90, 0x4e]);
+    fn zero_proposals_have_their_own_field_numbers() {
+        let lease = proposal(&[0x20, 0x90, 0x4e]);
         assert_eq!(decode_zero(&lease), Some(json!({ "max_uid": 10_000 })));
-        let cluster = after_key(&[0x4a, 2, b'i', b'd']);
+        let cluster = proposal(&[0x4a, 2, b'i', b'd']);
         assert_eq!(decode_zero(&cluster), Some(json!({ "cluster_id": "id" })));
     }
 }

@@ -1,4 +1,4 @@
-//! Decodes the commands of Dkron: a type byte, then a protobuf message of Dkron's `types.proto`.
+//! Decodes Dkron commands: a type byte, then a protobuf message from Dkron's `types.proto`.
 
 use data_encoding::BASE64;
 use serde_json::{Map, Value, json};
@@ -15,11 +15,11 @@ enum Kind {
     Flag,
     /// Seconds and nanoseconds since 1970.
     Time,
-    /// A message with a time, and with a flag that says whether the time is set.
+    /// A message with a time and a flag for whether the time is set.
     OptionalTime,
     /// A map of strings.
     TextMap,
-    /// The settings of plugins: for the name of each plugin, a map of strings.
+    /// Plugin settings: a map of strings for each plugin name.
     PluginMap,
     /// A list of strings.
     TextList,
@@ -70,8 +70,7 @@ const EXECUTION: Fields = &[
 const JOB_NAME: Fields = &[(1, "job_name", Kind::Text)];
 
 /// Decodes a command. protobuf leaves out fields that are zero or empty, so the JSON lacks them
-/// too. Fields that raftlog does not know, as a newer Dkron may write them, are listed by their
-/// numbers.
+/// too. Unknown fields, which a newer Dkron may write, are listed by number.
 pub(super) fn command(payload: &[u8]) -> Option<Value> {
     let (kind, body) = payload.split_first()?;
     Some(match kind {
@@ -93,7 +92,7 @@ pub(super) fn command(payload: &[u8]) -> Option<Value> {
     })
 }
 
-/// Decodes a command whose message holds only the name of a job.
+/// Decodes a command whose message holds only a job name.
 fn command_on_job(command: &str, body: &[u8]) -> Option<Value> {
     let mut value = message(JOB_NAME, body)?;
     value.as_object_mut()?.insert("command".to_owned(), command.into());
@@ -154,14 +153,14 @@ fn value(kind: Kind, field: Field<'_>, earlier: Option<Value>) -> Option<Value> 
     })
 }
 
-/// Adds a field to `object`, or to a new one.
+/// Adds a field to `object`, creating the object if it is `None`.
 fn with_field(object: Option<Value>, key: &str, value: Value) -> Option<Value> {
     let mut object = object.unwrap_or_else(|| json!({}));
     object.as_object_mut()?.insert(key.to_owned(), value);
     Some(object)
 }
 
-/// The key and the value of an element of a map.
+/// The key and value of a map entry.
 fn pair(bytes: &[u8]) -> Option<(&str, &[u8])> {
     let (mut key, mut value) = ("", &[][..]);
     for field in fields(bytes) {
@@ -229,8 +228,8 @@ mod tests {
                 "last_success": null, "unknown_fields": [127],
             } })
         );
-        // If the cut is between two fields, the fields before it are shown. Any other cut is
-        // refused. Each pair is such a length and the number of fields in the JSON.
+        // A payload truncated at a field boundary shows the fields before the cut. Any other
+        // truncation is refused. Each pair is a boundary and the number of fields in the JSON.
         let between_fields = [(1, 0), (5, 1), (7, 2), (25, 3), (29, 4), (33, 4), (42, 5), (45, 6)];
         let shown = |len: usize| Some((len, command(&job[..len])?["job"].as_object()?.len()));
         assert_eq!((0..job.len()).filter_map(shown).collect::<Vec<_>>(), between_fields);

@@ -1,5 +1,5 @@
-//! Decodes the commands of Consul and Nomad: a type byte, then a body in msgpack. The bodies of
-//! newer types of Consul are in protobuf, and are not decoded.
+//! Decodes Consul and Nomad commands: a type byte, then a msgpack body. Newer Consul types have
+//! protobuf bodies, which are not decoded.
 
 use data_encoding::BASE64;
 use serde_json::{Value, json};
@@ -20,17 +20,15 @@ const SECRET_SUFFIXES: [&str; 8] = [
     "PrivateKey",
     "SigningKey",
 ];
-/// Fields with exactly these names hold secrets too: the token of a request, and passwords of
-/// services.
+/// Fields with exactly these names hold secrets too: request tokens and service passwords.
 const SECRET_NAMES: [&str; 2] = ["Token", "Password"];
 
-/// The type of a command, and whether servers that do not know it ignore it.
+/// The type of a command, and whether the [`IGNORABLE`] bit is set.
 pub(super) fn kind(payload: &[u8]) -> Option<(u8, bool)> {
     payload.first().map(|first| (first & !IGNORABLE, first & IGNORABLE != 0))
 }
 
-/// Decodes a command: the name of its type, its body as bytes, and the fields of the body if it is
-/// msgpack.
+/// Decodes a command: its type name, its raw body and, if the body is msgpack, the body's fields.
 pub(super) fn decode_message(
     name: fn(u8) -> Option<&'static str>,
     payload: &[u8],
@@ -50,7 +48,7 @@ pub(super) fn decode_message(
     Some(decoded)
 }
 
-/// Replaces secrets by "(not shown)".
+/// Replaces secrets with "(not shown)".
 fn hide_secrets(value: &mut Value) {
     match value {
         Value::Array(list) => list.iter_mut().for_each(hide_secrets),

@@ -1,8 +1,8 @@
-//! Names of message types, by their numbers. They come from Consul's `agent/structs/structs.go`,
+//! Maps message type numbers to names. The names come from Consul's `agent/structs/structs.go`,
 //! Nomad's `nomad/structs/structs.go`, and `types.proto` of Vault and OpenBao. Numbers without a
 //! name belong to enterprise versions, whose source is not public.
 
-/// The types of Consul, from 0 on.
+/// Consul's message types, indexed by number.
 #[rustfmt::skip]
 const CONSUL: [&str; 45] = [
     "Register", "Deregister", "KVS", "Session", "ACL", "Tombstone", "CoordinateBatchUpdate",
@@ -17,7 +17,7 @@ const CONSUL: [&str; 45] = [
     "Census",
 ];
 
-/// The types of Nomad, from 0 on. An unknown type has an empty name.
+/// Nomad's message types, indexed by number. An unknown type has an empty name.
 #[rustfmt::skip]
 const NOMAD: [&str; 78] = [
     "NodeRegister", "NodeDeregister", "NodeUpdateStatus", "NodeUpdateDrain", "JobRegister",
@@ -41,7 +41,7 @@ const NOMAD: [&str; 78] = [
     "HostVolumeDelete", "TaskGroupHostVolumeClaimDelete",
 ];
 
-/// The number of Nomad's type `SystemInitialization`. It does not follow the other numbers.
+/// The number of Nomad's `SystemInitialization` type, which is outside the sequence above.
 const NOMAD_INITIALIZATION: u8 = 127;
 
 /// The name at position `kind`, if there is one.
@@ -49,12 +49,10 @@ fn named(names: &[&'static str], kind: u8) -> Option<&'static str> {
     names.get(usize::from(kind)).copied().filter(|name| !name.is_empty())
 }
 
-/// The name of a type of Consul.
 pub(super) fn consul(kind: u8) -> Option<&'static str> {
     named(&CONSUL, kind)
 }
 
-/// The name of a type of Nomad.
 pub(super) fn nomad(kind: u8) -> Option<&'static str> {
     match kind {
         NOMAD_INITIALIZATION => Some("SystemInitialization"),
@@ -62,7 +60,6 @@ pub(super) fn nomad(kind: u8) -> Option<&'static str> {
     }
 }
 
-/// The name of a type of Dkron.
 pub(super) fn dkron(kind: u8) -> Option<&'static str> {
     let names = ["SetJob", "DeleteJob", "SetExecution", "DeleteExecutions", "ExecutionDone"];
     named(&names, kind)
@@ -79,7 +76,7 @@ fn shared_operation(kind: u64) -> Option<&'static str> {
     })
 }
 
-/// The name of an operation of Vault.
+/// The name of a Vault operation.
 pub(super) fn vault(kind: u64) -> Option<&'static str> {
     match kind {
         16 => Some("verifier-checkpoint"),
@@ -87,7 +84,7 @@ pub(super) fn vault(kind: u64) -> Option<&'static str> {
     }
 }
 
-/// The name of an operation of OpenBao.
+/// The name of an OpenBao operation.
 pub(super) fn openbao(kind: u64) -> Option<&'static str> {
     match kind {
         16 => Some("verify-read"),

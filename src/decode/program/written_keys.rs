@@ -1,16 +1,16 @@
-//! Checks whether a decoded command writes or deletes a given key. A key is whatever the users of
-//! a program look for by name: a job, a key of a key-value store, a variable or a node.
+//! Checks whether a decoded command writes or deletes a given key. A key is anything that a
+//! program's users look up by name: a job, a key in a key-value store, a variable or a node.
 
 use serde_json::Value;
 
 use crate::decode::Program;
 
-/// Types of commands, and for each type the paths of the keys that it writes. The path `Job.ID`
-/// is the field `ID` in the field `Job`. If a field is a list, each element is searched. If the
-/// field at the end of a path is an object, the names of its fields are searched.
+/// For each command type, the field paths of the keys that it writes. The path `Job.ID` is the
+/// field `ID` in the field `Job`. If a field is a list, each element is searched. If the field at
+/// the end of a path is an object, its field names are searched.
 type KeyPaths = &'static [(&'static str, &'static [&'static str])];
 
-/// Taken from the structs in `nomad/structs` of Nomad.
+/// Taken from the structs in Nomad's `nomad/structs`.
 const NOMAD: KeyPaths = &[
     ("JobRegister", &["Job.ID"]),
     ("JobDeregister", &["JobID"]),
@@ -41,7 +41,7 @@ const NOMAD: KeyPaths = &[
     ("ServiceRegistrationDeleteByID", &["ID"]),
 ];
 
-/// Taken from the structs in `agent/structs` of Consul.
+/// Taken from the structs in Consul's `agent/structs`.
 const CONSUL: KeyPaths = &[
     ("KVS", &["DirEnt.Key"]),
     ("Register", &["Node", "Service.Service", "Service.ID"]),
@@ -54,10 +54,10 @@ const CONSUL: KeyPaths = &[
     ("ACLRoleSet", &["Roles.ID", "Roles.Name"]),
 ];
 
-/// The paths of the job's name in commands of Dkron.
+/// The paths of the job name in Dkron commands.
 const DKRON: [&str; 3] = ["job.name", "job_name", "execution.job_name"];
 
-/// Operations of Vault, OpenBao, Consul and etcd that only read.
+/// The read-only operations of Vault, OpenBao, Consul and etcd.
 const READ_OPERATIONS: [&str; 10] = [
     "get",
     "get-tree",
@@ -112,7 +112,7 @@ pub(in crate::decode) fn contains_key(value: &Value, key: &str) -> bool {
     }
 }
 
-/// The key as users of Vault know it. It is stored as `logical/<UUID of the mount>/KEY`.
+/// The key as Vault users see it. Vault stores it as `logical/<mount UUID>/KEY`.
 fn key_below_mount(stored: &str) -> Option<&str> {
     let (_, key) = stored.strip_prefix("logical/")?.split_once('/')?;
     Some(key)
@@ -129,7 +129,7 @@ fn has_key_at(value: &Value, path: &str, key: &str) -> bool {
     }
     match path.split_once('.') {
         _ if path.is_empty() => match value {
-            // Nomad names a job by a struct with its id and its namespace, which was decoded as
+            // Nomad keys jobs by a struct of id and namespace. The decoder turns such a key into
             // JSON text.
             Value::Object(fields) => {
                 let id_in_json = format!("\"ID\":{}", Value::from(key));
@@ -142,14 +142,14 @@ fn has_key_at(value: &Value, path: &str, key: &str) -> bool {
     }
 }
 
-/// Whether an operation of Consul deletes all keys with a certain prefix, and `key` is one of them.
-/// `verb_field` is the field that says what the operation does.
+/// Whether a Consul operation deletes a key prefix that covers `key`. `verb_field` names the field
+/// that holds the operation's verb.
 fn deletes_tree_with(operation: &Value, verb_field: &str, key: &str) -> bool {
     let prefix = operation["DirEnt"]["Key"].as_str();
     operation[verb_field] == "delete-tree" && prefix.is_some_and(|prefix| key.starts_with(prefix))
 }
 
-/// Whether an operation in a transaction of Consul writes `key`.
+/// Whether an operation in a Consul transaction writes `key`.
 fn is_written_in_transaction(operation: &Value, key: &str) -> bool {
     const PATHS: [(&str, &[&str]); 4] = [
         ("KV", &["DirEnt.Key"]),
@@ -164,7 +164,8 @@ fn is_written_in_transaction(operation: &Value, key: &str) -> bool {
         })
 }
 
-/// Whether a request of etcd, or one inside it, writes `key` or deletes a range that contains it.
+/// Whether an etcd request, including its nested requests, writes `key` or deletes a range that
+/// contains `key`.
 fn is_written_by_etcd(request: &Value, key: &str) -> bool {
     let inside = ["success", "failure"].into_iter().filter_map(|branch| request[branch].as_array());
     if inside.flatten().any(|request| is_written_by_etcd(request, key))
@@ -175,7 +176,7 @@ fn is_written_by_etcd(request: &Value, key: &str) -> bool {
     let first = request["key"].as_str();
     match (request["request"].as_str(), request["range_end"].as_str()) {
         (Some("put"), _) | (Some("delete_range"), None | Some("")) => first == Some(key),
-        // The end `\0` stands for the end of all keys.
+        // A range end of `\0` means that there is no upper bound.
         (Some("delete_range"), Some(end)) => {
             first.is_some_and(|first| first <= key) && (end == "\0" || key < end)
         }
@@ -183,8 +184,7 @@ fn is_written_by_etcd(request: &Value, key: &str) -> bool {
     }
 }
 
-/// As [`is_written_by_etcd`], for a request of etcd's API version 2. etcd stores the keys of this
-/// API below `/1`.
+/// As [`is_written_by_etcd`], for a v2 API request. etcd stores v2 keys under `/1`.
 fn is_written_by_etcd_v2(request: &Value, key: &str) -> bool {
     let request = request.get("v2").unwrap_or(request);
     let path = request["path"].as_str();
@@ -199,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_command_of_each_program_names_what_it_writes() {
+    fn written_keys_are_found_in_the_commands_of_each_program() {
         let of = |program, decoded: Value, key| writes(program, &decoded, key) == Some(true);
         let job = json!({ "command": "SetJob", "job": { "name": "tick", "owner": "me" } });
         assert!(of(Program::Dkron, job.clone(), "tick") && !of(Program::Dkron, job, "me"));
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn etcd_writes_keys_deletes_ranges_and_does_both_in_transactions() {
+    fn etcd_keys_are_found_in_puts_range_deletes_and_transactions() {
         let of = |decoded: Value, key| writes(Program::Etcd, &decoded, key) == Some(true);
         assert!(of(json!({ "request": "put", "key": "/a" }), "/a"));
         assert!(!of(json!({ "request": "range", "key": "/a" }), "/a"));

@@ -1,6 +1,6 @@
 //! `inspect --entries --follow` shows new entries of a log as they are appended. This module
 //! remembers which entries of a group were shown, and finds the first index at which the log now
-//! differs from them: after the log was replaced, or after its end was rewritten.
+//! differs from them. That happens when the log is replaced or its tail is rewritten.
 
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -27,7 +27,7 @@ struct Run {
 /// The terms and contents of the entries that were shown.
 #[derive(Debug, Default)]
 pub(super) struct ShownEntries {
-    /// Terms of the entries, in ascending order of their indexes.
+    /// The terms of the entries, in index order.
     runs: VecDeque<Run>,
     /// Indexes of the newest entries, each with the digest of kind and payload.
     contents: VecDeque<(LogIndex, u64)>,
@@ -52,10 +52,10 @@ impl ShownEntries {
         self.contents.push_back((entry.index, digest(entry)));
     }
 
-    /// The first index in `common` at which the log has other contents than were shown. The terms
-    /// are known to be the same. Only the newest entries can be compared, because older contents
-    /// are not remembered. If the first compared entry differs, older entries may differ too, so
-    /// the first index of `common` is returned.
+    /// The first index in `common` whose contents differ from what was shown. The terms are already
+    /// known to match. Only the newest entries can be compared, because older contents are not
+    /// remembered. If the first compared entry differs, older entries may differ too, so the first
+    /// index of `common` is returned.
     fn first_content_difference(
         &self,
         store: &dyn Store,
@@ -88,7 +88,7 @@ impl ShownEntries {
         Ok(None)
     }
 
-    /// Adds index and term of an entry. The entry replaces all entries at and above its index.
+    /// Records an entry's index and term. The entry replaces all entries at and above its index.
     fn add_term(&mut self, index: LogIndex, term: Term) {
         while self.runs.back().is_some_and(|run| run.first >= index) {
             self.runs.pop_back();
@@ -145,7 +145,7 @@ impl ShownEntries {
         self.first_content_difference(store, group, common)
     }
 
-    /// The first index in `range` that was shown with another term than `term`.
+    /// The first index in `range` that was shown with a term other than `term`.
     fn first_term_difference(&self, range: IndexRange, term: Term) -> Option<LogIndex> {
         let from = self.runs.partition_point(|run| run.last < range.first());
         let mut overlapping = self.runs.range(from..).take_while(|run| run.first <= range.last());
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_differs_from_the_first_index_with_another_term() {
+    fn the_first_index_with_a_different_term_is_found() {
         let shown = shown(&[(1, 1), (2, 1), (3, 1), (4, 2), (5, 2), (9, 2)]);
         assert_eq!(shown.first_term_difference(range(1, 3), Term(1)), None);
         assert_eq!(shown.first_term_difference(range(1, 5), Term(1)), Some(LogIndex(4)));

@@ -1,5 +1,5 @@
 //! Tests that etcd's requests are decoded, and that no password is shown. `field(4, bytes)` encodes
-//! a protobuf field with the number 4.
+//! protobuf field 4.
 
 use super::*;
 use crate::decode::etcd::tests::field;
@@ -37,7 +37,7 @@ fn requests_show_keys_always_and_values_only_if_asked() {
 }
 
 #[test]
-fn requests_of_version_2_are_named_by_their_method() {
+fn v2_requests_are_named_by_their_method() {
     let put = [vec![8, 7], field(2, b"PUT"), field(3, b"/0/version"), field(4, b"3.4.0")].concat();
     let wanted = json!({ "id": "7", "method": "PUT", "path": "/0/version", "value_bytes": 5 });
     assert_eq!(decode_with_sizes(&put), Some(wanted.clone()));
@@ -45,10 +45,10 @@ fn requests_of_version_2_are_named_by_their_method() {
     assert_eq!(decode_with_values(&put)["value"], "3.4.0");
 }
 
-/// Every request that can hold a password, in etcd's encoding, and the user in it.
+/// Every request that can hold a password, in etcd's encoding, paired with the user it names.
 fn requests_with_password() -> Vec<(Vec<u8>, &'static str)> {
     let header = field(HEADER, &[&[8, 77][..], &field(2, b"alice")].concat());
-    // The number of each request, and the number of the field with its password.
+    // Pairs of field numbers: the request, and the password within it.
     let version_3 =
         [(1012, 2), (1100, 2), (1103, 2), (1100, 4), (1103, 3)].map(|(number, password)| {
             let inside = [field(1, b"root"), field(password, SECRET)].concat();
@@ -101,7 +101,7 @@ fn a_request_with_a_password_shows_only_its_name_and_user() {
 }
 
 #[test]
-fn no_password_is_shown_however_its_request_is_cut_or_damaged() {
+fn no_truncated_or_damaged_request_reveals_its_password() {
     let check = |bytes: &[u8], how: &str| {
         for values in [Values::Sizes, Values::Shown] {
             let decoded = request(bytes, values).unwrap_or_default();
@@ -115,21 +115,21 @@ fn no_password_is_shown_however_its_request_is_cut_or_damaged() {
         }
         for at in 0..whole.len() {
             let mut damaged = whole.clone();
-            // Trying all 256 values would take too long. Each position gets every fifth value,
-            // starting at a different one than its neighbour.
+            // Trying all 256 values would take too long. Each position gets every fifth value, and
+            // the starting value varies with the position.
             for byte in (0..=u8::MAX).skip(at % 5).step_by(5) {
                 damaged[at] = byte;
-                check(&damaged, "one byte");
+                check(&damaged, "one byte changed");
             }
             damaged.remove(at);
-            check(&damaged, "a byte less");
+            check(&damaged, "one byte removed");
         }
     }
 }
 
 #[test]
-fn values_outside_the_users_of_version_2_are_shown() {
-    // In a request of version 3, a key with this name is not a user of version 2.
+fn values_outside_the_v2_user_paths_are_shown() {
+    // In a v3 request this is an ordinary key, not a v2 user.
     let put = [field(1, b"/2/security/users/root"), field(2, b"password")].concat();
     assert_eq!(decode_with_values(&field(4, &put))["value"], "password");
     let put_to = |path: &[u8]| [field(2, b"PUT"), field(3, path), field(4, b"v")].concat();
