@@ -1,9 +1,8 @@
-//! Copies everything that can be proven to be correct in a damaged store into a new store of the
-//! same format.
+//! Copies all provably correct data from a damaged store into a new store of the same format.
 //!
-//! A [`Salvage`] reads what can be saved from the damaged store; each format has its own. The new
-//! store is written under a temporary name, and renamed after it was compared with the saved data.
-//! The damaged store is never changed.
+//! A [`Salvage`] reads what can be saved from the damaged store; each format has its own
+//! implementation. The new store is written under a temporary name, compared with the saved data,
+//! and then renamed. The damaged store is never changed.
 
 mod rule_check;
 
@@ -22,7 +21,7 @@ use crate::model::{
     Place, Severity, StateFields,
 };
 use crate::node::{Cluster, EachHead, Membership, Node, Source, check_snapshots};
-use crate::repair::rule_check::Judge;
+use crate::repair::rule_check::RuleCheck;
 use crate::store::open::{OpenOptions, SinkOptions, create_sink, memberships, open, profile};
 use crate::store::salvage::{Salvage, Salvaged, StateTaken};
 use crate::store::snapshots::Checked as CheckedSnapshots;
@@ -30,15 +29,15 @@ use crate::store::target::{Sealed, Target};
 use crate::store::{Format, Level, RedbSchema, Snapshots, Store, StoreError};
 use crate::vfs::{Clock, Fs};
 
-/// Maximum number of holes that the report lists. A hole is a range of missing indexes. The report
-/// also has the number of all holes.
+/// Maximum number of holes that the report lists. A hole is a range of missing indexes. Further
+/// holes are only counted.
 const HOLES_MAX: usize = 1_000;
 
 /// A store to repair, and the target.
 pub struct Job<'j> {
     /// The damaged store.
     pub salvage: &'j dyn Salvage,
-    /// The snapshots beside it.
+    /// The snapshots next to the damaged store.
     pub snapshots: Option<&'j Snapshots>,
     /// Where the new store is written.
     pub target: Target,
@@ -48,11 +47,11 @@ pub struct Job<'j> {
     pub redb: &'j RedbSchema,
     /// The file system of both stores.
     pub fs: &'j Arc<dyn Fs>,
-    /// For waiting on locks.
+    /// The clock used to wait for locks.
     pub clock: &'j dyn Clock,
 }
 
-/// `result` of `repair`.
+/// The `result` field in the JSON output of `repair`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]
 pub struct Repair {
     /// Path of the new store; null after a dry run.
@@ -65,31 +64,31 @@ pub struct Repair {
     pub first_index: Option<LogIndex>,
     /// Last index.
     pub last_index: Option<LogIndex>,
-    /// Bytes of the payloads of these entries.
+    /// Total payload size of these entries.
     pub payload_bytes: u64,
-    /// Holes: missing indexes, the first 1,000 ranges.
+    /// The first 1,000 holes (ranges of missing indexes).
     pub holes: Vec<IndexRange>,
-    /// Number of all holes.
+    /// Total number of holes.
     pub holes_total: u64,
     /// Whether entries before the first one may have been lost.
     pub open_begin: bool,
     /// Whether entries after the last one may have been lost.
     pub open_end: bool,
-    /// Whether the newest snapshot beside the source has everything that is missing.
+    /// Whether the source's newest snapshot covers everything that is missing.
     pub covered_by_snapshot: bool,
-    /// Whether the node has to join its cluster again with an empty directory, because its server
-    /// does not work with the new store: a log of hashicorp/raft has a hole that no snapshot
-    /// covers, or the key-value store of etcd is ahead of the log.
+    /// Whether the node must rejoin its cluster with an empty directory, because its server cannot
+    /// use the new store. This happens if a hashicorp/raft log has a hole that no snapshot covers,
+    /// or if etcd's key-value store is ahead of the log.
     pub rejoin: bool,
     /// Number of voters in the cluster, if the source records it.
     pub voters: Option<u64>,
-    /// Missing entries that can still be read in the source, the first 1,000 ranges. The format
-    /// cannot hold them after a hole. Only for a store with a single log.
+    /// Entries that are still readable in the source but were not copied, because the format cannot
+    /// hold entries after a hole. At most 1,000 ranges, and only for a single-log store.
     pub left_in_source: Vec<IndexRange>,
-    /// Snapshots of etcd that have to be moved away, because the new log does not continue them.
+    /// etcd snapshots that must be moved away, because the new log does not continue from them.
     pub set_aside: Vec<String>,
-    /// Number of entries recovered from the commit before the newest one. A commit here is a
-    /// transaction of the database that holds the log.
+    /// Number of entries recovered from the previous commit of the database that holds the log.
+    /// This is a database commit, not a Raft commit.
     pub from_commit_before: u64,
     /// Number of entries recovered from orphaned pages, which no sound page of the newest commit
     /// refers to.
@@ -99,39 +98,40 @@ pub struct Repair {
     /// Number of entries in the new store that could not be checked, because the checksum of their
     /// page is lost.
     pub unchecked: u64,
-    /// Where term, vote and other stable keys are from: `newest`, `unproven` (the newest ones, but
-    /// they could not be checked), `commit-before` (an older state) or `lost`.
+    /// Where the term, vote and other stable keys come from: `newest`, `unproven` (the newest ones,
+    /// but they could not be checked), `commit-before` (an older state) or `lost`.
     pub state: String,
-    /// Number of errors that `verify` would find in the new store: broken rules of Raft, and stable
-    /// values that do not fit their keys. The findings name them.
+    /// Number of errors that `verify` would find in the new store: Raft rule violations, and stable
+    /// values that are invalid for their keys. The findings list them.
     pub broken_rules: u64,
-    /// What was saved of each group.
+    /// The result for each Raft group.
     pub groups: Vec<GroupRepair>,
     /// Groups whose files are missing.
     pub lost_files: Vec<String>,
     /// Locations where wrong bytes were corrected.
     pub mended: Vec<Place>,
-    /// Damage outside of the log, for example in a header. The new store does not have it, and no
-    /// entry is missing because of it.
+    /// Damage outside the log, for example in a header. It cost no entries, and the new store is
+    /// free of it.
     pub renewed: Vec<Dropped>,
-    /// Damaged parts that were not copied, the first 1,000.
+    /// The first 1,000 damaged parts that were not copied.
     pub dropped: Vec<Dropped>,
-    /// Number of all damaged parts.
+    /// Total number of damaged parts.
     pub dropped_total: u64,
-    /// Tables of the source that are not part of a Raft log, with their row counts. The new store
-    /// lacks them.
+    /// Tables of the source that are not part of a Raft log, with their row counts. They are not
+    /// copied.
     pub other_contents: BTreeMap<String, u64>,
-    /// The last index of a snapshot that has every entry in the holes. Term and vote or later
-    /// entries may still be lost.
+    /// The last index of a snapshot that covers every hole. The term, the vote or later entries may
+    /// still be lost.
     #[serde(skip)]
     pub holes_covered_to: Option<LogIndex>,
-    /// The `--redb-` flags with which other commands find the log in the new store.
+    /// The `--redb-` flags that other commands need to find the log in the new store.
     #[serde(skip)]
     pub told: RedbSchema,
-    /// The findings about `broken_rules`.
+    /// The findings that `broken_rules` counts.
     #[serde(skip)]
     pub broken: Vec<Fault>,
-    /// Errors beside the log that keep the server from starting, such as a broken snapshot.
+    /// Errors in files next to the log that keep the server from starting, such as a damaged
+    /// snapshot.
     #[serde(skip)]
     pub beside: Vec<Fault>,
     /// Whether `verify` finds nothing wrong with the log in the source.
@@ -142,10 +142,10 @@ pub struct Repair {
     pub other_logs: Vec<PathBuf>,
 }
 
-/// What was saved of one group.
+/// The repair result for one Raft group.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]
 pub struct GroupRepair {
-    /// Its name; null for the unnamed group.
+    /// The group name; null for the unnamed group.
     pub group: Option<String>,
     /// Number of entries in the new store.
     pub entries: u64,
@@ -153,17 +153,17 @@ pub struct GroupRepair {
     pub first_index: Option<LogIndex>,
     /// Last index.
     pub last_index: Option<LogIndex>,
-    /// Holes: missing indexes. Of all groups together, the first 1,000 ranges are listed.
+    /// Ranges of missing indexes. At most 1,000 are listed across all groups.
     pub holes: Vec<IndexRange>,
-    /// Number of all holes.
+    /// Total number of holes.
     pub holes_total: u64,
     /// Whether entries before the first one may have been lost.
     pub open_begin: bool,
     /// Whether entries after the last one may have been lost.
     pub open_end: bool,
-    /// Number of entries that could not be checked, as for the store.
+    /// Number of entries that could not be checked, because their page checksum is lost.
     pub unchecked: u64,
-    /// Where term, vote and other stable keys are from, as for the store.
+    /// Where the term, vote and other stable keys come from. Same values as the store's `state`.
     pub state: String,
 }
 
@@ -217,11 +217,11 @@ impl Dropped {
 pub enum Wholeness {
     /// Nothing is missing.
     Whole,
-    /// Nothing is missing, but the source was damaged, or had more than the log.
+    /// Nothing is missing, but the source was damaged, or held other data besides the log.
     Noted,
     /// Nothing is known to be missing, but a part could not be checked.
     Unproven,
-    /// Nothing is known to be missing, but the log breaks rules of Raft, as it did in the source.
+    /// Nothing is known to be missing, but the log breaks Raft rules, as it did in the source.
     Unsound,
     /// Entries or state are missing.
     Holes,
@@ -265,7 +265,7 @@ impl Repair {
     }
 
     /// Whether the source has to be replaced by the new store. False if the source is sound, or if
-    /// the only errors are in files beside the log.
+    /// the only errors are in files next to the log.
     pub fn is_needed(&self) -> bool {
         let is_log_sound = self.is_source_sound || !self.beside.is_empty();
         self.wholeness() != Wholeness::Whole || !is_log_sound
@@ -287,7 +287,7 @@ impl Repair {
     }
 }
 
-/// Why a repair failed. There is no new store then.
+/// Why a repair failed. No new store is published in that case.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// A store could not be read or written.
@@ -306,7 +306,7 @@ pub enum Error {
     /// The written store differs from what was read.
     #[error("the new store differs from what was read: {difference}")]
     Mismatch {
-        /// Where and how, one line.
+        /// A one-line description of the difference.
         difference: String,
         /// Where the new store was moved, so that it can be examined.
         set_aside: PathBuf,
@@ -363,7 +363,7 @@ pub fn run(mut job: Job<'_>, source: &Path, observer: &mut dyn Observer) -> Resu
     }
 }
 
-/// Files that should belong to the store and are missing or have another name.
+/// Describes the store's files that are missing or misnamed.
 fn lost_files(salvage: &dyn Salvage) -> Vec<String> {
     let lost = salvage.left_out().iter().filter(|fault| fault.severity == Severity::Error);
     let words = |fault: &Fault| match fault.group.as_ref().and_then(GroupId::name) {
@@ -454,12 +454,12 @@ impl Job<'_> {
                 writer.sink().begin_group(&group, &self.salvage.state(&group))?;
             }
             let state = rule_check::state_with_snapshot(self.salvage, &group, snapshots);
-            let mut judge = Judge::new(self, (&group, &state), snapshots, &options);
+            let mut checker = RuleCheck::new(self, (&group, &state), snapshots, &options);
             let mut first = None;
             for located in self.salvage.entries(&group)? {
                 let entry = located?.entry;
                 first.get_or_insert(entry.index);
-                judge.add(&entry);
+                checker.add(&entry);
                 meter.entry(repair.count(position, &entry), observer)?;
                 if let Some(writer) = &mut writer {
                     writer.add(entry)?;
@@ -469,18 +469,18 @@ impl Job<'_> {
                 writer.write_batch()?;
             }
             repair.covered_by_snapshot &= self.is_begin_covered(&group, first, snapshots);
-            let lost = judge.finish(self.salvage.salvaged(&group), position, repair);
+            let lost = checker.finish(self.salvage.salvaged(&group), position, repair);
             let covered = self.covered_to(&group, snapshots);
             repair.covered_by_snapshot &= lost.is_none_or(|lost| covered >= Some(lost.last()));
         }
         // hashicorp/raft opens a log in these formats even if the log has a hole.
         let opens_with_holes =
             matches!(self.salvage.format(), Format::BoltDb | Format::RaftFastlog);
-        // `outrun` is a key-value store of etcd that is ahead of the new log.
+        // `outrun` is set if etcd's key-value store is ahead of the new log.
         repair.rejoin = self.salvage.outrun().is_some()
             || opens_with_holes && self.has_fatal_hole(repair, snapshots);
         repair.holes_covered_to = self.holes_covered_to(repair, snapshots);
-        // A snapshot has no vote and no later entries.
+        // A snapshot cannot replace a lost vote, or entries lost from the end of the log.
         repair.covered_by_snapshot &= repair.state == "newest" && !repair.open_end;
         meter.finish(observer)?;
         let is_empty = repair.entries == 0 && repair.state == "lost";
@@ -491,9 +491,9 @@ impl Job<'_> {
         }
     }
 
-    /// Whether an entry that no snapshot covers is missing in a hole, or between the newest
-    /// snapshot and the first entry. When hashicorp/raft reaches such an entry, it fails with "log
-    /// not found".
+    /// Whether the log lacks an entry that no snapshot covers, either in a hole or between the
+    /// newest snapshot and the first entry. When hashicorp/raft reaches such an entry, it fails
+    /// with "log not found".
     fn has_fatal_hole(&self, repair: &Repair, snapshots: &CheckedSnapshots) -> bool {
         let covered = self.covered_to(&GroupId::Unnamed, snapshots).unwrap_or_default();
         let is_reached = |hole: &IndexRange| {
@@ -504,7 +504,8 @@ impl Job<'_> {
         repair.holes.iter().any(is_reached) || begins_late
     }
 
-    /// Whether a snapshot has everything that may be missing before the `first` entry of a group.
+    /// Whether a snapshot covers everything that may be missing before the `first` entry of a
+    /// group.
     fn is_begin_covered(
         &self,
         group: &GroupId,
@@ -533,8 +534,8 @@ impl Job<'_> {
         (is_covered && has_holes).then_some(covered)
     }
 
-    /// Number of voters in the newest membership that was saved or that the newest snapshot has.
-    /// Only for a store with a single log.
+    /// Number of voters in the newest membership, taken from the saved entries or the newest
+    /// snapshot. Only for a store with a single log.
     fn saved_voter_count(&self, snapshots: &CheckedSnapshots) -> Result<Option<u64>, Error> {
         let groups = self.salvage.groups();
         let [group] = &groups[..] else { return Ok(None) };
@@ -557,8 +558,8 @@ impl Job<'_> {
                 newest = Some(Membership { since: entry.id(), servers, joint });
             }
         }
-        // A `ConfChange` entry has a change, not the whole membership, and is not applied here.
-        // After such an entry the number of voters is not known.
+        // A `ConfChange` entry holds a change, not the full membership, and is not applied here.
+        // After such an entry the number of voters is unknown.
         let newest = newest.filter(|newest| changed <= Some(newest.since.index));
         let voters = newest.map(|newest| {
             newest.voter_sets().into_iter().flatten().collect::<BTreeSet<_>>().len() as u64
@@ -566,7 +567,7 @@ impl Job<'_> {
         Ok(voters.filter(|voters| *voters > 0))
     }
 
-    /// Adds to `repair` the errors that `verify` finds in files beside the source. If entries are
+    /// Adds to `repair` the errors that `verify` finds in files next to the source. If entries are
     /// missing, this also adds the ranges that `inspect` can still read in the source, and the
     /// number of voters, because other voters may have the missing entries.
     fn examine_source(
@@ -609,26 +610,27 @@ impl Job<'_> {
         let can_find_missing = has_one_log && self.salvage.format() != Format::RaftFastlog;
         let each: Option<&mut EachHead<'_>> =
             if can_find_missing && needs_other_voters { Some(&mut add_readable) } else { None };
-        // Only a full check finds every broken snapshot, and damage in parts of the source that the
-        // new store does not take over, such as redb's own tables.
+        // Only a full check finds every broken snapshot, and damage in parts of the source that are
+        // not copied, such as redb's own tables.
         let needs_full_check = !repair.beside.is_empty() || repair.wholeness() == Wholeness::Whole;
         let level = if needs_full_check { Level::Full } else { Level::Quick };
         let every_group = None;
         let node = Node::read(Source::from(&opened), (level, every_group), each, observer)?;
         repair.is_source_sound = node.findings().is_sound();
-        // The key-value store of etcd may be ahead of the damaged log (R118), but not of the new
-        // one.
+        // etcd's key-value store may be ahead of the damaged log (R118) without being ahead of the
+        // new log.
         let state = opened.store.state(&GroupId::Unnamed).ok();
         let (applied, last) = (opened.store.applied(), state.and_then(|state| state.bounds));
         let is_caught_up = last.map(IndexRange::last) < applied && applied <= repair.last_index;
-        let is_beside = |fault: &Fault| {
+        let is_error_in_other_file = |fault: &Fault| {
             let place = fault.place.as_ref();
             let is_solved = is_caught_up && fault.code == Code::R118;
             is_error(fault)
                 && !is_solved
                 && place.is_some_and(|place| !place.file.starts_with(source))
         };
-        repair.beside = node.findings().kept().filter(|fault| is_beside(fault)).cloned().collect();
+        repair.beside =
+            node.findings().kept().filter(|fault| is_error_in_other_file(fault)).cloned().collect();
         if !needs_other_voters {
             return Ok(());
         }
@@ -642,7 +644,7 @@ impl Job<'_> {
     }
 
     /// Opens the written store. The tables of a log in redb are usually detected by their content.
-    /// If there is too little content for that, the table names of the source are used.
+    /// If there is too little content for that, the source's table names are used.
     fn open_written(
         &self,
         sealed: &Sealed,
@@ -657,16 +659,16 @@ impl Job<'_> {
             Ok(open(self.fs, self.clock, &sealed.partial(), &alone)?.store)
         };
         let found = open_with(self.redb);
-        let has_other_groups = match &found {
+        let groups_differ = match &found {
             Ok(store) => store.groups()? != self.salvage.groups(),
             Err(error) => {
                 matches!(error, StoreError::NotFound { .. } | StoreError::Ambiguous { .. })
             }
         };
-        let Some(origin) = origin.filter(|_| has_other_groups) else { return found };
+        let Some(origin) = origin.filter(|_| groups_differ) else { return found };
         match (open_with(&origin.tables), found) {
-            // A table without rows is not recognised as a group, so a correct store may have other
-            // groups.
+            // A table without rows is not recognised as a group, so even a correct store may list
+            // different groups.
             (Err(_), Ok(found)) => Ok(found),
             (opened, _) => {
                 repair.told = origin.tables;

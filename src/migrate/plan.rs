@@ -10,7 +10,7 @@ use serde::Serialize;
 use crate::model::{GroupId, LogIndex};
 use crate::store::target::Sealed;
 
-/// `result` of `migrate`.
+/// The `result` field in the JSON output of `migrate`.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 pub struct Migration {
     /// What is written where, and what is lost.
@@ -28,77 +28,77 @@ pub struct Plan {
     pub from: String,
     /// Format of the target.
     pub to: String,
-    /// The target.
+    /// Path of the target.
     pub target: String,
-    /// What is written of each group.
+    /// What is written for each Raft group.
     pub groups: Vec<GroupPlan>,
     /// What the target cannot hold.
     pub losses: Vec<Loss>,
     /// Codes of findings that the operator accepted.
     pub accepted: Vec<String>,
-    /// What an operator must know about the target, one line each.
+    /// One-line notes for the operator about the target.
     pub notes: Vec<String>,
-    /// Bytes that the target needs at most.
+    /// Upper bound on the size of the target.
     pub space_needed_bytes: u64,
-    /// Free bytes on its file system; null if unknown.
+    /// Free bytes on the target's file system; null if unknown.
     pub space_free_bytes: Option<u64>,
 }
 
-/// A group of a plan.
+/// The part of a plan that covers one Raft group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct GroupPlan {
-    /// Its name; null for the unnamed group.
+    /// The group name; null for the unnamed group of a single-log store.
     pub group: GroupId,
-    /// First index that is written.
+    /// First index to write.
     pub first_index: Option<LogIndex>,
-    /// Last index that is written.
+    /// Last index to write.
     pub last_index: Option<LogIndex>,
-    /// Entries that are written.
+    /// Number of entries to write.
     pub entries: u64,
-    /// Bytes of their payloads.
+    /// Total payload size of these entries.
     pub payload_bytes: u64,
-    /// State keys that are written.
+    /// Number of state keys, such as term and vote, to write.
     pub state_keys: u64,
 }
 
 /// Something the target cannot hold.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Loss {
-    /// Its name, for `--allow-loss`.
+    /// The name to pass to `--allow-loss`.
     pub name: LossName,
-    /// How often it occurs.
+    /// Number of occurrences.
     pub count: u64,
-    /// Whether the operator accepted the loss, or does not need to.
+    /// Whether the operator accepted the loss. Always true for a loss that is only reported.
     pub accepted: bool,
-    /// What it means, one line.
+    /// A one-line explanation.
     pub meaning: String,
 }
 
 /// What was written.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 pub struct Copied {
-    /// Groups.
+    /// Number of groups.
     pub groups: u64,
-    /// Entries.
+    /// Number of entries.
     pub entries: u64,
-    /// Bytes of the target's files.
+    /// Total size of the target's files.
     pub bytes: u64,
-    /// Files of the target.
+    /// Number of files in the target.
     pub files: u64,
-    /// Time that copying took.
+    /// Duration of the copy.
     pub elapsed_ms: u64,
-    /// Bytes of the target per second.
+    /// Write throughput.
     pub bytes_per_s: u64,
 }
 
 /// What was compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Compared {
-    /// Entries, every field of each.
+    /// Number of entries, each compared field by field.
     pub entries: u64,
-    /// State keys.
+    /// Number of state keys.
     pub state_keys: u64,
-    /// Always true: a target that differs is not published.
+    /// Always true: a target that differs from its source never gets its final name.
     pub equal: bool,
 }
 
@@ -116,8 +116,7 @@ impl Copied {
     }
 }
 
-/// Defines [`LossName`]. Each line has the name of a loss, its value for `--allow-loss` and its
-/// meaning.
+/// Defines [`LossName`]. Each line has a variant, its value for `--allow-loss` and its meaning.
 macro_rules! losses {
     ($($name:ident $word:literal $meaning:literal)*) => {
         /// Something that not every format can hold.
@@ -134,7 +133,7 @@ macro_rules! losses {
                 match self { $(LossName::$name => $word,)* }
             }
 
-            /// What losing it means.
+            /// A one-line explanation of the loss.
             pub fn meaning(self) -> &'static str {
                 match self { $(LossName::$name => $meaning,)* }
             }

@@ -1,4 +1,5 @@
-//! Reads the source, and plans what is written and what is lost. This module writes nothing.
+//! Plans a migration: reads the source and works out what will be written and what will be lost.
+//! This module writes nothing.
 
 use std::collections::BTreeMap;
 
@@ -17,8 +18,8 @@ use crate::store::target::Target;
 use crate::store::{ENCRYPTED_PAYLOADS, Level, Profile, Room, SUPERSEDED_RECORDS, StoreError};
 use crate::vfs::parent_of;
 
-/// Codes for damage, such as R119 (damaged database file) and R122 (an entry does not decode). The
-/// operator cannot accept damage, but has to restore or repair the source first.
+/// Codes for damage, such as R119 (damaged database file) and R122 (an entry does not decode).
+/// Damage cannot be accepted: the operator has to restore or repair the source first.
 const DAMAGE: [Code; 7] =
     [Code::R103, Code::R115, Code::R116, Code::R119, Code::R120, Code::R122, Code::R125];
 
@@ -113,7 +114,7 @@ impl<'p> Planner<'p> {
                 .into_iter()
                 .chain(source.snapshots.and_then(snapshots_kept))
                 .collect(),
-            // This is a first estimate from the size of the source. `read` replaces it.
+            // A first estimate from the size of the source. `read` replaces it.
             space_needed_bytes: room.file_bytes(source_bytes),
             space_free_bytes: target.fs().free_bytes(parent_of(target.path())).ok().flatten(),
         };
@@ -141,10 +142,11 @@ impl<'p> Planner<'p> {
             let keeps_encoding = group.fit.keeps_encoding;
             let adjust = |surroundings: &mut Surroundings| {
                 // Some programs may write a lower term after a higher one. A target that does not
-                // preserve the source's schema is meant for other programs, which reject that.
+                // preserve the source's schema is meant for other programs, which reject decreasing
+                // terms.
                 surroundings.terms_may_fall &= keeps_encoding;
-                // The library of the source refuses to append after a hole. But nothing is appended
-                // to the source here, and `Group` checks whether the target can hold the hole.
+                // The source's library may refuse to append after a hole (missing indexes), but
+                // nothing is appended here. `Group` checks whether the target can hold the hole.
                 surroundings.is_gapless = false;
             };
             let (id, state) = (group.id.clone(), reader.state(&group.id)?);
@@ -162,8 +164,8 @@ impl<'p> Planner<'p> {
         meter.finish(observer)?;
         self.findings.merge(reader.damage);
         self.findings.merge(reader.rule_findings);
-        // Of the faults of snapshots, only damage (R109) concerns the copy. The others concern the
-        // next start of the server.
+        // The only snapshot fault that matters for the copy is damage (R109). Other snapshot faults
+        // affect only the server's next start.
         let damaged_snapshots =
             reader.snapshot_faults.into_iter().filter(|fault| fault.code == Code::R109);
         self.findings.extend(damaged_snapshots);
@@ -172,7 +174,7 @@ impl<'p> Planner<'p> {
         Ok(())
     }
 
-    /// Puts the plan together.
+    /// Assembles the plan.
     fn finish(self) -> Prepared {
         let Planner { options, groups, mut losses, findings, mut plan, .. } = self;
         for (name, count) in groups.iter().flat_map(|group| &group.losses) {
@@ -195,20 +197,20 @@ impl<'p> Planner<'p> {
     }
 }
 
-/// The total for the progress display: the sum of the index ranges of all groups.
+/// The total for the progress display: the number of indexes that all groups span.
 pub(super) fn index_count(groups: &[Group]) -> EntryCount {
     let bounds = groups.iter().filter_map(Group::bounds);
     EntryCount(bounds.map(IndexRange::count).fold(0, u64::saturating_add))
 }
 
-/// The sum of the counts of all groups.
+/// The append time counts, summed over all groups.
 fn append_time_counts(groups: &[Group]) -> AppendTimeCounts {
     let counts = groups.iter().map(|group| group.time_counts);
     counts.fold(AppendTimeCounts::default(), AppendTimeCounts::plus)
 }
 
-/// Whether a finding with this code must end the migration: it is damage, or the operator did not
-/// accept it.
+/// Whether a finding with this code blocks the migration: it reports damage, or the operator has to
+/// accept it and has not.
 fn is_refused(code: Code, options: &Options) -> bool {
     // R117 can mean that the file of one group is missing. The other groups can still be migrated
     // one by one.

@@ -1,5 +1,5 @@
-//! Tests of `migrate` with a source and a target in memory. The format `EVERYTHING` can hold all
-//! data, and `LITTLE` almost none besides entries.
+//! Tests of `migrate` with a source and a target in memory. The test format `EVERYTHING` can hold
+//! all data; `LITTLE` holds little more than bare entries.
 
 #![allow(clippy::disallowed_methods)]
 
@@ -31,13 +31,13 @@ fn sound_log() -> MemoryStore {
     MemoryStore::of(&[(1, 1), (2, 1), (3, 2)])
 }
 
-/// Name and count of each loss, and whether it is accepted.
+/// The name and count of each loss, and whether it is accepted.
 fn losses(outcome: &Outcome) -> Vec<(LossName, u64, bool)> {
     let losses = &outcome.migration.plan.losses;
     losses.iter().map(|loss| (loss.name, loss.count, loss.accepted)).collect()
 }
 
-/// The reason for which a migration was refused, and its plan.
+/// Unwraps a refused migration into the reason and the plan.
 fn refused(result: Result<Outcome, Error>) -> (String, Outcome) {
     match result {
         Err(Error::Refused { what, outcome } | Error::Unfit { what, outcome }) => (what, *outcome),
@@ -151,8 +151,8 @@ fn every_loss_is_counted_and_stops_the_migration_until_it_is_accepted() {
     let mut written = test.written();
     let (state, log) = written.group(&GroupId::Unnamed);
     assert_eq!((log.len(), &state.snapshot, state.compacted), (2, &None, None));
-    // The target cannot store the candidate. A candidate that does not exist replaces it, so that
-    // the node does not vote again in this term.
+    // The target cannot store the candidate. A placeholder is stored instead, so that the node does
+    // not vote again in this term.
     let nobody = Candidate::Bytes(SharedBytes::from(&b"node 7 (hex 7)"[..]));
     assert_eq!(state.hard.vote, Some(Vote { term: Some(Term(2)), candidate: Some(nobody) }));
     // `CurrentTerm` is not copied: only the source's program can read this value.
@@ -162,7 +162,7 @@ fn every_loss_is_counted_and_stops_the_migration_until_it_is_accepted() {
 }
 
 #[test]
-fn a_target_that_holds_everything_loses_nothing_of_the_log() {
+fn a_target_that_holds_everything_loses_no_log_data() {
     let mut test = test_migration(&EVERYTHING);
     test.options.allow_loss = vec![LossName::OtherTables];
     let outcome = test.run(&log_with_everything()).expect("migrated");
@@ -222,7 +222,7 @@ static SMALL: LazyLock<Profile> =
     LazyLock::new(|| Profile { entry_bytes_max: 1_000, ..EVERYTHING });
 
 #[test]
-fn an_entry_that_is_too_large_is_named_before_a_target_is_created() {
+fn an_oversized_entry_is_reported_before_a_target_is_created() {
     let test = test_migration(&SMALL);
     let mut large = sound_log();
     large.unnamed_entry(2).payload = Some(vec![0; 1_001].into());
@@ -250,7 +250,8 @@ fn damage_stops_the_migration_and_cannot_be_accepted() {
         }
         store
     };
-    // Damaged file, damage before the last good record, and an entry that does not decode.
+    // The cases: a damaged file, damage before the last good record, and an entry that does not
+    // decode.
     for (code, at) in [(Code::R119, None), (Code::R115, None), (Code::R122, Some(1))] {
         match test.run(&damaged(code, at)) {
             Err(Error::Findings { outcome }) => assert_eq!(outcome.findings.count(code), 1),
@@ -258,7 +259,7 @@ fn damage_stops_the_migration_and_cannot_be_accepted() {
         }
         assert_eq!(test.other_files(), [""; 0], "after {code}");
     }
-    // An incomplete write at the end of a log is not damage.
+    // A torn write at the end of a log is not damage.
     let outcome = test.run(&damaged(Code::R114, None)).expect("an incomplete write stops nothing");
     assert_eq!(outcome.findings.count(Code::R114), 1);
 }
@@ -274,7 +275,7 @@ fn a_broken_rule_stops_the_migration_until_its_code_is_accepted() {
         other => panic!("not stopped: {other:?}"),
     }
     assert_eq!(test.other_files(), [""; 0]);
-    // R106 is about the current term, and R102 about decreasing terms of entries.
+    // R106 is about the current term; R102 is about decreasing entry terms.
     test.options.accept = vec![Code::R106];
     assert!(matches!(test.run(&falling_terms), Err(Error::Findings { .. })), "another rule");
     test.options.accept = vec![Code::R102];
@@ -375,7 +376,7 @@ fn a_cancelled_migration_leaves_no_file_in_any_phase() {
 }
 
 #[test]
-fn a_source_that_changes_during_the_migration_is_noticed() {
+fn a_change_to_the_source_during_the_migration_is_detected() {
     struct WriteToSource(RefCell<Option<PathBuf>>);
     impl Observer for WriteToSource {
         fn on(&mut self, event: &Event) -> ControlFlow<()> {
@@ -399,7 +400,7 @@ fn a_source_that_changes_during_the_migration_is_noticed() {
 }
 
 #[test]
-fn a_target_that_overlaps_its_source_is_refused_and_an_absent_group_too() {
+fn overlapping_paths_and_unknown_groups_are_refused() {
     let mut test = test_migration(&EVERYTHING);
     let fs: Arc<dyn Fs> = Arc::new(OsFs);
     fs::create_dir(test.path("store")).expect("directory");
@@ -436,7 +437,7 @@ fn every_loss_has_the_same_name_in_json_and_on_the_command_line() {
     );
 }
 
-/// A format that holds everything except holes.
+/// A format that holds everything except holes (missing indexes).
 static WITHOUT_HOLES: LazyLock<Profile> =
     LazyLock::new(|| Profile { holds: Holds { holes: false, ..EVERYTHING.holds }, ..EVERYTHING });
 

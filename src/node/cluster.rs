@@ -1,8 +1,8 @@
 //! Works out from the files of several nodes who votes in a Raft group, what is committed, and who
 //! can be elected. The nodes that the operator passed to a command are called the given nodes.
 //!
-//! A `peers.json` is a file with which an operator gives a cluster on hashicorp/raft new members. A
-//! server reads it at its next start.
+//! An operator writes a `peers.json` file to replace the membership of a hashicorp/raft cluster.
+//! The server reads it at its next start.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,8 +22,7 @@ pub struct Cluster {
     /// Whether [`Cluster::membership`] comes from a `peers.json`.
     pub is_replaced: bool,
     nodes: Vec<ElectionFacts>,
-    /// Of the nodes with [`ElectionFacts::may_be_copy`], at most this many are copies of other
-    /// nodes.
+    /// Upper bound on how many of the nodes with [`ElectionFacts::may_be_copy`] really are copies.
     copies_max: usize,
 }
 
@@ -34,27 +33,27 @@ struct ElectionFacts {
     likely_id: Option<String>,
     /// The id of the node, if it is known for certain.
     id: Option<String>,
-    /// If the id is not known: the members without a vote that this node could be.
+    /// The non-voters that this node could be. Empty if its id is known.
     possible_nonvoters: BTreeSet<String>,
     /// Whether the node is unidentified and may be a copy of another given node.
     may_be_copy: bool,
-    /// Last term and last index of its log.
+    /// The term and index of the node's last entry.
     recency: Option<(Term, LogIndex)>,
     /// The last index that the log of this node proves to be committed.
     committed: Option<LogIndex>,
     /// A term in which others voted for this node, if it is later than the term in its files. A
     /// candidate stores its term before others vote for it, so these files are an old copy.
     later_candidacy: Option<Term>,
-    /// If the node lost its current term and vote: the term of its last entry. Only set if another
-    /// node stores a current term.
+    /// The term of the node's last entry, if the node lost its current term and vote. Only set if
+    /// another node stores a current term.
     term_of_lost_vote: Option<Term>,
-    /// Whether its server began an empty log beside an old snapshot, and is not the only voter.
+    /// Whether the server created an empty log next to an old snapshot. False for a sole voter.
     began_empty_log: bool,
-    /// Entries that are missing in its log.
+    /// Entries that are missing from the node's log.
     gaps: Vec<IndexRange>,
-    /// Whether a part of its log cannot be read.
+    /// Whether part of the node's log cannot be read.
     is_damaged: bool,
-    /// Why its server does not start, or starts with different members: [`Hindrance::Fault`] or
+    /// Why the server does not start, or starts with different members: [`Hindrance::Fault`] or
     /// [`Hindrance::OtherMembers`].
     obstacle: Option<Hindrance>,
 }
@@ -62,36 +61,36 @@ struct ElectionFacts {
 /// Why a node cannot lead, no matter who votes for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Hindrance {
-    /// Its server does not start on its files, or cannot append to its log.
+    /// The server does not start on the node's files, or cannot append to the log.
     Fault(String),
-    /// At its next start, a `peers.json` gives it a different membership from the other nodes.
+    /// A `peers.json` will give the node a different membership from the other nodes.
     OtherMembers(String),
-    /// It does not vote.
+    /// The node is not a voter.
     NoVote,
-    /// Its files do not say which member it is, and it could be one of these members without a
-    /// vote.
+    /// The node is unidentified, and could be one of these non-voters.
     Unknown(Vec<String>),
-    /// Its files do not say which member it is, and it may be a copy of another given node.
+    /// The node is unidentified, and may be a copy of another given node.
     Copy,
-    /// Its log is empty, although other nodes have entries, or although it had entries before.
+    /// The node's log is empty, although it once had entries or other nodes have some.
     Empty,
-    /// It is an old copy: another node voted for it in this term, which is later than its own.
+    /// The node is an old copy: another node voted for it in this term, which is later than the
+    /// term in its files.
     Outdated(Term),
     /// These entries are missing.
     Gaps(Vec<IndexRange>),
-    /// Its log ends before this index, which is committed.
+    /// The node's log ends before this committed index.
     Behind(LogIndex),
-    /// Its log ends in this term, but its stored term and vote are lost. It leads only if no other
-    /// node can.
+    /// The node's log ends in this term, but its stored term and vote are lost. It leads only if no
+    /// other node can.
     LostVote(Term),
 }
 
-/// A server that some membership lists, but that may not vote in the newest membership.
+/// A server that appears in some membership, but is not a voter in the newest one.
 #[derive(Clone, Copy, Debug)]
 struct NonVoter {
-    /// The term in which it lost the right to vote, or joined without it.
+    /// The term in which the server lost the right to vote, or joined without it.
     since: Term,
-    /// If the server was removed: the last entry that it can have. Otherwise `None`.
+    /// The last entry that the server can have if it was removed; `None` if it is still a member.
     last_entry: Option<LogIndex>,
 }
 
@@ -117,8 +116,8 @@ impl Cluster {
             nodes.into_iter().map(|node| (node, node.log(group))).collect();
         let newest = newest_membership(nodes.iter().filter_map(|(_, log)| *log));
         let old = Cluster::with_members(&nodes, group, newest);
-        // If a node with a log has no `peers.json`, and the given nodes are a majority of the old
-        // members, the old members stay.
+        // The old membership stays if some node with a log has no `peers.json` and the given nodes
+        // are a majority of the old members.
         let lacks_file = |(node, log): &(&Node, Option<&Log>)| {
             let has_file = node.recovery.as_ref().is_some_and(|it| !it.members.is_empty());
             !has_file && log.and_then(Log::recency).is_some()
@@ -146,7 +145,7 @@ impl Cluster {
             membership.as_ref().map(|newest| non_voters(newest, logs())).unwrap_or_default();
         let is_member_id = |id: &String| {
             // If the membership has addresses instead of ids, a node may be a member although its
-            // id is not listed. Only an id that is listed is then certain.
+            // id is not listed. In that case only a listed id counts as certain.
             let has_ids = membership.as_ref().is_none_or(Membership::has_ids);
             has_ids || membership.iter().any(|known| known.servers.iter().any(|it| it.id == *id))
         };
@@ -158,9 +157,8 @@ impl Cluster {
             nodes.iter().map(|(node, _)| member_id(node, memberships())).collect();
         let ids = nodes.iter().zip(&likely_ids).map(|((node, log), id)| {
             let (identity, id) = (node.identity.as_ref()?, id.as_ref()?);
-            // The name of a directory does not prove that a node is a voter. But if the directory
-            // is named after a server without a vote, the name is trusted unless the log
-            // contradicts it.
+            // A directory name does not prove that a node is a voter. But if the directory is named
+            // after a non-voter, the name is trusted unless the log contradicts it.
             let has_no_vote =
                 non_voters.get(id).is_some_and(|it| it.can_own(*log) && !it.is_ruled_out_by(*log));
             let is_known = identity.is_proven() || has_no_vote;
@@ -168,8 +166,8 @@ impl Cluster {
         });
         let ids: Vec<Option<String>> = ids.collect();
         let has_entries = |log: Option<&Log>| log.and_then(Log::recency).is_some();
-        // If a log lists only one member, its node seems to be that member. If several nodes seem
-        // to be the same member for this reason, none of them is identified.
+        // A node whose log lists only one member is assumed to be that member. If this gives
+        // several nodes the same id, none of them counts as identified.
         let is_shared = |identity: &Identity| {
             let others = nodes.iter().filter_map(|(node, _)| node.identity.as_ref());
             identity.evidence == Evidence::OnlyMember
@@ -183,8 +181,8 @@ impl Cluster {
         let voters = membership.iter().flat_map(Membership::voter_sets).flatten();
         let voter_count = voters.collect::<BTreeSet<_>>().len();
         let member_count = voter_count + non_voters.len();
-        // Nodes without an identity count as different members. But they may be copies if another
-        // node has an identity, or if there are more of them than members.
+        // Unidentified nodes normally count as distinct members. They may be copies if another node
+        // is identified, or if they outnumber the members.
         let copies_max = match membership.is_some() {
             true if unidentified_count < nonempty_count => unidentified_count,
             true => unidentified_count.saturating_sub(member_count),
@@ -202,7 +200,7 @@ impl Cluster {
         let is_term_known = logs().any(|log| log.state.hard.term.is_some());
         let facts_of = |(at, &(node, log)): (usize, &(&Node, Option<&Log>))| {
             let [likely_id, id] = [&likely_ids, &ids].map(|all| all.get(at).cloned().flatten());
-            // A node with a `peers.json` is one of the members that the file names.
+            // A node with a `peers.json` is one of the members that the file lists.
             let recovery = node.recovery.as_ref().filter(|_| group.name().is_none());
             let in_file = recovery.map(|recovery| &recovery.members);
             let in_file = in_file.filter(|members| !members.is_empty());
@@ -280,7 +278,7 @@ impl Cluster {
         !self.is_doubtful(node) && self.certain_id(node).is_none_or(is_voter)
     }
 
-    /// Whether a node is doubtful: it could be a member without a vote, or a copy of another node.
+    /// Whether a node is doubtful: it could be a non-voter, or a copy of another node.
     fn is_doubtful(&self, node: usize) -> bool {
         self.nodes
             .get(node)
@@ -299,7 +297,7 @@ impl Cluster {
         (0..self.nodes.len()).filter(|node| self.is_doubtful(*node) && is_counted(*node)).count()
     }
 
-    /// The index of the newest membership, if the node is not a member in it.
+    /// The index of the newest membership, if that membership does not include the node.
     pub fn not_member_since(&self, node: usize) -> Option<LogIndex> {
         let (id, membership) = (self.certain_id(node)?, self.membership.as_ref()?);
         let is_member = membership.servers.iter().any(|server| server.id == id);
@@ -338,7 +336,7 @@ impl Cluster {
         self.reaches_majority(&is_counted, self.count_doubtful(&is_counted) + absent, &|_| 0)
     }
 
-    /// Number of voters that are not in `set`, and that no given node is known to be. During joint
+    /// Number of voters outside `set` that are not matched to any given node. During joint
     /// consensus, this many unidentified nodes may vote only in the other set.
     fn unidentified_voters_outside(&self, set: &BTreeSet<&str>) -> usize {
         let all: BTreeSet<&str> = self.voter_sets().into_iter().flatten().collect();
@@ -373,27 +371,27 @@ impl Cluster {
         })
     }
 
-    /// The last index that is certainly committed, since one node proves it.
+    /// The highest index that some node proves to be committed.
     pub fn committed(&self) -> Option<LogIndex> {
         self.nodes.iter().filter_map(|node| node.committed).max()
     }
 
-    /// Whether the given nodes are a majority of the members in their logs, and can start. They can
-    /// then go on if each `peers.json` is removed.
+    /// Whether the given nodes are a majority of the members in their logs, and can start. If so,
+    /// the cluster can continue once every `peers.json` is removed.
     pub fn can_go_on_without_peers_json(&self) -> bool {
         let can_start = |node: &ElectionFacts| !matches!(node.obstacle, Some(Hindrance::Fault(_)));
-        let can_go_on = |node: &&ElectionFacts| can_start(node) && node.recency.is_some();
-        !self.is_replaced && self.is_majority(|at| self.nodes.get(at).filter(can_go_on).is_some())
+        let is_usable = |node: &&ElectionFacts| can_start(node) && node.recency.is_some();
+        !self.is_replaced && self.is_majority(|at| self.nodes.get(at).filter(is_usable).is_some())
     }
 
-    /// Why a node cannot lead, even if all others vote for it: its files, its vote, or what its log
-    /// lacks. A node that lost its vote leads only if no other node can.
+    /// Why a node cannot lead, even if all others vote for it. A node that lost its vote leads only
+    /// if no other node can.
     pub fn hindrance(&self, node: usize) -> Option<Hindrance> {
         let lost_vote = || self.nodes.get(node)?.term_of_lost_vote.map(Hindrance::LostVote);
         self.hindrance_except_lost_vote(node).or_else(lost_vote)
     }
 
-    /// As [`Cluster::hindrance`], but a lost vote is ignored.
+    /// Like [`Cluster::hindrance`], but ignores a lost vote.
     fn hindrance_except_lost_vote(&self, node: usize) -> Option<Hindrance> {
         let facts = self.nodes.get(node)?;
         if let Some(obstacle) = &facts.obstacle {
@@ -423,10 +421,10 @@ impl Cluster {
         is_behind.then_some(Hindrance::Behind(committed))
     }
 
-    /// Whether the given voters that can start could elect this node, and its log is complete: no
-    /// entry is missing, and it has all that is certainly committed. Nodes with an empty log or an
-    /// old copy do not count as voters, because they forgot what they had acknowledged. Nodes that
-    /// lost only their vote count if no leader can be elected without them.
+    /// Whether this node could be elected by the given voters that are able to start. Its log must
+    /// have no gaps and must include every entry known to be committed. Nodes with an empty log or
+    /// an old copy do not count as voters, because they forgot what they had acknowledged. Nodes
+    /// that lost only their vote count if no leader can be elected without them.
     pub fn may_lead(&self, node: usize) -> bool {
         let knows_vote =
             |at: usize| self.nodes.get(at).is_some_and(|it| it.term_of_lost_vote.is_none());
@@ -464,10 +462,10 @@ impl Cluster {
     /// that was committed before.
     pub fn most_complete(&self, lacks: impl Fn(usize) -> u64) -> Vec<usize> {
         let order = |(at, node): &(usize, &ElectionFacts)| {
-            let is_whole = !node.is_damaged && node.gaps.is_empty();
+            let is_sound = !node.is_damaged && node.gaps.is_empty();
             let can_start = node.obstacle.is_none();
             let knows_vote = node.term_of_lost_vote.is_none() && !node.began_empty_log;
-            (Reverse(lacks(*at)), is_whole, can_start, knows_vote, self.is_voter(*at), node.recency)
+            (Reverse(lacks(*at)), is_sound, can_start, knows_vote, self.is_voter(*at), node.recency)
         };
         let nodes = || self.nodes.iter().enumerate().filter(|(_, node)| node.recency.is_some());
         let best = nodes().map(|node| order(&node)).max();
@@ -482,9 +480,9 @@ fn term_of_lost_vote(log: &Log) -> Option<Term> {
     log.last.map(|last| last.term).filter(|term| has_no_state && *term > Term(0))
 }
 
-/// The membership of the most recent log that has one. This log has every committed change of the
-/// members, and no change that a later leader removed. But a membership that came from a
-/// `peers.json` is newer than all others, however long their logs are.
+/// The membership of the most recent log that has one. That log has every committed membership
+/// change, and none that a later leader overwrote. But a membership that came from a `peers.json`
+/// is newer than all others, however long their logs are.
 fn newest_membership<'n>(logs: impl Iterator<Item = &'n Log> + Clone) -> Option<Membership> {
     let order = |log: &&Log| {
         let since = log.membership.as_ref().map(|known| (known.since.term, known.since.index));
@@ -497,14 +495,14 @@ fn newest_membership<'n>(logs: impl Iterator<Item = &'n Log> + Clone) -> Option<
 
 /// Whether a `peers.json` replaced the members of `log`. hashicorp/raft writes the new members into
 /// a snapshot as if they were the first members of the cluster. If the `other` log begins with
-/// different members, it shows that they were not the first.
+/// different members, the members of `log` cannot have been the first.
 fn is_recovered(log: &Log, other: &Log) -> bool {
     let first = log.membership.as_ref().filter(|known| known.since.index <= LogIndex(1));
     let first = first.filter(|_| log.founders.is_none());
     first.zip(other.founders.as_ref()).is_some_and(|(first, founders)| !first.means_same(founders))
 }
 
-/// All servers that some membership lists, but that may not vote in the newest membership.
+/// All servers that appear in some membership, but are not voters in the newest one.
 fn non_voters<'n>(
     newest: &'n Membership,
     logs: impl Iterator<Item = &'n Log>,
@@ -523,8 +521,8 @@ fn non_voters<'n>(
         }
         for (id, non_voter) in &mut servers {
             // The last entry that a removed server gets is the entry that removes it. But a
-            // `peers.json` removes servers without an entry, and they may have gone on alone. The
-            // index of such a membership is 1 or less.
+            // `peers.json` removes servers without an entry, and they may have continued on their
+            // own. The index of such a membership is 1 or less.
             let removed_at = if index.0 > 1 { index } else { LogIndex(u64::MAX) };
             let earlier = non_voter.filter(|_| !voters.contains(id));
             let last_entry = earlier.and_then(|earlier| earlier.last_entry).unwrap_or(removed_at);
@@ -537,7 +535,7 @@ fn non_voters<'n>(
 }
 
 /// The membership after the next start, if a `peers.json` replaces it. Every node that the file
-/// names must have a file with the same members, and no other node may have a different file.
+/// lists must have a file with the same members, and no other node may have a different file.
 /// Otherwise two clusters would start, and the result is `None`.
 fn membership_of_peers_file(nodes: &[(&Node, Option<&Log>)]) -> Option<Membership> {
     let members = |node: &Node| {

@@ -1,6 +1,6 @@
 //! Finds contradictions in one data directory: between the node's identity, the members in its log,
-//! its vote, and a `peers.json`. An operator writes that file to replace the members of a cluster
-//! on hashicorp/raft, and a server reads it at its next start.
+//! its vote, and a `peers.json`. An operator writes that file to replace the membership of a
+//! hashicorp/raft cluster, and the server reads it at its next start.
 
 use crate::model::{Code, Fault, FaultKind, GroupId, Server, Severity};
 use crate::node::identity::{candidate_name, is_vote_for};
@@ -11,7 +11,7 @@ use crate::store::{Product, Snapshots, rejoin};
 const OBSTACLE: bool = true;
 const NO_OBSTACLE: bool = false;
 
-/// Returns what the next start does with a `peers.json`, if there is one, and all contradictions.
+/// Returns the effect of the node's `peers.json`, if it has one, and all contradictions.
 pub(super) fn find(node: &Node, snapshots: Option<&Snapshots>) -> (Option<Recovery>, Vec<Fault>) {
     let log = node.log(&GroupId::Unnamed);
     let members = log.and_then(|log| log.membership.as_ref());
@@ -25,13 +25,13 @@ pub(super) fn find(node: &Node, snapshots: Option<&Snapshots>) -> (Option<Recove
     (recovery, faults.map(|fault| fault.in_group(&GroupId::Unnamed)).collect())
 }
 
-/// The ids of the servers in one line.
+/// The server ids, separated by commas.
 fn ids(servers: &[Server]) -> String {
     let ids: Vec<&str> = servers.iter().map(|server| server.id.as_str()).collect();
     ids.join(", ")
 }
 
-/// The text for the field `expected` of a finding about a server that is not among `servers`.
+/// The `expected` text of a finding about a server that is missing from `servers`.
 fn one_of(servers: &[Server]) -> String {
     match servers {
         [only] => only.id.clone(),
@@ -80,11 +80,11 @@ fn vote_for_nonmember(log: &Log, members: &Membership) -> Option<Fault> {
     (!is_member).then(|| fault.as_severity(Severity::Info))
 }
 
-/// The finding that the server began an empty log beside an old snapshot. It is only returned if
-/// the log has no current term. If the term is only too low, the rules of Raft report that as R106.
+/// The finding that the server created an empty log next to an old snapshot. Returned only if the
+/// log has no current term; the rule checker reports a term that is merely too low as R106.
 fn empty_log(node: &Node, log: &Log) -> Option<Fault> {
     let snapshot = log.state.snapshot.as_ref().filter(|_| node.began_empty_log(log))?;
-    // R117 as an error can mean that the server keeps its log somewhere else.
+    // An R117 error can mean that the server keeps its log somewhere else.
     let is_misplaced_log =
         |fault: &Fault| (fault.code, fault.severity) == (Code::R117, Severity::Error);
     let remedy = match node.damage.kept().any(is_misplaced_log) {
@@ -103,7 +103,7 @@ fn empty_log(node: &Node, log: &Log) -> Option<Fault> {
     log.state.hard.term.is_none().then_some(fault)
 }
 
-/// What the next start does with a `peers.json`, and the finding about it.
+/// What the server will do with a `peers.json` at its next start, and the finding about the file.
 fn recovery(
     node: &Node,
     members: Option<&Membership>,
@@ -118,8 +118,8 @@ fn recovery(
     if servers.is_empty() {
         return Some(with_recovery(fault, snapshots.refuses_recovery()));
     }
-    // If members have no ids, only addresses tell them apart. But the address of this node is not
-    // known, so it cannot be found among them.
+    // If members have no ids, only addresses tell them apart. This node's address is unknown, so
+    // the node cannot be matched to a member.
     let known = members.filter(|members| members.has_ids());
     let has_ids = members.is_none() || known.is_some();
     let id = node.identity.as_ref().map(|identity| &identity.id).filter(|_| has_ids);

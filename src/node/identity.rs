@@ -9,25 +9,26 @@ use crate::store::{Description, Product, Whose};
 /// Which member of its cluster a node is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
-    /// Its id, as written in the memberships.
+    /// The member id, as written in the memberships.
     pub id: String,
-    /// How the id is known, in one line.
+    /// A one-line explanation of how the id was determined.
     pub why: String,
-    /// What the id was concluded from.
+    /// The evidence for the id.
     pub evidence: Evidence,
 }
 
-/// What the identity of a node was concluded from.
+/// The evidence for a node's identity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Evidence {
-    /// Its log, or the file `node-id`.
+    /// The log or the `node-id` file records the id.
     Files,
-    /// Its last vote: the node voted for the member that its directory is named after, or for the
-    /// only member.
+    /// The node's last vote went to the member that its directory is named after, or to the only
+    /// member.
     Vote,
-    /// The name of its directory alone. That proves nothing, as directories are copied and renamed.
+    /// Only the directory name matches a member. This proves nothing, because directories are
+    /// copied and renamed.
     Directory,
-    /// Its log lists only one member. Other members may have joined after the end of the log.
+    /// The log lists only one member. Other members may have joined after the end of the log.
     OnlyMember,
 }
 
@@ -38,8 +39,9 @@ impl Identity {
     }
 }
 
-/// The id of a node in the `memberships` of one group, given newest first. In TiKV, a node has
-/// a different id in each group, and the address of a member names its store, such as "store 4".
+/// Looks up a node's member id in one group's `memberships`, which are ordered newest first. In
+/// TiKV, a node has a different id in each group, and the address of a member names its store, such
+/// as "store 4".
 pub(super) fn member_id<'m>(
     node: &Node,
     memberships: impl Iterator<Item = &'m Membership>,
@@ -56,13 +58,13 @@ pub(super) fn member_id<'m>(
         }
         has_all_stores |= at == 0 && membership.servers.iter().all(is_tikv_peer);
     }
-    // The newest membership names the store of each member, and this store is none of them.
+    // The newest membership names every member's store, and this store is not among them.
     has_all_stores.then_some(store)
 }
 
-/// Finds out which member the node with these logs is, and the id of its cluster. The log or the
-/// file `node-id` may name the member. Otherwise the node is the only member, or the member after
-/// which the data directory or its parent is named.
+/// Returns the node's identity and its cluster id. The log or the `node-id` file may record the
+/// member id. If neither does, the node is assumed to be the only member, or the member whose id
+/// matches the name of the data directory or its parent.
 pub(super) fn find(
     description: Option<&Description>,
     logs: &[Log],
@@ -123,9 +125,9 @@ fn infer_identity(logs: &[Log], dir_names: &[&str]) -> Option<Identity> {
     Some(Identity { why: format!("node {id}: {why}"), id, evidence })
 }
 
-/// The id or address of a vote's candidate, as the memberships write it: a numeric id in
-/// hexadecimal if they [have such ids](Log::has_hex_ids), and otherwise in decimal. `None` for a
-/// vote without a candidate.
+/// The id or address of a vote's candidate, formatted as in the memberships. A numeric id is
+/// hexadecimal if [`has_hex_ids`](Log::has_hex_ids), and decimal otherwise. `None` for a vote
+/// without a candidate.
 pub(super) fn candidate_name(vote: &Vote, has_hex_ids: bool) -> Option<String> {
     match vote.candidate.as_ref()? {
         Candidate::Id(0) => None,

@@ -7,7 +7,7 @@ use crate::model::{
     Code, EntryHead, EntryKind, Fault, GroupId, HeadRun, IndexRange, LogId, LogIndex, LogState,
     Term,
 };
-use crate::node::membership::{MembershipEntries, is_tikv_peer, whole_membership};
+use crate::node::membership::{MembershipEntries, full_membership, is_tikv_peer};
 use crate::node::{Membership, Source};
 use crate::store::open::{memberships, names_first_members};
 use crate::store::{Snapshot, StoreError};
@@ -20,11 +20,12 @@ const HOLES_MAX: usize = 1_000;
 pub struct Log {
     /// The group.
     pub group: GroupId,
-    /// Term, vote and commit index, and the newest usable snapshot, in the store or beside it.
+    /// Term, vote and commit index, and the newest usable snapshot, whether recorded in the store
+    /// or found next to it.
     pub state: LogState,
-    /// The last entry that a database beside the log applied.
+    /// The last applied index, as recorded by a database next to the log.
     pub applied: Option<LogIndex>,
-    /// Size of the snapshot, if it is beside the log.
+    /// Size of the snapshot, if it was found next to the log.
     pub snapshot_bytes: Option<u64>,
     /// The first entry.
     pub first: Option<LogId>,
@@ -32,17 +33,17 @@ pub struct Log {
     pub last: Option<LogId>,
     /// Number of entries that could be read.
     pub entries: u64,
-    /// Bytes of their payloads.
+    /// Total payload size of these entries.
     pub payload_bytes: u64,
-    /// Entries by kind, in the order of [`EntryKind::ALL`].
+    /// Entry counts by kind, in the order of [`EntryKind::ALL`].
     pub by_kind: [u64; EntryKind::ALL.len()],
     /// The first 1,000 holes.
     pub holes: Vec<IndexRange>,
-    /// Number of all holes.
+    /// Total number of holes.
     pub holes_total: u64,
     /// Whether a part of the log could not be read.
     pub is_damaged: bool,
-    /// The first members of the cluster, if the log still begins with them.
+    /// The cluster's initial membership, if the log still begins with it.
     pub founders: Option<Membership>,
     /// The newest membership, in the log or in the snapshot.
     pub membership: Option<Membership>,
@@ -54,17 +55,17 @@ pub struct Log {
 }
 
 impl Log {
-    /// Term and index of the last entry, by which an election compares logs. If the snapshot goes
-    /// further than the log, the snapshot's last entry is used. `None` if there is neither an entry
-    /// nor a snapshot.
+    /// Term and index of the last entry, by which an election compares logs. If the snapshot is
+    /// ahead of the log, the snapshot's last entry is used. `None` if there is neither an entry nor
+    /// a snapshot.
     pub fn recency(&self) -> Option<(Term, LogIndex)> {
         let ends = [self.last, self.state.snapshot_id(), self.state.compacted];
         ends.into_iter().flatten().map(|id| (id.term, id.index)).max()
     }
 
-    /// The last index that this log proves to be committed. Its commit index, applied entries and a
-    /// snapshot are such proofs. The entries before the first one are committed too, because only
-    /// committed entries are compacted.
+    /// The last index that this log proves to be committed. The commit index, the applied index and
+    /// a snapshot all count as proof. The entries before the first one are committed too, because
+    /// only committed entries are compacted.
     pub fn committed_index(&self) -> Option<LogIndex> {
         let before_first = self.first.and_then(|first| first.index.previous());
         let snapshot = self.state.snapshot.as_ref().map(|snapshot| snapshot.index);
@@ -75,9 +76,9 @@ impl Log {
         proven.into_iter().flatten().max().filter(|index| index.0 >= min)
     }
 
-    /// Whether numeric ids of members are in hexadecimal, as those from changes of members and from
-    /// the snapshots of etcd and Dgraph are. They are in decimal in entries with a whole
-    /// membership, and in the regions of TiKV, where an address names a store.
+    /// Whether numeric member ids are written in hexadecimal. That is the case for ids from
+    /// membership changes and from etcd and Dgraph snapshots. Ids are decimal in entries that hold
+    /// a full membership, and in TiKV regions.
     pub(super) fn has_hex_ids(&self) -> bool {
         let mut counts = EntryKind::ALL.into_iter().zip(self.by_kind);
         // A change that TiKV has not applied adds a peer without an address.
@@ -94,8 +95,8 @@ impl Log {
         let snapshot = self.state.snapshot.as_ref().map(|snapshot| snapshot.index);
         let covered = snapshot.max(self.state.compacted.map(|id| id.index));
         let Some(first) = self.first else { return Vec::new() };
-        // If it is not known where the snapshots are, one of them may contain the missing entries
-        // before the first one.
+        // If the snapshot directory is unknown, a snapshot there may cover the indexes before the
+        // first entry.
         let is_start_known = covered.is_some() || self.snapshots_in_view;
         let start = covered.and_then(LogIndex::next).unwrap_or(LogIndex(1));
         let before_first = first.index.previous().and_then(|last| IndexRange::new(start, last));
@@ -157,8 +158,9 @@ impl LogReader {
         self.membership_entries.add(run);
     }
 
-    /// Notes damage after the previous entry. If it is a single entry that does not decode (R122),
-    /// its index does not count as a hole. Other damage may have destroyed any number of entries.
+    /// Records damage after the previous entry. If it is a single entry that does not decode
+    /// (R122), its index does not count as a hole. Other damage may have destroyed any number of
+    /// entries.
     pub fn add_damage(&mut self, fault: &Fault) {
         self.is_damaged = true;
         let next = self.highest_index.and_then(LogIndex::next);
@@ -167,10 +169,10 @@ impl LogReader {
         }
     }
 
-    /// Returns the log of `group`. `newest` is the newest usable snapshot beside it.
+    /// Returns the log of `group`. `newest` is the newest usable snapshot next to it.
     ///
     /// # Errors
-    /// When a membership cannot be read. A damaged one is left out.
+    /// Fails if a membership cannot be read. A damaged membership is skipped and is not an error.
     pub fn finish(
         self,
         source: Source<'_>,
@@ -192,12 +194,12 @@ impl LogReader {
             newest,
         )?;
         memberships
-            .extend(newest.and_then(|newest| Membership::of_snapshot_beside(newest, &state)));
+            .extend(newest.and_then(|newest| Membership::of_snapshot_with_joint(newest, &state)));
         memberships.sort_by_key(|membership| Reverse(membership.since.index));
         let mut memberships = memberships.into_iter();
         let founders = match self.first {
             Some((id, EntryKind::Configuration)) if id.index.0 <= 1 => {
-                whole_membership((store, &group, dialect), id.index)?
+                full_membership((store, &group, dialect), id.index)?
             }
             _ => None,
         };

@@ -1,7 +1,7 @@
 //! Reconstructs the members of a cluster from one log.
 //!
-//! Some programs write the whole membership into an entry whenever it changes. Others, such as
-//! etcd, only write the change.
+//! Some programs write the full membership into an entry whenever it changes. Others, such as etcd,
+//! only write the change.
 
 use std::collections::BTreeSet;
 
@@ -12,17 +12,17 @@ use crate::model::{
 use crate::store::snapshots::etcd;
 use crate::store::{Snapshot, Store, StoreError};
 
-/// Maximum number of changes of a membership that are remembered: the oldest ones. If a log has
-/// more, its membership is not known. Real clusters have a few changes in a year.
+/// Maximum number of membership changes to track. If a log has more, its membership is unknown.
+/// Real clusters see a few changes a year.
 const CHANGES_MAX: usize = 4_096;
-/// Maximum number of entries with a whole membership that are remembered: the newest ones.
-const WHOLE_MEMBERSHIPS_MAX: usize = 16;
+/// Maximum number of full-membership entries to track. The newest are kept.
+const FULL_MEMBERSHIPS_MAX: usize = 16;
 
 /// The members of a cluster from some entry on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Membership {
-    /// The entry that introduced it. For the membership of a snapshot: the index of that entry and
-    /// the term of the snapshot.
+    /// The entry that introduced this membership. For a membership from a snapshot, the term is the
+    /// snapshot's term.
     pub since: LogId,
     /// Every server.
     pub servers: Vec<Server>,
@@ -39,9 +39,12 @@ impl Membership {
         (!servers.is_empty()).then_some(Membership { since, servers, joint: Vec::new() })
     }
 
-    /// As [`Membership::of_snapshot`], but with both sets of a joint consensus. `state` is that of
-    /// the log beside the snapshot.
-    pub(super) fn of_snapshot_beside(snapshot: &Snapshot, state: &LogState) -> Option<Membership> {
+    /// Like [`Membership::of_snapshot`], but keeps both voter sets during joint consensus. `state`
+    /// is the state of the log that the snapshot belongs to.
+    pub(super) fn of_snapshot_with_joint(
+        snapshot: &Snapshot,
+        state: &LogState,
+    ) -> Option<Membership> {
         let since = Membership::of_snapshot(snapshot)?.since;
         Some(Members::of_snapshot(snapshot, state).into_membership(since))
     }
@@ -77,7 +80,7 @@ impl Membership {
 /// The members to which changes are applied.
 #[derive(Clone, Debug, Default)]
 struct Members {
-    /// During joint consensus, these are the members that remain when it ends.
+    /// The members. During joint consensus, only those that will remain afterwards.
     servers: Vec<Server>,
     /// The old voters during joint consensus. They still vote, even if they are learners in
     /// `servers`, or missing there.
@@ -85,8 +88,8 @@ struct Members {
 }
 
 impl Members {
-    /// The members in a snapshot. It lists old and new voters together. But if it is one of etcd,
-    /// the `state` of the log has its ConfState, which tells them apart.
+    /// The members in a snapshot, which lists old and new voters together. For an etcd snapshot,
+    /// the log's `state` holds the ConfState, which separates the two sets.
     fn of_snapshot(snapshot: &Snapshot, state: &LogState) -> Members {
         let known = state.snapshot.as_ref().filter(|known| known.index == snapshot.index);
         let (outgoing, servers) = match known {
@@ -98,7 +101,7 @@ impl Members {
         Members { servers, outgoing }
     }
 
-    /// The members that a database beside the log names.
+    /// The members recorded in a database next to the log.
     fn of_database(store: &dyn Store, group: &GroupId) -> Members {
         let mut members = Members { servers: store.members_in(group), outgoing: Vec::new() };
         let Some(joint) = store.joint_voters_in(group) else { return members };
@@ -125,8 +128,8 @@ impl Members {
     }
 }
 
-/// Whether a member is a peer of a region of TiKV. Its address then names a store, and its id is
-/// decimal.
+/// Whether a member is a TiKV region peer. Such a peer has a store as its address, and a decimal
+/// id.
 pub(crate) fn is_tikv_peer(server: &Server) -> bool {
     server.address.starts_with("store ")
 }
@@ -141,8 +144,8 @@ pub(super) type EncodedLog<'s> = (&'s dyn Store, &'s GroupId, Dialect);
 /// The entries of a log that set or change its membership.
 #[derive(Debug, Default)]
 pub(super) struct MembershipEntries {
-    /// The newest entries that hold a whole membership.
-    whole: Vec<LogIndex>,
+    /// The newest entries that hold a full membership.
+    full: Vec<LogIndex>,
     /// Entries that change a membership.
     changes: Vec<LogIndex>,
     /// Whether the log has more than [`CHANGES_MAX`] changes.
@@ -160,10 +163,10 @@ impl MembershipEntries {
                 self.changes.extend((first..=last).take(room).map(LogIndex));
             }
             EntryKind::Configuration | EntryKind::AddPeer | EntryKind::RemovePeer => {
-                let newest: Vec<u64> = (first..=last).rev().take(WHOLE_MEMBERSHIPS_MAX).collect();
-                self.whole.extend(newest.into_iter().rev().map(LogIndex));
-                let excess = self.whole.len().saturating_sub(WHOLE_MEMBERSHIPS_MAX);
-                self.whole.drain(..excess);
+                let newest: Vec<u64> = (first..=last).rev().take(FULL_MEMBERSHIPS_MAX).collect();
+                self.full.extend(newest.into_iter().rev().map(LogIndex));
+                let excess = self.full.len().saturating_sub(FULL_MEMBERSHIPS_MAX);
+                self.full.drain(..excess);
             }
             _ => {}
         }
@@ -171,15 +174,15 @@ impl MembershipEntries {
 
     /// The memberships of the log, newest first.
     ///
-    /// A whole membership takes effect as soon as it is in the log. If there is one, changes are
-    /// ignored.
+    /// A full membership takes effect as soon as it is in the log. If the log has one, change
+    /// entries are ignored.
     ///
     /// A change takes effect only when it is committed, so only changes up to `commit` are applied.
     /// They are applied to the members in the newest `snapshot`. Without a snapshot they are
     /// applied to an empty list, if the log still has every change (`has_all_changes`).
     ///
-    /// The server may have refused a committed change. So if a database beside the log names the
-    /// members, its list replaces the result of all changes that the database has applied.
+    /// The server may have refused a committed change. So if a database next to the log records the
+    /// members, its list overrides the changes that the database has already applied.
     pub(super) fn memberships(
         &self,
         (store, group, dialect): EncodedLog<'_>,
@@ -187,8 +190,8 @@ impl MembershipEntries {
         snapshot: Option<&Snapshot>,
     ) -> Result<Vec<Membership>, StoreError> {
         let mut memberships = Vec::new();
-        for index in self.whole.iter().rev() {
-            memberships.extend(whole_membership((store, group, dialect), *index)?);
+        for index in self.full.iter().rev() {
+            memberships.extend(full_membership((store, group, dialect), *index)?);
         }
         if !memberships.is_empty() {
             return Ok(memberships);
@@ -258,8 +261,8 @@ impl MembershipEntries {
     }
 }
 
-/// The membership in the entry at `index`, if the entry holds a whole membership that decodes.
-pub(super) fn whole_membership(
+/// The membership in the entry at `index`, if the entry holds a full membership that decodes.
+pub(super) fn full_membership(
     (store, group, dialect): EncodedLog<'_>,
     index: LogIndex,
 ) -> Result<Option<Membership>, StoreError> {

@@ -25,7 +25,7 @@ pub use membership::Membership;
 pub(crate) use membership::is_tikv_peer;
 pub(crate) use reader::{EntryVisitor, Reader, check_snapshots};
 
-/// A group in an error message: `group "a"` or `unnamed group`.
+/// Formats a group for an error message: `group "a"` or `unnamed group`.
 pub(crate) fn group_words(group: &GroupId) -> String {
     group.name().map_or("unnamed group".to_owned(), |name| format!("group {name:?}"))
 }
@@ -35,9 +35,9 @@ pub(crate) fn group_words(group: &GroupId) -> String {
 pub struct Source<'s> {
     /// The store.
     pub store: &'s dyn Store,
-    /// How it was recognised, and in whose data directory.
+    /// How the store was recognised, and which program's data directory it is in.
     pub description: Option<&'s Description>,
-    /// The snapshots beside it, if it is known where they are.
+    /// The snapshots next to the store, if their location is known.
     pub snapshots: Option<&'s Snapshots>,
 }
 
@@ -56,49 +56,49 @@ impl<'s> From<&'s Opened> for Source<'s> {
 pub struct Node {
     /// The program that owns the log.
     pub product: Option<Product>,
-    /// Which member of its cluster it is.
+    /// Which cluster member the node is.
     pub identity: Option<Identity>,
-    /// The id of its cluster, which only etcd records.
+    /// The cluster id, which only etcd records.
     pub cluster: Option<u64>,
-    /// Its logs, one for each group.
+    /// One log for each Raft group.
     pub logs: Vec<Log>,
-    /// Other logs in its directory, which were not read. Its server may use one of them.
+    /// Other logs in the data directory. They were not read, but the server may use one of them.
     pub other_logs: Vec<PathBuf>,
-    /// What the next start does with a `peers.json`, if there is one. With this file, an operator
-    /// replaces the members of a cluster on hashicorp/raft.
+    /// The effect of a `peers.json`, if there is one. An operator writes this file to replace the
+    /// membership of a hashicorp/raft cluster.
     pub recovery: Option<Recovery>,
     /// Statistics from checking the store and its snapshots.
     pub container: Container,
-    /// Damage of the store, and files beside it that do not belong there.
+    /// Damage to the store, and unexpected files next to it.
     pub damage: Findings,
-    /// All other findings: broken rules of Raft, faults of snapshots, files of the data directory
-    /// that contradict each other, data that the server cannot read, and notes.
+    /// All other findings: Raft rule violations, snapshot faults, contradictions between files in
+    /// the data directory, data that the server cannot read, and notes.
     pub broken: Findings,
 }
 
-/// What the next start does with a `peers.json`.
+/// What the server will do with a `peers.json` at its next start.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Recovery {
-    /// An explanation of what the next start does, in one line.
+    /// A one-line explanation for the operator.
     pub told: String,
     /// The members that the server takes from the file; empty if the server ignores the file.
     pub members: Vec<Server>,
-    /// Whether the node does not start with the file, or never leads again.
+    /// Whether the file keeps the node from starting, or from ever leading again.
     pub is_obstacle: bool,
 }
 
-/// Statistics from checking the files of a store and the snapshots beside it.
+/// Statistics from checking a store's files and snapshots.
 #[derive(Clone, Debug, Default)]
 pub struct Container {
     /// Bytes that were verified.
     pub checked_bytes: u64,
-    /// Bytes of an incomplete write at the end of a log.
+    /// Size of a torn write at the end of a log.
     pub torn_bytes: u64,
     /// Number of structures of each kind in the store, such as pages or segments.
     pub counts: BTreeMap<String, u64>,
 }
 
-/// A callback for the head of each entry (its fields without the payload) while a node is read.
+/// A callback that receives the head of each entry (its fields without the payload).
 pub type EachHead<'e> = dyn FnMut(&GroupId, &EntryHead) + 'e;
 
 impl Node {
@@ -106,7 +106,8 @@ impl Node {
     /// that log is read. `visit` is called with every entry.
     ///
     /// # Errors
-    /// When the store cannot be read; damage is a finding. `Stopped` by the observer.
+    /// Fails if the store cannot be read, or with `Stopped` if the observer cancels. Damage is
+    /// reported as a finding, not as an error.
     pub fn read(
         source: Source<'_>,
         (level, group): (Level, Option<&GroupId>),
@@ -128,15 +129,15 @@ impl Node {
         self.logs.iter().find(|log| log.group == *group)
     }
 
-    /// Whether the server began an empty log beside an old snapshot. Then it has forgotten its vote
-    /// and every entry after the snapshot. Servers on hashicorp/raft store a term before they make
-    /// a snapshot of that term, so an empty log with a lower term was begun later.
+    /// Whether the server created a new, empty log next to an old snapshot, and so forgot its vote
+    /// and every entry after the snapshot. hashicorp/raft stores a term before it takes a snapshot
+    /// in that term, so an empty log with a lower term must be newer than the snapshot.
     pub(crate) fn began_empty_log(&self, log: &Log) -> bool {
-        // Only servers on hashicorp/raft look for a `peers.json`.
-        let is_of_hashicorp = self.product.is_some_and(|product| product.server().peers.is_some());
+        // Only hashicorp/raft servers look for a `peers.json`.
+        let is_hashicorp = self.product.is_some_and(|product| product.server().peers.is_some());
         let snapshot_term = log.state.snapshot.as_ref().map(|snapshot| snapshot.term);
         let is_empty = log.last.is_none() && !log.is_damaged;
-        is_of_hashicorp && is_empty && snapshot_term > Some(log.state.hard.term.unwrap_or_default())
+        is_hashicorp && is_empty && snapshot_term > Some(log.state.hard.term.unwrap_or_default())
     }
 
     /// The first error that keeps the server from starting on the log of `group`, or from leading.
@@ -144,11 +145,11 @@ impl Node {
     pub fn obstacle(&self, group: &GroupId) -> Option<&Fault> {
         let has_snapshot = self.log(group).is_some_and(|log| log.state.snapshot.is_some());
         let is_obstacle = |fault: &&Fault| {
-            let is_here = fault.group.as_ref().is_none_or(|of| of == group);
-            // A server ignores a damaged snapshot (R109) if another one is sound, and an entry
-            // below the first index that it uses (R127).
+            let affects_group = fault.group.as_ref().is_none_or(|of| of == group);
+            // A server ignores a damaged snapshot (R109) if another one is sound. It also ignores
+            // an entry below the first index that it uses (R127).
             let is_ignored = (fault.code == Code::R109 && has_snapshot) || fault.code == Code::R127;
-            fault.severity == Severity::Error && is_here && !is_ignored
+            fault.severity == Severity::Error && affects_group && !is_ignored
         };
         self.damage.kept().chain(self.broken.kept()).find(is_obstacle)
     }

@@ -1,5 +1,5 @@
-//! Reads a node: checks its store and the snapshots beside it, then reads each of its logs and
-//! checks it against the rules of Raft. `migrate` reads its source with the same [`Reader`].
+//! Reads a node: checks its store and snapshots, then reads each log and checks it against the
+//! rules of Raft. `migrate` reads its source with the same [`Reader`].
 
 use std::path::Path;
 
@@ -24,15 +24,15 @@ use crate::store::{
 /// and kind form a run, which is read in one step where possible.
 pub(crate) enum EntryVisitor<'e> {
     None,
-    /// Gets runs. Returns false to get the entries of a run one by one.
+    /// Receives runs. Returns false to receive the entries of that run one by one.
     Run(&'e mut (dyn FnMut(&HeadRun) -> bool + 'e)),
-    /// Gets single entries, without their contents.
+    /// Receives entry heads: single entries without their contents.
     Head(&'e mut EachHead<'e>),
-    /// Gets single entries with their contents.
+    /// Receives single entries with their contents.
     Entry(&'e mut (dyn FnMut(&Entry) + 'e)),
 }
 
-/// As [`Node::read`].
+/// Implements [`Node::read`].
 pub(super) fn read(
     source: Source<'_>,
     (level, group): (Level, Option<&GroupId>),
@@ -81,7 +81,7 @@ pub(super) fn read(
     let (recovery, contradictions) = contradictions::find(&node, snapshots);
     node.recovery = recovery;
     // Skip the fault about a `peers.json`. `contradictions` has a more precise one, which takes the
-    // identity of the node into account.
+    // node's identity into account.
     let peers_fault = snapshots.and_then(Snapshots::recovery);
     let snapshot_faults =
         reader.snapshot_faults.into_iter().filter(|fault| Some(fault) != peers_fault);
@@ -93,7 +93,7 @@ fn stopped(_: Stopped) -> StoreError {
     StoreError::Stopped
 }
 
-/// Returns the fault if `error` is damage, which is a finding. Every other error ends the reading.
+/// Extracts the fault if `error` reports damage, which becomes a finding. Any other error is fatal.
 fn damage(error: StoreError) -> Result<Fault, StoreError> {
     match error {
         StoreError::Fault(fault) => Ok(*fault),
@@ -101,10 +101,11 @@ fn damage(error: StoreError) -> Result<Fault, StoreError> {
     }
 }
 
-/// Checks the snapshots beside a log, if there are any.
+/// Checks the snapshots next to a log, if there are any.
 ///
 /// # Errors
-/// When they cannot be read; damage is in the result. `Stopped` by the observer.
+/// Fails if the snapshots cannot be read, or with `Stopped` if the observer cancels. Damage is
+/// reported in the result.
 pub(crate) fn check_snapshots(
     snapshots: Option<&Snapshots>,
     level: Level,
@@ -116,16 +117,17 @@ pub(crate) fn check_snapshots(
     Meter::over(Phase::Verifying, total, observer, check).map_err(stopped)?
 }
 
-/// The location of the entry at `index`. `None` if it is unreadable, which was already reported.
+/// The location of the entry at `index`. `None` if the entry is unreadable; that damage has already
+/// been reported.
 fn place_of(store: &dyn Store, group: &GroupId, index: LogIndex) -> Option<Place> {
     let heads = store.heads(group, IndexRange::single(index)).ok()?;
     heads.flatten().find(|located| located.head.index == index)?.head.place
 }
 
-/// Returns the unnamed log if it ends before `snapshot`, but in a higher term. Then the two may be
-/// from different clusters, because in one cluster a higher index never has a lower term. This is
-/// no proof: the last entries of the log may never have been committed. So the caller also compares
-/// the members.
+/// Returns the unnamed log if it ends before `snapshot`, but in a higher term. That suggests that
+/// log and snapshot come from different clusters, because in one cluster a higher index never has a
+/// lower term. It is not proof, since the log's last entries may never have been committed, so the
+/// caller also compares the members.
 fn log_with_higher_term(source: Source<'_>, state: &LogState, snapshot: &Snapshot) -> Option<Log> {
     let (store, group) = (source.store, GroupId::Unnamed);
     let last = state.bounds.map(IndexRange::last).filter(|last| *last < snapshot.index)?;
@@ -143,32 +145,34 @@ fn log_with_higher_term(source: Source<'_>, state: &LogState, snapshot: &Snapsho
     log.finish(source, (group, state.clone()), None).ok()
 }
 
-/// A node that is being read. The store and the snapshots beside it are checked when it is created;
-/// then [`Reader::log`] reads one log after the other.
+/// Reads a node. [`Reader::new`] checks the store and the snapshots, then [`Reader::log`] reads one
+/// log at a time.
 pub(crate) struct Reader<'s> {
     source: Source<'s>,
     /// Statistics from checking the store and the snapshots.
     pub(crate) container: Container,
-    /// Damage of the store.
+    /// Damage to the store.
     pub(crate) damage: Findings,
     /// Violations of the rules of Raft, and notes (severity `Info`) from checking the store.
     pub(crate) rule_findings: Findings,
-    /// What is wrong with the snapshots beside the log.
+    /// Faults in the snapshots next to the log.
     pub(crate) snapshot_faults: Vec<Fault>,
-    /// Faults that checking the store reported.
+    /// Faults that the store check has already reported.
     reported: KnownFaults,
-    /// The snapshots beside the unnamed log. Named logs have no snapshots beside them.
+    /// The snapshots next to the unnamed log (the only log of a single-group store). Named groups
+    /// have no such snapshots.
     snapshots: CheckedSnapshots,
     /// How memberships are encoded in the log that is being read.
     memberships: Memberships,
 }
 
 impl<'s> Reader<'s> {
-    /// Checks the store in `source` and the snapshots beside it. If a `group` is given, faults of
-    /// other groups are left out.
+    /// Checks the store and the snapshots in `source`. If a `group` is given, faults in other
+    /// groups are left out.
     ///
     /// # Errors
-    /// When they cannot be read; damage is a finding. `Stopped` by the observer.
+    /// Fails if the store or the snapshots cannot be read, or with `Stopped` if the observer
+    /// cancels. Damage is reported as a finding.
     pub(crate) fn new(
         source: Source<'s>,
         (level, group): (Level, Option<&GroupId>),
@@ -189,7 +193,7 @@ impl<'s> Reader<'s> {
         let reported = KnownFaults::of(&checked.faults);
         // If the store reported the same damaged snapshot, prefer its fault, which has a remedy.
         let snapshot_faults = snapshots.faults.iter().filter(|fault| !reported.has(fault));
-        // Notes are not damage, unless opening the store already found them.
+        // Info-level faults are notes, not damage, unless they were found while opening the store.
         let opening = store.opening_faults();
         let is_note = |fault: &Fault| fault.severity == Severity::Info && !opening.contains(fault);
         let (notes, faults): (Vec<Fault>, _) = checked.faults.into_iter().partition(is_note);
@@ -215,7 +219,7 @@ impl<'s> Reader<'s> {
         })
     }
 
-    /// Adds damage. If checking the store already reported it, only missing details are added.
+    /// Records damage. If the store check already reported it, only fills in missing details.
     fn add_damage(&mut self, fault: Fault) {
         match self.reported.has(&fault) {
             true => self.damage.complete(&fault),
@@ -223,7 +227,7 @@ impl<'s> Reader<'s> {
         }
     }
 
-    /// If the newest snapshot belongs to another cluster, reports it, and ignores it from then on.
+    /// Reports the newest snapshot if it belongs to another cluster, and ignores it from then on.
     fn ignore_foreign_snapshot(&mut self, state: &LogState) {
         let Some(newest) = &self.snapshots.newest else { return };
         let Some(log) = log_with_higher_term(self.source, state, newest) else { return };
@@ -251,7 +255,7 @@ impl<'s> Reader<'s> {
     /// The state of a group; `None` if it is damaged.
     ///
     /// # Errors
-    /// When it cannot be read.
+    /// Fails if the state cannot be read.
     pub(crate) fn state(&mut self, group: &GroupId) -> Result<Option<LogState>, StoreError> {
         match self.source.store.state(group) {
             Ok(state) => Ok(Some(state)),
@@ -282,10 +286,11 @@ impl<'s> Reader<'s> {
     }
 
     /// Reads and checks the log of `group`. `state` is what [`Reader::state`] returned. `adjust`
-    /// may change what the rules assume about the surroundings of the log.
+    /// may change the context that the rule checker is given.
     ///
     /// # Errors
-    /// When the log cannot be read; damage is a finding. `Stopped` by the observer.
+    /// Fails if the log cannot be read, or with `Stopped` if the observer cancels. Damage is
+    /// reported as a finding.
     pub(crate) fn log(
         &mut self,
         group: GroupId,
@@ -374,8 +379,8 @@ impl<'s> Reader<'s> {
     }
 
     /// Checks the entries of a run in one step. If one of them may break a rule, they are checked
-    /// one by one. Often only the first entry needs that, as at the beginning of a log. So after
-    /// the first entry, this function tries again to check the others in one step.
+    /// one by one. Often only the first entry needs that, for example at the start of a log, so the
+    /// rest of the run is then retried in one step.
     fn check_run(
         &mut self,
         run: &HeadRun,
@@ -408,7 +413,7 @@ impl<'s> Reader<'s> {
         Ok(())
     }
 
-    /// Checks one entry by the rules of Raft, and reports its faults.
+    /// Checks one entry against the rules of Raft, and reports its faults.
     fn check_entry(
         &mut self,
         located: LocatedHead,
@@ -442,9 +447,9 @@ impl<'s> Reader<'s> {
         Ok(fault)
     }
 
-    /// Whether an entry carries a membership that has to be checked. raftlog may not know an
-    /// encoding that the program of the log chose ([`Carries::Any`]). Such entries are only checked
-    /// until one membership decodes.
+    /// Whether an entry carries a membership that has to be checked. If the application chooses the
+    /// encoding ([`Carries::Any`]), raftlog may not know it, so such entries are checked only until
+    /// one membership decodes.
     fn membership_to_check(
         &self,
         kind: EntryKind,
@@ -458,8 +463,8 @@ impl<'s> Reader<'s> {
     }
 
     /// Whether the membership in the entry at `index` decodes; `None` if the entry was never meant
-    /// to carry one. Heads have no payload, so this reads the whole entry. A log has few
-    /// memberships.
+    /// to carry one. Heads have no payload, so this reads the full entry, which is cheap because a
+    /// log has few memberships.
     fn membership_decodes(
         &self,
         group: &GroupId,

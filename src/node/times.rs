@@ -1,13 +1,13 @@
-//! Finds append times that the server of a data directory cannot read. The append time of an entry
-//! is stored in one of two encodings, the old or the new form ([`TimeForm`]). Some releases of a
-//! server read only one of them. Such a log is sound, but the server does not start on it.
+//! Finds append times that a node's server cannot read. An entry's append time is stored in one of
+//! two encodings, the old or the new form ([`TimeForm`]). Some server releases read only one form.
+//! A log in the other form is sound, but these releases do not start on it.
 
 use crate::model::{AppendTime, Code, Fault, FaultKind, GroupId, LogIndex, Place, TimeForm};
 use crate::node::Source;
 use crate::store::Located;
 use crate::store::releases::{Refusal, Server, Trouble};
 
-/// Counts append times that the server of the data directory cannot read.
+/// Counts append times that the node's server cannot read.
 pub(super) struct UnreadableTimes {
     server: &'static Server,
     /// The releases that cannot read `form`.
@@ -19,7 +19,8 @@ pub(super) struct UnreadableTimes {
 }
 
 impl UnreadableTimes {
-    /// `None` if the server is not known or reads both forms, or if the log format has only one.
+    /// Returns `None` if the server is unknown or reads both forms, or if the log format has only
+    /// one form.
     pub(super) fn of(source: Source<'_>) -> Option<UnreadableTimes> {
         let server = source.description?.layout.as_ref()?.product.server();
         let refusal = |form| Some((form, server.refusal(Trouble::Times(form))?));

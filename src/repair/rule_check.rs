@@ -1,5 +1,5 @@
 //! Checks the entries that `repair` saves against the rules of Raft, as `verify` does. This finds
-//! losses that no checksum shows, such as an undamaged file that lacks the end of the log.
+//! losses that no checksum reveals, such as an intact file that lacks the end of the log.
 
 use crate::model::{
     Code, Entry, Fault, Findings, GroupId, IndexRange, LogIndex, LogState, Severity,
@@ -10,8 +10,8 @@ use crate::store::open::{SinkOptions, profile, terms_may_fall};
 use crate::store::salvage::{Salvage, Salvaged, StateTaken};
 use crate::store::snapshots::Checked as CheckedSnapshots;
 
-/// The saved state of a group. Snapshots beside the source belong to the unnamed group, so its
-/// state gets the newest snapshot.
+/// The saved state of a group. Snapshots next to the source belong to the unnamed group (the only
+/// group of a single-log store), so the newest one is added to that group's state.
 pub(super) fn state_with_snapshot(
     salvage: &dyn Salvage,
     group: &GroupId,
@@ -25,20 +25,20 @@ pub(super) fn state_with_snapshot(
 }
 
 /// Checks one group: `add` every entry in order, then `finish`.
-pub(super) struct Judge<'s> {
+pub(super) struct RuleCheck<'s> {
     state: &'s LogState,
     checker: Checker<'s>,
     found: Findings,
 }
 
-impl<'s> Judge<'s> {
+impl<'s> RuleCheck<'s> {
     /// `state` is the result of [`state_with_snapshot`].
     pub(super) fn new(
         job: &Job<'_>,
         (group, state): (&GroupId, &'s LogState),
         snapshots: &CheckedSnapshots,
         options: &SinkOptions,
-    ) -> Judge<'s> {
+    ) -> RuleCheck<'s> {
         let profile = profile(job.salvage.format(), options);
         let (usual_min, entry_bytes_max) = profile
             .map_or((0, u64::MAX), |profile| (profile.index_usual_min, profile.entry_bytes_max));
@@ -49,7 +49,7 @@ impl<'s> Judge<'s> {
             ..Surroundings::of(state, LogIndex(usual_min), entry_bytes_max)
         };
         let checker = Checker::new(group, state, surroundings);
-        Judge { state, checker, found: Findings::default() }
+        RuleCheck { state, checker, found: Findings::default() }
     }
 
     pub(super) fn add(&mut self, entry: &Entry) {
@@ -57,15 +57,16 @@ impl<'s> Judge<'s> {
     }
 
     /// Adds the errors of the group to `repair`, except errors that only repeat a known loss.
-    /// `position` is the index of the group in `repair.groups`. Returns the committed or applied
-    /// entries after the last saved one. They are certainly lost, so `repair` lists them as a hole.
+    /// `position` is the index of the group in `repair.groups`. Returns the range of committed or
+    /// applied entries after the last saved one. These entries are certainly lost, so `repair`
+    /// lists them as a hole.
     pub(super) fn finish(
         self,
         salvaged: &Salvaged,
         position: usize,
         repair: &mut Repair,
     ) -> Option<IndexRange> {
-        let Judge { state: known, checker, mut found } = self;
+        let RuleCheck { state: known, checker, mut found } = self;
         checker.finish(&mut found);
         found.extend(salvaged.odd.iter().cloned());
         let group = repair.groups.get_mut(position)?;
@@ -81,12 +82,12 @@ impl<'s> Judge<'s> {
         let has_holes = group.holes_total > 0 || group.open_begin;
         let last_hole = group.holes.last().map(|hole| hole.last());
         let misses_end = group.open_end || lost.is_some() || last_hole > group.last_index;
-        // As far as raftlog can tell, term and vote come from the newest commit of the file.
+        // As far as raftlog can tell, term and vote come from the newest database commit.
         let is_state_newest = salvaged.state < StateTaken::CommitBefore;
         let mut state = salvaged.state;
         for fault in found.into_sorted() {
             // Whether the error only repeats a loss that `repair` already contains.
-            let is_known = match fault.code {
+            let is_known_loss = match fault.code {
                 // Entries are missing between others, or after the snapshot.
                 Code::R101 | Code::R107 => has_holes,
                 // The commit index or the state machine is ahead of the log.
@@ -95,7 +96,7 @@ impl<'s> Judge<'s> {
                 Code::R106 | Code::R113 => !is_state_newest,
                 _ => false,
             };
-            if is_known || fault.severity != Severity::Error {
+            if is_known_loss || fault.severity != Severity::Error {
                 continue;
             }
             match fault.code {

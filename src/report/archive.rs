@@ -51,8 +51,8 @@ pub fn plan_text(source: &str, plan: &BackupPlan, paint: Paint) -> String {
 
 /// The warning after a restore.
 ///
-/// A server on an old copy votes as if it had never seen the later entries, so a majority can elect
-/// a leader that lacks committed entries.
+/// A server started on an old copy votes as if it had never seen the later entries, so a majority
+/// can elect a leader that lacks committed entries.
 const OLD_COPY: &str = "note  this copy lacks later entries and votes. If other nodes of the \
                         cluster went on after the backup, start no server on this copy: let the \
                         node join again\n";
@@ -80,7 +80,7 @@ pub fn restore_text(archive: &str, restored: &Restored, paint: Paint) -> String 
     text + OLD_COPY + &findings::text(&restored.findings, paint)
 }
 
-/// `2 files, 512 B`.
+/// Formats a file count and size: `2 files, 512 B`.
 fn files_text(files: u64, bytes: u64) -> String {
     format!("{}, {}", words::count(files, "file", "files"), words::size(bytes))
 }

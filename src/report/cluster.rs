@@ -16,7 +16,7 @@ pub fn text(cluster: &Cluster, damage: &Findings, paint: Paint) -> String {
     text_with_joint_groups(cluster, &JointGroups::new(), damage, paint)
 }
 
-/// As [`text`], but explains the majorities of the groups that are in joint consensus.
+/// Like [`text`], but also explains the two majorities of each group that is in joint consensus.
 pub(crate) fn text_with_joint_groups(
     cluster: &Cluster,
     joint_groups: &JointGroups,
@@ -84,7 +84,7 @@ fn table(cluster: &Cluster, with_group: bool, paint: Paint) -> String {
     grid.render(paint, "")
 }
 
-/// How far a node agrees with the others. `lowest_index` is the lowest index of all nodes.
+/// Describes how far a node agrees with the others. `lowest_index` is the lowest index on any node.
 fn agreement(node: &NodeView, lowest_index: Option<LogIndex>) -> String {
     let through = match node.agrees_through {
         Some(index) => format!("up to {}", words::grouped(index.0)),
@@ -109,7 +109,7 @@ fn agreement(node: &NodeView, lowest_index: Option<LogIndex>) -> String {
     }
 }
 
-/// The entries of a node from `from` on: `16 … 19 of term 2`.
+/// Describes a node's entries starting at `from`: `16 … 19 of term 2`.
 fn tail(node: &NodeView, from: LogIndex) -> String {
     let run = words::run(Some(from), node.last_index.max(Some(from)));
     match (node.differs_term, node.last_term) {
@@ -161,7 +161,7 @@ fn entries_on_majority(verdict: &GroupVerdict, joint: Option<&Joint>) -> String 
         let servers = words::count(verdict.servers, "server", "servers");
         return format!("entries on a majority ({} of {servers}): {through}", verdict.majority);
     }
-    // More entries are on a majority if the nodes that have them are the right members.
+    // Later entries may be on a majority too, depending on which members hold them.
     let perhaps = match verdict.may_be_committed_through > verdict.majority_through {
         true => format!(", perhaps {}", up_to(verdict.may_be_committed_through, "none")),
         false => String::new(),
@@ -251,7 +251,7 @@ fn missing_voters(
             }
         };
     }
-    // During joint consensus, the right number of voters may be the wrong members.
+    // During joint consensus, having enough voters does not guarantee a majority of each set.
     if given >= majority {
         return format!(
             "{}: {given} of {servers} voters were {verb}, but they are not known to be a majority \
@@ -276,7 +276,7 @@ fn missing_voters(
     )
 }
 
-/// Ranges of indexes: `4, 9 … 40`.
+/// Formats index ranges: `4, 9 … 40`.
 fn ranges_text(ranges: &[IndexRange]) -> String {
     const SHOWN: usize = 4;
     let mut shown: Vec<String> = ranges.iter().take(SHOWN).map(words::range).collect();
@@ -337,13 +337,13 @@ fn after_start(node: &NodeView, verdict: &GroupVerdict, damage: &Findings) -> St
     text
 }
 
-/// Whether a new leader can resolve all differences. It cannot if there are two histories, because
-/// either may be the committed one.
+/// Whether a new leader can resolve all differences. It cannot if the cluster has split into two
+/// histories, because either may have been committed.
 fn is_one_history(verdict: &GroupVerdict) -> bool {
     verdict.conflict.as_ref().is_none_or(|conflict| conflict.kind == ConflictKind::Diverged)
 }
 
-/// Why it is not known whether a node is a voter; `None` if it is known.
+/// The reason why a node's voter status is unknown; `None` if the status is known.
 fn unknown_member_reason(node: &NodeView) -> Option<&str> {
     let why = node.why_not.as_ref().filter(|why| why.kind == WhyNotKind::UnknownMember);
     why.map(|why| why.reason.as_str())
@@ -422,7 +422,7 @@ fn log_after_start(node: &NodeView, verdict: &GroupVerdict) -> String {
             tail(node, from)
         ),
         None if !node.lacks.is_empty() && !verdict.most_complete.contains(&node.path) => {
-            // A leader only sends what follows the end of a log, and only to a node that starts.
+            // A leader only sends what follows the end of a log, and only to a node that can start.
             let is_after_end = |range: &IndexRange| Some(range.first()) > node.last_index;
             let starts = node.why_not.as_ref().is_none_or(|why| why.kind != WhyNotKind::Fault);
             let is_sent = has_leader && starts && node.lacks.iter().all(is_after_end);
@@ -469,7 +469,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_reason_why_a_member_is_unknown_is_printed_once() {
+    fn each_unknown_member_reason_is_printed_once() {
         let node = |(path, reason): (&str, &str)| NodeView {
             path: path.to_owned(),
             why_not: Some(WhyNot { kind: WhyNotKind::UnknownMember, reason: reason.to_owned() }),

@@ -32,7 +32,7 @@ pub fn text(a: &str, b: &str, difference: &Difference, damage: &Findings, paint:
             words::harmless(&difference.ignored.join(", "))
         ));
     }
-    // Many formats do not record the snapshot, because it is in a file beside the log.
+    // Many formats do not record the snapshot, because it is in a separate file.
     let (snapshots, fields): (Vec<&str>, Vec<&str>) = difference
         .not_comparable
         .iter()
@@ -50,8 +50,8 @@ pub fn text(a: &str, b: &str, difference: &Difference, damage: &Findings, paint:
     text + &findings::text(damage, paint)
 }
 
-/// The end of the line for identical stores. It says that their state, such as term and vote, is
-/// equal too, as far as `--ignore` does not exclude it.
+/// The suffix of the "identical" line. It adds that the state, such as term and vote, is equal too,
+/// except for the parts that `--ignore` excludes.
 fn equal_state_words(ignored: &[String]) -> &'static str {
     match ignored.iter().any(|field| field == "state") {
         true => "",

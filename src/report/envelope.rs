@@ -1,4 +1,5 @@
-//! The JSON that commands print: one object with the result inside, or a stream of lines.
+//! The JSON that commands print: either one object that wraps the result (the envelope), or a
+//! stream with one object per line.
 
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -6,10 +7,10 @@ use serde::Serialize;
 use crate::model::{Fault, Findings, GroupId, LogIndex, Place, Severity, Term};
 use crate::report::{Exit, ExitNote};
 
-/// The program.
+/// The name and version of this program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Tool {
-    /// `raftlog`.
+    /// Always `raftlog`.
     pub name: &'static str,
     /// Its version.
     pub version: &'static str,
@@ -29,14 +30,14 @@ pub struct Source {
     pub format: Option<String>,
     /// How the format was recognised.
     pub evidence: Vec<String>,
-    /// The program whose data directory this is, or is part of.
+    /// The data directory that the source is or belongs to, if one was recognised.
     pub layout: Option<SourceLayout>,
-    /// The files that belong to it.
+    /// The source's files.
     pub files: Vec<SourceFile>,
 }
 
 impl Source {
-    /// A source of which only the path is known.
+    /// A source with a path and no other details.
     pub fn unknown(path: String) -> Source {
         Source { path, format: None, evidence: Vec::new(), layout: None, files: Vec::new() }
     }
@@ -50,14 +51,14 @@ impl Source {
 /// A recognised data directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct SourceLayout {
-    /// The program that it belongs to.
+    /// The program that owns the directory.
     pub product: String,
     /// The display name of that program.
     #[serde(skip)]
     pub name: &'static str,
-    /// The node that it belongs to; null if that is not known.
+    /// The node that owns the directory; null if unknown.
     pub node: Option<String>,
-    /// Whether the node is only known from the name of a directory, which proves nothing.
+    /// Whether `node` was only guessed from a directory name.
     pub node_by_name_only: bool,
     /// The program that uses this store, and with which settings; null if no known program does.
     pub opened: Option<String>,
@@ -72,16 +73,16 @@ pub struct SourceFile {
     pub size_bytes: u64,
 }
 
-/// A finding.
+/// An error, warning or note about a source.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Finding {
     /// The rule, for `raftlog explain`.
     pub code: crate::model::Code,
-    /// How serious it is here.
+    /// The severity of this occurrence.
     pub severity: Severity,
     /// What is wrong, in one line.
     pub message: String,
-    /// The name of the group; null for the unnamed group, and if the finding is about no group.
+    /// The group name; null for the unnamed group, or if the finding is not specific to a group.
     pub group: Option<GroupId>,
     /// The index of the entry.
     pub index: Option<LogIndex>,
@@ -89,9 +90,9 @@ pub struct Finding {
     pub term: Option<Term>,
     /// File, offset and length.
     pub place: Option<Place>,
-    /// What should be there.
+    /// The expected value.
     pub expected: Option<String>,
-    /// What is there.
+    /// The actual value.
     pub found: Option<String>,
     /// A command that explains the finding.
     pub hint: Option<String>,
@@ -117,7 +118,7 @@ impl From<&Fault> for Finding {
 /// The number of findings, and the duration of the command.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Summary {
-    /// The number of all findings. At most 1,000 of each code are listed.
+    /// The total number of findings. At most 1,000 of each code are listed.
     pub findings_total: u64,
     /// The number of errors.
     pub errors: u64,
@@ -151,7 +152,7 @@ pub struct ErrorNote {
     pub message: String,
     /// The errors that caused it, the direct cause first.
     pub causes: Vec<String>,
-    /// What was examined, or what can be chosen.
+    /// What was examined, or the options to choose from.
     pub seen: Vec<String>,
     /// What to do next: often a command.
     pub hint: Option<String>,
@@ -162,7 +163,8 @@ pub struct ErrorNote {
 /// What a command prints with `--json`.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct Envelope<R, S = Summary, F = Finding> {
-    /// `raftlog.<command>/<major>`: fields may be added inside a major, never renamed.
+    /// `raftlog.<command>/<major>`: within a major version, fields may be added but are never
+    /// renamed.
     pub schema: String,
     /// The program that printed this.
     pub tool: Tool,
@@ -175,7 +177,7 @@ pub struct Envelope<R, S = Summary, F = Finding> {
     pub sources: Option<Vec<Source>>,
     /// The result; null if there is none.
     pub result: Option<R>,
-    /// Counts.
+    /// Finding counts and elapsed time.
     pub summary: S,
     /// The findings, sorted by file, offset and index.
     pub findings: Vec<F>,
@@ -184,25 +186,25 @@ pub struct Envelope<R, S = Summary, F = Finding> {
     pub chown: Option<String>,
     /// Why the command could not finish; null if it did.
     pub error: Option<ErrorNote>,
-    /// How the program ends.
+    /// The exit code and its name.
     #[serde(flatten)]
     pub exit: ExitNote,
 }
 
-/// What a command read: one thing, several, or nothing.
+/// The sources that a command read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Sources {
-    /// Nothing.
+    /// No source.
     #[default]
     None,
-    /// One thing.
+    /// One source.
     One(Source),
-    /// Several things.
+    /// Several sources.
     Many(Vec<Source>),
 }
 
 impl<R, S, F> Envelope<R, S, F> {
-    /// An envelope without sources, result and error.
+    /// An envelope with no sources, result or error.
     pub(super) fn empty(
         command: &'static str,
         summary: S,
@@ -272,12 +274,12 @@ pub struct FindingLine {
 pub struct SummaryLine {
     /// The number of lines with entries or records.
     pub items: u64,
-    /// Counts.
+    /// Finding counts and elapsed time.
     #[serde(flatten)]
     pub summary: Summary,
     /// Why the command could not finish; null if it did.
     pub error: Option<ErrorNote>,
-    /// How the program ends.
+    /// The exit code and its name.
     #[serde(flatten)]
     pub exit: ExitNote,
 }
@@ -285,7 +287,7 @@ pub struct SummaryLine {
 /// Appends a value to `buffer` as one line of JSON, newline included.
 pub fn line<T: Serialize>(value: &T, buffer: &mut Vec<u8>) {
     let before = buffer.len();
-    // This does not fail: all keys are text, and writing to a vector always succeeds.
+    // This cannot fail: all keys are strings, and writing to a vector always succeeds.
     if serde_json::to_writer(&mut *buffer, value).is_err() {
         buffer.truncate(before);
         return;
@@ -295,6 +297,6 @@ pub fn line<T: Serialize>(value: &T, buffer: &mut Vec<u8>) {
 
 /// A value as indented JSON, newline included.
 pub fn document<T: Serialize>(value: &T) -> String {
-    // This does not fail, as in `line`.
+    // This cannot fail, for the same reasons as in `line`.
     serde_json::to_string_pretty(value).map_or_else(|_| String::new(), |text| text + "\n")
 }

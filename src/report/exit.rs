@@ -45,8 +45,8 @@ impl Exit {
         self as u8
     }
 
-    /// Whether the command failed: then there is no result, and text output prints nothing to
-    /// stdout.
+    /// Whether the command failed. A failed command has no result, and in text mode it prints
+    /// nothing to stdout.
     pub fn is_failure(self) -> bool {
         matches!(self.code(), 2 | 10..=15 | 70)
     }

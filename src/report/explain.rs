@@ -1,5 +1,5 @@
-//! The explanations that `raftlog explain` prints for codes, exit names and losses. The texts are
-//! in `docs/codes.md`.
+//! The explanations that `raftlog explain` prints for finding codes, exit codes, migration losses
+//! and simulation checks. The texts are in `docs/codes.md`.
 
 use crate::model::Code;
 use crate::report::table::{labelled, wrap};
@@ -66,7 +66,7 @@ impl Topic {
         }
     }
 
-    /// The beginning of its heading in [`PAGE`].
+    /// The start of the topic's heading in [`PAGE`].
     fn heading_start(self) -> String {
         match self {
             Topic::Exit(exit) => format!("{} ({})", exit.name(), exit.code()),
@@ -74,7 +74,7 @@ impl Topic {
         }
     }
 
-    /// Its texts in [`PAGE`]. A test makes sure that every topic has all three.
+    /// The topic's texts in [`PAGE`]. A test makes sure that every topic has all three.
     fn explanation(self) -> Explanation {
         let start = self.heading_start();
         let is_own = |section: &&str| {
@@ -95,7 +95,7 @@ impl Topic {
 
     /// The explanation as text.
     pub fn text(self, paint: Paint) -> String {
-        /// Maximum width of a line, also without a terminal. Longer lines are hard to read.
+        /// Maximum line width, with or without a terminal. Longer lines are hard to read.
         const COLUMNS: usize = 96;
         let about = match self {
             Topic::Rule(code) => {
@@ -158,7 +158,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_page_has_a_heading_and_all_three_texts_for_every_topic_and_no_other() {
+    fn the_page_lists_exactly_the_topics_each_with_cause_risk_and_remedy() {
         let headings: Vec<&str> =
             PAGE.lines().filter_map(|line| line.strip_prefix("### ")).collect();
         let wanted: Vec<String> = Topic::all()

@@ -7,18 +7,18 @@ use crate::model::{Code, Fault, FaultKind, Findings, Severity};
 use crate::report::table::wrap;
 use crate::report::{Paint, words};
 
-/// Text lists at most this many findings of one code, JSON up to 1,000.
+/// Maximum number of findings per code in text output. JSON lists up to 1,000.
 const LISTED_PER_CODE: u64 = 10;
 
-/// Indentation of the further lines of a finding, which aligns them with its message.
+/// Indentation that aligns a finding's continuation lines with its message.
 const INDENT: usize = 14;
 
-/// Maximum length of a line without a terminal. If the location of a finding does not fit, it is
-/// printed on a separate line.
+/// Maximum line width when the output is not a terminal. If the location of a finding does not fit,
+/// it is printed on a separate line.
 const LINE_COLUMNS: usize = 120;
 
 /// The findings as text, sorted by severity (highest first), file, offset and index. After the
-/// first 10 of each code, the rest is only counted.
+/// first 10 of each code, the rest are only counted.
 pub fn text(findings: &Findings, paint: Paint) -> String {
     let mut faults = findings.clone().into_sorted();
     faults.sort_by_key(|fault| std::cmp::Reverse(fault.severity));
@@ -48,7 +48,7 @@ pub fn listed_code(findings: &Findings, message: &str) -> Option<Code> {
     findings.kept().find(is_listed).map(|fault| fault.code)
 }
 
-/// As [`text`], but findings of severity info are only counted, in one line with their codes.
+/// Like [`text`], but info-level findings are only counted, in one line with their codes.
 pub fn brief(findings: &Findings, paint: Paint) -> String {
     let mut text = text(&findings.clone().without_infos(), paint);
     let infos = findings.kept().filter(|fault| fault.severity == Severity::Info);
@@ -122,7 +122,7 @@ fn details(kind: &FaultKind) -> Vec<(&'static str, String)> {
     }
 }
 
-/// `1 error, 2 warnings`, or nothing.
+/// Counts such as `1 error, 2 warnings`; `None` if there are no findings.
 pub fn counts(findings: &Findings) -> Option<String> {
     counts_of(findings.errors(), findings.warnings(), findings.infos())
 }
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_finding_wraps_under_itself_and_its_place_gets_a_line() {
+    fn a_long_finding_wraps_with_a_hanging_indent_and_its_location_on_a_separate_line() {
         let mut narrow = Paint::PLAIN;
         narrow.width = Some(40);
         assert_eq!(
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_come_first_and_what_is_not_listed_is_counted() {
+    fn errors_come_first_and_unlisted_findings_are_counted() {
         let mut findings = Findings::default();
         findings.add(Fault::new(Code::R126, FaultKind::Note { found: "begins at 7".to_owned() }));
         // Only 1,000 findings of one code are kept, but all are counted.

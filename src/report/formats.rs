@@ -6,32 +6,32 @@ use serde::Serialize;
 use crate::report::table::{Grid, wrap};
 use crate::report::{Paint, words};
 
-/// `result` of `formats`.
+/// The `result` field in the JSON output of `formats`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Formats {
     /// Every format that raftlog recognises.
     pub formats: Vec<FormatLine>,
-    /// The schemas by which raftlog finds a log in a redb file.
+    /// The schemas that raftlog uses to find a log in a redb file.
     pub redb_schemas: Vec<SchemaLine>,
 }
 
-/// A schema of redb files.
+/// One way to store a Raft log in redb tables.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct SchemaLine {
-    /// Its name, as `--redb-schema` takes it.
+    /// The name to pass to `--redb-schema`.
     pub name: &'static str,
     /// The project that uses it.
     pub project: &'static str,
-    /// The encoding of its entries, as `--redb-codec` takes it.
+    /// The entry encoding, as passed to `--redb-codec`.
     pub codec: &'static str,
     /// Whether the project uses fixed table names.
     pub known: bool,
 }
 
-/// A format.
+/// A log format and what raftlog can do with it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct FormatLine {
-    /// Its id, as `--from` and `--to` take it.
+    /// The id to pass to `--from` and `--to`.
     pub id: &'static str,
     /// Whether raftlog reads it.
     pub read: bool,
@@ -60,12 +60,12 @@ pub enum Groups {
 /// Limits of a format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct FormatLimits {
-    /// The lowest index.
+    /// The lowest index that the format can store.
     pub index_min: u64,
-    /// The lowest index in logs that come from another format.
+    /// The lowest index allowed in a log converted from another format.
     #[serde(skip)]
     pub index_usual_min: u64,
-    /// The size of the largest encoded entry.
+    /// The maximum size of an encoded entry.
     pub entry_bytes_max: u64,
 }
 

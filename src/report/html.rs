@@ -37,7 +37,7 @@ pub fn escaped(text: &str) -> String {
     text.replace('"', "&quot;").replace('\'', "&#39;")
 }
 
-/// A whole page around `body`, which is HTML already.
+/// Wraps `body`, which is already HTML, in a complete page.
 pub fn page(title: &str, body: &str) -> String {
     let title = escaped(title);
     format!(
@@ -48,22 +48,22 @@ pub fn page(title: &str, body: &str) -> String {
     )
 }
 
-/// A bar with its range.
+/// One bar of a chart, with whiskers for its range.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Bar {
-    /// What the bar stands for, at the left.
+    /// The label, shown on the left.
     pub label: String,
-    /// Its value as text, at the right.
+    /// The formatted value, shown on the right.
     pub figure: String,
-    /// The value that its length shows.
+    /// The value that determines the bar's length.
     pub value: f64,
     /// The smallest and the largest measured value.
     pub range: (f64, f64),
-    /// Number of its colour. After the last colour, the first one is used again.
+    /// Index into the palette; wraps around after the last colour.
     pub color: usize,
 }
 
-/// Width of a chart. On a phone a unit is a pixel, so that letters stay legible.
+/// Chart width in SVG units. One unit is about a pixel on a phone, which keeps the text legible.
 const WIDTH: f64 = 360.0;
 /// Height of a bar with its label.
 const ROW_HEIGHT: f64 = 30.0;
@@ -123,7 +123,7 @@ pub struct Column {
     pub is_number: bool,
 }
 
-/// A table in which missed targets and broken promises stand out.
+/// A table that highlights missed benchmark targets and violated durability guarantees.
 pub fn table(columns: &[Column], rows: &[Vec<String>]) -> String {
     let class = |column: &Column| {
         if column.is_number { " class=\"number\"" } else { "" }
@@ -168,7 +168,7 @@ mod tests {
         for wrong in ["<b>", "<t>", "<limit>", "1 < 2"] {
             assert!(!html.contains(wrong), "{html}");
         }
-        assert!(html.contains("var(--c1)"), "colours begin again: {html}");
+        assert!(html.contains("var(--c1)"), "colours wrap around: {html}");
     }
 
     #[test]

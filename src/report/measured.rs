@@ -1,5 +1,6 @@
-//! Shows the result of `bench`: how fast log engines and the jobs of raftlog are. Each is compared
-//! with a limit, such as the same bytes written with bare system calls.
+//! Shows the result of `bench`: the speed of log engines and of raftlog's own jobs. Each is
+//! compared with a baseline called the limit, such as writing the same bytes with bare system
+//! calls.
 
 mod page;
 mod workloads;

@@ -1,4 +1,4 @@
-//! Shows the results of the jobs as text, tables, JSON, CSV and HTML, the progress of a job, and
+//! Renders command results as text, tables, JSON, CSV and HTML, and shows progress and
 //! explanations. Nothing here reads a log.
 
 pub mod archive;

@@ -1,5 +1,5 @@
-//! The writer to standard output. It buffers, flushes a slow stream regularly, and stops quietly
-//! when the reader has closed the pipe.
+//! A buffered writer for standard output. It can flush periodically, and stops quietly when the
+//! reader closes the pipe.
 
 use std::io::{self, Write};
 use std::ops::ControlFlow;
@@ -7,11 +7,11 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// The buffer is written out when it has this size.
+/// The buffer is written out when it reaches this size.
 const BUFFER_BYTES: usize = 64 * 1024;
 
-/// The flusher is a thread that writes out the buffer once in this interval, so that the lines of a
-/// slow stream appear long before they fill the buffer.
+/// How often the flusher thread writes out the buffer, so that slow output appears long before the
+/// buffer is full.
 const FLUSH_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Why nothing more can be written.
@@ -26,7 +26,7 @@ pub enum Stopped {
 /// Standard output, or a replacement in tests.
 pub struct Output {
     state: Arc<Mutex<State>>,
-    /// The flusher ends when this is dropped.
+    /// Dropping this sender stops the flusher thread.
     flusher: Option<Sender<()>>,
 }
 
@@ -42,18 +42,18 @@ impl Output {
         Output::to(Box::new(io::stdout()))
     }
 
-    /// A replacement for standard output.
+    /// Writes to `sink` instead of standard output.
     pub fn to(sink: Box<dyn Write + Send>) -> Output {
-        // The last text before the buffer is written out may exceed `BUFFER_BYTES`.
+        // The write that fills the buffer may overshoot `BUFFER_BYTES`.
         let buffer = Vec::with_capacity(BUFFER_BYTES + 4096);
         let state = State { buffer, sink, stopped: None };
         Output { state: Arc::new(Mutex::new(state)), flusher: None }
     }
 
-    /// Starts a thread that flushes the buffer about 50 ms after a write, at the latest.
+    /// Starts a thread that flushes the buffer within about 50 ms of a write.
     ///
     /// # Errors
-    /// When no thread can be started.
+    /// Fails if the thread cannot be started.
     pub fn flush_when_idle(&mut self) -> io::Result<()> {
         let (state, (flusher, ended)) = (Arc::clone(&self.state), channel());
         let thread = std::thread::Builder::new().name("flusher".to_owned());
@@ -62,8 +62,8 @@ impl Output {
         Ok(())
     }
 
-    /// Lets `fill` append to the buffer, and writes it out when it is full. `Break` when nothing
-    /// more can be written.
+    /// Calls `fill` to append to the buffer, and writes the buffer out if it is full. Returns
+    /// `Break` if nothing more can be written.
     pub fn fill(&mut self, fill: impl FnOnce(&mut Vec<u8>)) -> ControlFlow<()> {
         let mut state = lock(&self.state);
         if state.stopped.is_none() {
@@ -95,7 +95,7 @@ impl Output {
     /// Writes out the rest.
     ///
     /// # Errors
-    /// When this or any earlier write failed.
+    /// Fails if this or any earlier write failed.
     pub fn finish(self) -> Result<(), Stopped> {
         let mut state = lock(&self.state);
         state.write_out();
@@ -121,7 +121,7 @@ impl Write for Pipe {
         }
     }
 
-    /// The output flushes by itself when it is full, or after a short time.
+    /// Does nothing: the output flushes itself when it is full, or after a short time.
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }
@@ -161,7 +161,7 @@ impl State {
     }
 }
 
-/// Writes to standard error. If that fails, there is no other place to report it.
+/// Writes to standard error. Errors are ignored, because there is nowhere left to report them.
 pub fn tell(text: &str) {
     let mut stderr = io::stderr().lock();
     let _result = stderr.write_all(text.as_bytes()).and_then(|()| stderr.flush());
@@ -171,7 +171,8 @@ pub fn tell(text: &str) {
 mod tests {
     use super::*;
 
-    /// Fails with this error, or sends what is written.
+    /// A sink that fails with the given error, if any, and otherwise sends the bytes to the
+    /// channel.
     struct TestSink(Option<io::ErrorKind>, Sender<Vec<u8>>);
 
     impl Write for TestSink {

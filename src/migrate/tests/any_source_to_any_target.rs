@@ -144,7 +144,7 @@ proptest! {
                 fields.appended_at = target.holds.appended_at;
                 for (original, copy) in log.iter().zip(written_log) {
                     let (Ok(original), Ok(copy)) = (original, copy) else { panic!("damage") };
-                    // Only notes keep the encodings of the source.
+                    // The source's encoding details survive only in a target that holds notes.
                     if target.holds.notes {
                         prop_assert_eq!(original.entry.difference(&copy.entry, &fields), None);
                     }

@@ -35,7 +35,7 @@ fn migrate_to_redb(free_bytes: u64, dry_run: bool) -> (Result<Outcome, Error>, V
 }
 
 #[test]
-fn a_full_disk_is_refused_before_anything_is_written_also_in_a_dry_run() {
+fn too_little_space_is_refused_before_any_write_even_in_a_dry_run() {
     for dry_run in [DRY_RUN, REAL_RUN] {
         let (result, files) = migrate_to_redb(100_000, dry_run);
         match result {
@@ -51,7 +51,7 @@ fn a_full_disk_is_refused_before_anything_is_written_also_in_a_dry_run() {
 }
 
 #[test]
-fn the_space_that_a_plan_asks_for_is_enough() {
+fn the_planned_space_is_enough() {
     let (planned, _) = migrate_to_redb(u64::MAX, DRY_RUN);
     let needed_bytes = planned.expect("planned").migration.plan.space_needed_bytes;
     let (planned, _) = migrate_to_redb(needed_bytes, DRY_RUN);

@@ -1,4 +1,4 @@
-//! Targets in memory for the tests of `migrate`, and a directory in which a test runs.
+//! Test support for `migrate`: in-memory targets, and a temporary directory to migrate in.
 
 use super::*;
 
@@ -28,16 +28,16 @@ pub(super) static LITTLE: LazyLock<Profile> = LazyLock::new(|| Profile {
 /// The store that a migration writes.
 pub(super) type WrittenStore = Arc<Mutex<MemoryStore>>;
 
-/// Creates targets in memory. A file with the temporary name of the target stands for the written
-/// files, so that tests can see whether it is renamed or removed.
+/// Creates in-memory targets. A placeholder file under the target's temporary name stands in for
+/// the written files, so that tests can see whether it is renamed or removed.
 pub(super) struct MemoryTargets {
     pub(super) profile: &'static Profile,
     pub(super) written: WrittenStore,
-    /// Changes the written store before it is opened again.
+    /// Changes the written store before it is reopened for the comparison.
     pub(super) change_written: Box<dyn Fn(&mut MemoryStore)>,
     /// Number of entries in each batch that was written.
     pub(super) batches: Arc<Mutex<Vec<usize>>>,
-    /// Number of batches that fit on the disk of the target. `None` for a disk that is never full.
+    /// Number of batches that fit on the target's disk; `None` for no limit.
     pub(super) batches_max: Option<usize>,
 }
 
@@ -129,7 +129,7 @@ impl Drop for MemorySink {
     }
 }
 
-/// A directory with the file `source`, in which a test migrates to `target`.
+/// A migration from the file `source` to `target` in a temporary directory.
 pub(super) struct TestMigration {
     pub(super) dir: tempfile::TempDir,
     pub(super) targets: MemoryTargets,

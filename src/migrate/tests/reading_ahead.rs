@@ -1,5 +1,5 @@
-//! While a migration writes, another thread already reads the next entries. These tests use logs
-//! that are long enough for such reading ahead, and let source or target fail meanwhile.
+//! Tests of read-ahead: while a migration writes, another thread reads the next entries. The logs
+//! here are long enough to trigger it, and most tests make the migration fail partway.
 
 use super::*;
 
@@ -60,7 +60,7 @@ fn all_damage_in_a_long_log_is_reported() {
 }
 
 #[test]
-fn a_target_that_fails_while_the_source_is_read_ahead_ends_the_migration() {
+fn a_target_failure_during_read_ahead_ends_the_migration() {
     let mut test = test_migration(&EVERYTHING);
     for batches in [0, 1, 3] {
         test.targets.batches_max = Some(batches);
@@ -77,7 +77,7 @@ fn a_target_that_fails_while_the_source_is_read_ahead_ends_the_migration() {
 
 #[test]
 fn cancelling_takes_effect_at_once() {
-    /// Cancels the migration in this phase, after this number of entries.
+    /// Cancels the migration in the given phase, after the given number of entries.
     struct CancelAfter(Phase, u64);
     impl Observer for CancelAfter {
         fn on(&mut self, event: &Event) -> ControlFlow<()> {

@@ -6,11 +6,11 @@ use crate::report::html::{Bar, bars, escaped, page};
 use crate::report::measured::machine;
 use crate::report::measured::workloads::{self, engine_and_mode, subject};
 
-/// The page. `command` is the command line that reproduces it.
+/// Renders the page. `command` is the command line that reproduces the result.
 pub fn html(result: &BenchResult, command: &str) -> String {
     let mut body = format!(
         "<h1>{}</h1>\n<p class=\"faint\">{}</p>\n",
-        escaped(&answer(result)),
+        escaped(&headline(result)),
         escaped(&machine(&result.machine, result.rounds))
     );
     let mut engines: Vec<&str> = Vec::new();
@@ -42,8 +42,8 @@ const ASSUMED: &str = "Every figure is the median of the rounds, with the smalle
                        computed round by round. A write that is acknowledged early counts only \
                        when the operating system has it.";
 
-/// How fast FastLog is here, in one sentence.
-fn answer(result: &BenchResult) -> String {
+/// The page's headline: how fast FastLog is on this machine, in one sentence.
+fn headline(result: &BenchResult) -> String {
     let judged = result.rows.iter().filter(|row| row.met.is_some()).count();
     let met = result.rows.iter().filter(|row| row.met == Some(true)).count();
     let ratio_of = |name: &str| {
@@ -68,7 +68,7 @@ fn ratio(row: &Row) -> Option<Spread> {
     row.ratio_to_limit.or(row.ratio_to_smallest)
 }
 
-/// Shows the ratios of the rows if all of them have one, otherwise their rates.
+/// Charts the ratios if every row has one, and the rates otherwise.
 fn chart(heading: &str, rows: &[&Row], engines: &[&str]) -> String {
     let shows_ratios = rows.iter().all(|row| ratio(row).is_some());
     let bar = |row: &&Row| {
@@ -130,12 +130,15 @@ mod tests {
     }
 
     #[test]
-    fn a_page_answers_first_and_ends_with_the_command() {
+    fn a_page_starts_with_the_headline_and_ends_with_the_command() {
         let html = html(&result(), "raftlog bench --workload 'A'");
-        let answer = html.find("FastLog meets 1 of 2 targets here; with an entry of 1 KiB");
+        let headline = html.find("FastLog meets 1 of 2 targets here; with an entry of 1 KiB");
         let (chart, table) = (html.find("<svg"), html.find("<table"));
         let command = html.find("<pre>raftlog bench --workload &#39;A&#39;</pre>");
-        assert!(answer.is_some() && answer < chart && chart < table && table < command, "{html}");
+        assert!(
+            headline.is_some() && headline < chart && chart < table && table < command,
+            "{html}"
+        );
     }
 
     #[test]

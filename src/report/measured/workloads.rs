@@ -31,7 +31,7 @@ pub fn text(result: &BenchResult, paint: Paint) -> String {
     text
 }
 
-/// The rows that are compared with each other, with a heading for what they have in common.
+/// Groups the rows that are compared with each other, under a heading that states what they share.
 pub fn groups(rows: &[Row]) -> Vec<(String, Vec<&Row>)> {
     let mut groups: Vec<(String, Vec<&Row>)> = Vec::new();
     for workload in Workload::ALL {
@@ -83,8 +83,8 @@ fn inverse(ratio: Spread) -> Spread {
     Spread { min: inverse(ratio.max), median: inverse(ratio.median), max: inverse(ratio.min) }
 }
 
-/// A table of these rows. Without `repeats_subject`, a subject that equals the one in the row above
-/// is left out.
+/// A table of these rows. Unless `repeats_subject` is set, a [`subject`] is left blank if it
+/// repeats the row above.
 pub fn table(rows: &[&Row], repeats_subject: bool) -> Grid {
     // Opening a log is measured in seconds, everything else in entries per second.
     let is_opening = rows.iter().any(|row| row.seconds.is_some());
@@ -126,7 +126,7 @@ pub fn table(rows: &[&Row], repeats_subject: bool) -> Grid {
     grid
 }
 
-/// The engine, with its mode if that is not disk-first and immediate.
+/// The engine name, followed by any mode that differs from the default (disk-first, immediate).
 pub fn engine_and_mode(row: &Row) -> String {
     let mut words = vec![row.engine.to_owned()];
     words.extend(row.strategy.filter(|strategy| *strategy != "disk-first").map(str::to_owned));
@@ -168,7 +168,7 @@ pub fn met_or_missed(met: bool) -> &'static str {
     if met { "met" } else { "MISSED" }
 }
 
-/// A size that is not rounded: `1000 B`, `1 KiB`.
+/// Formats a size without rounding: `1000 B`, `1 KiB`.
 fn exact_size(bytes: u64) -> String {
     match bytes {
         b if b >= 1 << 20 && b % (1 << 20) == 0 => format!("{} MiB", b >> 20),
@@ -177,7 +177,7 @@ fn exact_size(bytes: u64) -> String {
     }
 }
 
-/// A rate with its range, short: `10.2k (9.8-10.4)`.
+/// Formats a rate and its range compactly: `10.2k (9.8-10.4)`.
 pub fn rate_with_range(rate: &Spread) -> String {
     let (factor, letter) = match rate.median {
         v if v >= 999_500.0 => (1e6, "M"),
@@ -191,12 +191,12 @@ pub fn rate_with_range(rate: &Spread) -> String {
     format!("{}{letter} ({}-{})", figure(rate.median), figure(rate.min), figure(rate.max))
 }
 
-/// A median with its range: `0.95 (0.91-1.23)`.
+/// Formats a median and its range: `0.95 (0.91-1.23)`.
 pub fn with_range(spread: &Spread) -> String {
     format!("{:.2} ({:.2}-{:.2})", spread.median, spread.min, spread.max)
 }
 
-/// A number with at least three digits.
+/// Formats a number with at least three digits.
 fn three_digits(value: f64) -> String {
     match value {
         v if v < 9.995 => format!("{v:.2}"),
@@ -267,7 +267,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn opening_is_compared_in_seconds_and_growth_with_the_smallest_log() {
+    fn opening_is_shown_in_seconds_and_scaling_relative_to_the_smallest_log() {
         let opened = Row {
             workload: "G",
             operation: "open-entries",
