@@ -1,6 +1,6 @@
-//! Tests `repair` on damaged copies of a FastLog. The log is a sequence of frames: records with a
-//! header. `repair` corrects a single wrong byte in a frame. Other damage loses the entries of the
-//! frame and the later entries of their group.
+//! Tests `repair` on damaged copies of a FastLog. The log is a sequence of frames, each a header
+//! and a payload. `repair` corrects a single wrong byte in a frame. Other damage loses the entries
+//! of the frame and the later entries of their group.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use crate::support::{copy_tree, raftlog, result_of, run_json, succeed, text};
 
 /// The offset of the first frame in a segment.
-const FRAMES_AT: usize = 8192;
+const FIRST_FRAME_OFFSET: usize = 8192;
 const FRAME_HEADER_BYTES: usize = 32;
 
 fn entry(index: u64, payload_bytes: usize) -> Entry {
@@ -25,8 +25,8 @@ fn entry(index: u64, payload_bytes: usize) -> Entry {
     Entry::command(LogIndex(index), Term(1), &payload)
 }
 
-/// Writes a log with the groups `large` and `small`. Each of them gets 30 entries in three batches.
-/// In `large` each entry has a frame of its own, and in `small` a batch has one frame.
+/// Writes a log with the groups `large` and `small`. Each group gets 30 entries in three batches.
+/// `large` has one frame per entry, and `small` one frame per batch.
 fn write_log(dir: &Path) -> PathBuf {
     let path = dir.join("log");
     let log = FastLog::on_disk(&path, &Options::default()).expect("created");
@@ -53,8 +53,8 @@ fn write_log(dir: &Path) -> PathBuf {
 
 /// Offset and length of each frame in the only segment.
 fn frames(bytes: &[u8]) -> Vec<(usize, usize)> {
-    let (mut at, mut found) = (FRAMES_AT, Vec::new());
-    // A frame header has the length of the payload at byte 4, and the type of the frame at byte 8.
+    let (mut at, mut found) = (FIRST_FRAME_OFFSET, Vec::new());
+    // A frame header holds the payload length at byte 4 and the frame type at byte 8.
     while bytes.get(at + 8).is_some_and(|kind| *kind != 0) {
         let payload = u32::from_le_bytes(bytes[at + 4..at + 8].try_into().expect("4 bytes"));
         found.push((at, FRAME_HEADER_BYTES + payload as usize));
@@ -107,14 +107,14 @@ fn a_single_wrong_byte_in_a_fastlog_is_corrected() {
     let frames = frames(&fs::read(path.join("00000001.seg")).expect("segment"));
     // The frame of a batch in `small`.
     let (at, len) = frames[frames.len() - 4];
-    // In the checksum, the length, the type, the sequence number, and the payload.
+    // These bytes are in the checksum, length, type, sequence number and payload.
     for byte in [0, 5, 8, 17, FRAME_HEADER_BYTES + 40, len - 1] {
         let (code, result, found) = repair_and_read(&path, |bytes| bytes[at + byte] ^= 0x55);
         assert_eq!((code, found == all), (3, true), "byte {byte}: {result:#}");
-        assert_eq!(result["mended"].as_array().expect("places").len(), 1);
+        assert_eq!(result["mended"].as_array().expect("corrections").len(), 1);
     }
-    // In a large frame, only the correction of a single bit is certain. With two wrong bits, the
-    // result says that the entry is unchecked.
+    // In a large frame, only a single-bit correction is certain. If two bits are wrong, the entry
+    // is reported as unchecked.
     let (at, _) = frames[5];
     let (code, result, found) = repair_and_read(&path, |bytes| bytes[at + 200_000] ^= 0b100);
     assert_eq!((code, found == all), (3, true), "{result:#}");
@@ -142,12 +142,12 @@ fn a_lost_frame_loses_only_its_own_entries_and_those_after_them() {
 }
 
 #[test]
-fn a_fastlog_whose_segment_was_cut_off_is_not_called_complete() {
+fn a_fastlog_with_a_truncated_segment_is_not_reported_as_complete() {
     let dir = tempfile::tempdir().expect("directory");
     let path = write_log(dir.path());
     let segment = path.join("00000001.seg");
     let out = dir.path().join("out");
-    // After the first cut, one large entry is left. After the others, there is none.
+    // The first length leaves one large entry. The shorter lengths leave no entry.
     for (len_bytes, expected_code) in [(400_000, 4), (8_192, 1), (476, 1), (90, 1)] {
         let file = fs::OpenOptions::new().write(true).open(&segment).expect("segment");
         file.set_len(len_bytes).expect("cut");
@@ -157,7 +157,7 @@ fn a_fastlog_whose_segment_was_cut_off_is_not_called_complete() {
 }
 
 #[test]
-fn without_its_newest_segment_a_fastlog_keeps_the_others() {
+fn older_segments_are_kept_if_the_newest_is_empty_or_missing() {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("log");
     let options = Options { segment_bytes: Some(16 << 10), ..Options::default() };
@@ -193,10 +193,10 @@ fn without_its_newest_segment_a_fastlog_keeps_the_others() {
     }
 }
 
-/// raftlog cannot tell whether `anchor.fastlog` or the segments are the foreign files, so the
-/// operator has to decide.
+/// `anchor.fastlog` and the segments come from different logs. raftlog cannot tell which files
+/// belong here, so the operator has to decide.
 #[test]
-fn an_anchor_of_another_log_is_named_and_can_be_moved_away() {
+fn a_foreign_anchor_file_is_reported_and_can_be_moved_away() {
     let dir = tempfile::tempdir().expect("a directory");
     let (log, other) = (write_log(dir.path()), dir.path().join("other"));
     fs::create_dir(&other).expect("a directory");

@@ -1,6 +1,5 @@
-//! Tests `inspect --follow`, which shows entries of a growing log as soon as they can be read. It
-//! must also work if raftlog reads the log in the middle of a write. It neither locks nor changes
-//! the log.
+//! Tests `inspect --follow`, which shows entries of a growing log as soon as they can be read.
+//! Following must work even in the middle of a write, and must neither lock nor change the log.
 
 use std::fs::{self, OpenOptions};
 use std::io::Write;
@@ -25,7 +24,7 @@ use crate::support::go::{interop, interop_etcd, output_of};
 use crate::support::raft_wal::{TWO_SEGMENTS, shortened_copy, unpacked};
 use crate::support::{raftlog, result_of, skip_if_quick};
 
-/// The term of the entries that the command `cut` of `tests/interop` writes.
+/// The term of the entries written by the `cut` command in `tests/interop`.
 const TERM_AFTER_CONFLICT: u64 = 1 << 20;
 
 /// Gives raftlog time to read the log between two writes.
@@ -37,13 +36,13 @@ fn entry(index: u64, term: u64) -> Entry {
     Entry::command(LogIndex(index), Term(term), &[7; 1_000])
 }
 
-/// A log with the smallest possible segments.
+/// Opens a FastLog with the smallest possible segments.
 fn fastlog(path: &Path) -> FastLog {
     let options = Options { segment_bytes: Some(16 << 10), ..Options::default() };
     FastLog::on_disk(path, &options).expect("opens")
 }
 
-/// Writes a batch with one change of a group. Creates the group if it does not exist.
+/// Writes a batch that applies `change` to a group. Creates the group if it does not exist.
 fn write(
     log: &FastLog,
     group: &GroupId,
@@ -79,7 +78,7 @@ fn entries_of_a_growing_segment_appear_in_whole_batches() {
 }
 
 #[test]
-fn hashicorp_raft_wal_is_followed_while_it_appends_and_begins_segments() {
+fn hashicorp_raft_wal_is_followed_while_it_appends_and_rotates_segments() {
     let Some(program) = interop() else { return };
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("wal");
@@ -107,8 +106,8 @@ fn entries_that_replace_others_after_a_conflict_are_shown() {
     output_of(program, &["seed", "wal", "old", "mixed", "9", text]);
     let mut following = Following::start(&path, &["--limit", "204"]);
     following.indexes_through(200);
-    // The second conflict replaces an entry that the first one wrote. So wait after each conflict
-    // until raftlog has shown the new entries.
+    // The second conflict replaces an entry written by the first, so wait for raftlog to show the
+    // new entries each time.
     for new_entries in [[198, 199], [197, 198]] {
         output_of(program, &["cut", text, "3"]);
         for index in new_entries {
@@ -119,7 +118,7 @@ fn entries_that_replace_others_after_a_conflict_are_shown() {
 }
 
 #[test]
-fn a_fastlog_is_followed_from_segment_to_segment_while_its_writer_holds_it() {
+fn a_fastlog_is_followed_across_segments_while_its_writer_holds_the_lock() {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("log");
     let log = fastlog(&path);
@@ -134,7 +133,7 @@ fn a_fastlog_is_followed_from_segment_to_segment_while_its_writer_holds_it() {
         }
     }
     assert_eq!(following.indexes_through(120), (6..=120).collect::<Vec<u64>>());
-    // Then come a conflict, a snapshot with a purge, and a new group.
+    // Next: a conflict, a snapshot with a purge, and a new group.
     write(&log, &first, |batch, number| batch.truncate(number, LogIndex(111)));
     append(&log, &first, (111, 2));
     assert_eq!(following.next_entry(), Some((111, 2)));
@@ -166,8 +165,8 @@ fn a_range_also_shows_entries_that_are_appended_later() {
     assert_eq!(bounded.remaining_indexes(), [29, 30, 31, 32]);
 }
 
-/// Writes a log of etcd with the given number of entries, and reserves space after them. Returns
-/// the segment and the offset at which the entries end.
+/// Writes an etcd log with the given number of entries, and reserves space after them. Returns the
+/// segment and the offset at which the entries end.
 fn write_etcd_log(dir: &Path, entries: u64) -> (fs::File, u64) {
     let fs: Arc<dyn raftlog::vfs::Fs> = Arc::new(OsFs);
     let shape = raftlog::bench::LogShape { entries, payload_bytes: 1_000 };
@@ -187,12 +186,12 @@ fn waiting_for_entries_reads_very_little() {
     (1..=1_000).for_each(|index| append(&log, &GroupId::Unnamed, (index, 1)));
     log.close().expect("closed");
     let wal = dir.path().join("wal");
-    let words = ["migrate", support::text(&path), support::text(&wal), "--to", "raft-wal"];
-    assert_eq!(result_of(&raftlog(words)).0, 0);
+    let arguments = ["migrate", support::text(&path), support::text(&wal), "--to", "raft-wal"];
+    assert_eq!(result_of(&raftlog(arguments)).0, 0);
     let etcd = dir.path().join("etcd");
     write_etcd_log(&etcd, 1_000);
-    // This log ends with the length of a large record that is not there yet. The record must not be
-    // read again and again.
+    // This log ends with the length prefix of a large record that has not been written yet. raftlog
+    // must not keep rereading it.
     let torn = dir.path().join("torn");
     let (file, end) = write_etcd_log(&torn, 1_000);
     file.write_all_at(&(40u64 << 20).to_le_bytes(), end).expect("written");
@@ -210,14 +209,14 @@ fn waiting_for_entries_reads_very_little() {
             if bytes_read.len() > 130 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         });
         // The callback runs at each pause between two polls. After 25 pauses, raftlog reads an
-        // incomplete record once more, so count from the 30th on.
+        // incomplete record once more, so start counting at pause 30.
         let bytes = bytes_read[130] - bytes_read[30];
         assert!(bytes < 100 * (20 << 10), "{}: {bytes} bytes in 100 pauses", store.display());
     }
 }
 
 #[test]
-fn following_ends_after_a_signal_or_when_the_reader_leaves() {
+fn following_ends_on_a_signal_or_a_closed_pipe() {
     let dir = tempfile::tempdir().expect("directory");
     let path = shortened_copy(&unpacked(&TWO_SEGMENTS, dir.path()), &dir.path().join("copy"));
     for (signal, exit) in [(Signal::INT, 130), (Signal::TERM, 143)] {
@@ -278,7 +277,7 @@ fn segments(archive: &str) -> Vec<(String, Vec<u8>)> {
     files.into_iter().map(segment).collect()
 }
 
-/// Index and term of the entries in `bytes`, in the order of the file.
+/// Index and term of the entries in `bytes`, in file order.
 fn entry_ids(bytes: &[u8]) -> Vec<(u64, u64)> {
     let entries = frames(bytes).into_iter().filter(|frame| frame.kind == ENTRY);
     let take_varint = |bytes: &mut &[u8]| {
@@ -297,7 +296,7 @@ fn entry_ids(bytes: &[u8]) -> Vec<(u64, u64)> {
     entries.map(id).collect()
 }
 
-/// A segment of etcd that grows into reserved space.
+/// An etcd segment that grows into reserved space.
 struct GrowingSegment {
     file: fs::File,
     /// The offset at which the next write begins.
@@ -382,15 +381,14 @@ fn etcd_entries_after_a_conflict_or_a_snapshot_are_shown() {
         fs::create_dir(&path).expect("directory");
         let [(name, bytes)] = &segments(archive)[..] else { panic!("one segment") };
         let ids = entry_ids(bytes);
-        // How many entries there are before the first one that replaces others or follows the
-        // snapshot.
+        // The number of entries before the first index jump, which a conflict or a snapshot causes.
         let count = ids.windows(2).position(|pair| pair[1].0 != pair[0].0 + 1).expect("a jump") + 1;
         let (before, after) = ids.split_at(count);
         let entry = frames(bytes).into_iter().filter(|frame| frame.kind == ENTRY).nth(count);
         let at = entry.expect("an entry").at;
         let marker =
             frames(bytes).into_iter().rfind(|frame| frame.kind == SNAPSHOT_MARKER && frame.at < at);
-        // First write the log up to this entry, or up to the marker of the snapshot before it.
+        // First write the log up to this entry, or up to the snapshot marker before it.
         let at = if hole.is_some() { marker.expect("a marker").at } else { at };
         let file = path.join(name);
         fs::write(&file, &bytes[..at]).expect("written");
@@ -434,13 +432,13 @@ fn an_etcd_log_is_followed_after_unread_entries_were_removed() {
 }
 
 #[test]
-fn an_etcd_log_that_lost_its_end_in_a_power_cut_is_followed() {
+fn an_etcd_log_that_lost_its_tail_in_a_power_cut_is_followed() {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("wal");
     fs::create_dir(&path).expect("directory");
     let [(name, bytes)] = &segments(etcd::BASIC)[..] else { panic!("one segment") };
     let entries: Vec<_> = frames(bytes).into_iter().filter(|frame| frame.kind == ENTRY).collect();
-    // After a power cut, etcd goes on without the records that were lost.
+    // After a power cut, etcd continues without the lost records.
     let (lost_begin, lost_end) = (entries[9].at, entries[14].at);
     let mut segment = GrowingSegment::create(&path.join(name), &bytes[..lost_end]);
     let mut following = Following::start(&path, &[]);
@@ -449,14 +447,14 @@ fn an_etcd_log_that_lost_its_end_in_a_power_cut_is_followed() {
     segment.end = lost_begin;
     pause();
     segment.write(&bytes[lost_begin..]);
-    // raftlog may show the entries 10 to 14 a second time.
+    // raftlog may show entries 10 to 14 a second time.
     let rest = following.indexes_through(28);
     assert!(rest.ends_with(&(15..=28).collect::<Vec<u64>>()), "{rest:?}");
     following.kill();
 }
 
 #[test]
-fn etcds_own_package_is_followed_while_it_appends_and_begins_segments() {
+fn etcds_wal_package_is_followed_while_it_appends_and_rotates_segments() {
     let Some(program) = interop_etcd() else { return };
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("member").join("wal");
@@ -490,17 +488,17 @@ fn unreadable_bytes_after_the_last_entry_are_reported_once() {
     fs::create_dir(&etcd).expect("directory");
     let [(name, bytes)] = &segments(etcd::BASIC)[..] else { panic!("one segment") };
     let torn = frames(bytes).into_iter().rfind(|frame| frame.kind == ENTRY).expect("an entry");
-    let segment_of_etcd = GrowingSegment::create(&etcd.join(name), &bytes[..torn.at + 5]);
+    let etcd_segment = GrowingSegment::create(&etcd.join(name), &bytes[..torn.at + 5]);
     let fast = dir.path().join("fastlog");
     let log = fastlog(&fast);
     (1..=3).for_each(|index| append(&log, &GroupId::Unnamed, (index, 1)));
     drop(log);
     let segment = fast.join("00000001.seg");
-    let mut bytes_of_fastlog = fs::read(&segment).expect("read");
+    let mut fastlog_bytes = fs::read(&segment).expect("read");
     // Remove half of the last entry.
-    let end = bytes_of_fastlog.iter().rposition(|byte| *byte != 0).expect("bytes");
-    bytes_of_fastlog[end - 500..].fill(0);
-    fs::write(&segment, bytes_of_fastlog).expect("written");
+    let end = fastlog_bytes.iter().rposition(|byte| *byte != 0).expect("bytes");
+    fastlog_bytes[end - 500..].fill(0);
+    fs::write(&segment, fastlog_bytes).expect("written");
     for (store, file) in [(&wal, &tail), (&etcd, &etcd.join(name)), (&fast, &segment)] {
         let shown = follow_in_process(store, &mut |shown, now| {
             // No report in the first five seconds, and then only one.
@@ -513,7 +511,7 @@ fn unreadable_bytes_after_the_last_entry_are_reported_once() {
     // If the write is completed later, its entries are shown.
     let shown = follow_in_process(&etcd, &mut |shown, now| {
         if now > Duration::from_secs(30) && shown.entries.len() < 28 {
-            segment_of_etcd
+            etcd_segment
                 .file
                 .write_all_at(&bytes[torn.at + 5..], torn.at as u64 + 5)
                 .expect("written");

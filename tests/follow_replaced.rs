@@ -1,5 +1,5 @@
-//! Tests `inspect --follow` while an operator removes or replaces the log. raftlog must show the
-//! new log from the first different entry on, and nothing twice.
+//! Tests `inspect --follow` while an operator removes or replaces the log. raftlog must resume at
+//! the first entry that differs in the new log, and must show no entry twice.
 
 use std::fs;
 use std::ops::ControlFlow;
@@ -25,7 +25,7 @@ fn ids(indexes: std::ops::RangeInclusive<u64>, term: u64) -> Vec<(u64, u64)> {
     indexes.map(|index| (index, term)).collect()
 }
 
-/// Replaces the directory at `path` by a new one that `write` creates.
+/// Replaces the directory at `path` with a new one that `write` creates.
 fn replace(path: &Path, write: impl FnOnce(&Path)) {
     let (new, old) = (path.with_extension("new"), path.with_extension("old"));
     write(&new);
@@ -49,7 +49,7 @@ fn write_at(path: &Path, at: usize, bytes: &[u8]) {
 }
 
 #[test]
-fn an_etcd_that_was_wiped_and_joined_again_is_shown_from_its_new_beginning() {
+fn the_log_of_a_wiped_and_rejoined_etcd_member_is_shown_from_the_start() {
     let dir = tempfile::tempdir().expect("directory");
     let data = dir.path().join("data");
     let log = WalBuilder::with_entries(20, 1);
@@ -67,7 +67,7 @@ fn an_etcd_that_was_wiped_and_joined_again_is_shown_from_its_new_beginning() {
 }
 
 #[test]
-fn a_removed_log_is_waited_for_until_it_is_back() {
+fn following_waits_for_a_removed_log_to_reappear() {
     let dir = tempfile::tempdir().expect("directory");
     let data = dir.path().join("data");
     WalBuilder::with_entries(5, 1).write(&data);
@@ -102,7 +102,7 @@ fn different_entries_of_a_replaced_log_are_shown() {
     other.entries(14..=15, 4);
     replace(&data, |new| drop(write_etcd(&other, new)));
     assert_eq!(next_ids(&mut following, 2), ids(14..=15, 4));
-    // raftlog shows nothing of a shorter log until this log has a different entry.
+    // If the new log is a prefix of the old one, raftlog shows nothing until an entry differs.
     let mut shorter = WalBuilder::with_entries(10, 1);
     replace(&data, |new| drop(write_etcd(&shorter, new)));
     std::thread::sleep(Duration::from_secs(1));
@@ -135,7 +135,7 @@ fn a_damaged_record_is_reported_once() {
             write_at(&path, end, &bytes[end..]);
             awaited_index = 8;
         } else if awaited_index == 8 {
-            // Replace the log by a copy with one more entry.
+            // Replace the log with a copy with one more entry.
             log.entries(9..=9, 1);
             replace(&data, |new| drop(write_etcd(&log, new)));
             awaited_index = 9;
@@ -148,7 +148,7 @@ fn a_damaged_record_is_reported_once() {
     assert_eq!(shown.findings, 1);
 }
 
-/// Writes a FastLog with the entries 1 to `last` of one term.
+/// Writes a FastLog with entries 1 to `last`, all in `term`.
 fn write_fastlog(path: &Path, last: u64, term: u64) {
     let log = FastLog::on_disk(path, &Options::default()).expect("opens");
     let group = log.create_group(&GroupId::Unnamed).expect("made");
@@ -158,7 +158,7 @@ fn write_fastlog(path: &Path, last: u64, term: u64) {
     log.write(batch).expect("written");
 }
 
-/// Writes a raft-wal with the entries 1 to `last` of one term. Uses `dir` for a temporary log.
+/// Writes a raft-wal with entries 1 to `last`, all in `term`. Uses `dir` for a temporary log.
 fn write_raft_wal(dir: &Path, path: &Path, last: u64, term: u64) {
     let source = dir.join(format!("source-{last}-{term}"));
     write_fastlog(&source, last, term);
@@ -166,7 +166,7 @@ fn write_raft_wal(dir: &Path, path: &Path, last: u64, term: u64) {
 }
 
 #[test]
-fn a_raft_wal_and_a_fastlog_that_were_replaced_are_shown_from_their_new_beginning() {
+fn a_replaced_raft_wal_or_fastlog_is_shown_from_the_start() {
     let dir = tempfile::tempdir().expect("directory");
     let wal = dir.path().join("raft-wal");
     write_raft_wal(dir.path(), &wal, 20, 1);
@@ -216,9 +216,9 @@ fn entries_are_decoded_the_same_with_and_without_follow() {
         ("redb-schema", "json-openraft"),
     ] {
         let (source, log) = (support::redb(archive, name), dir.path().join(name));
-        let words = ["migrate", "--to", "fastlog", "--quiet", "--allow-loss", "other-tables"];
+        let arguments = ["migrate", "--to", "fastlog", "--quiet", "--allow-loss", "other-tables"];
         let (code, _, err) =
-            result_of(&raftlog([&words[..], &[text(&source), text(&log)]].concat()));
+            result_of(&raftlog([&arguments[..], &[text(&source), text(&log)]].concat()));
         assert!(matches!(code, 0 | 3), "{err}");
         let is_entry = |line: &str| line.contains("\"type\":\"entry\"");
         for mode in ["auto", "utf8"] {

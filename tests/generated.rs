@@ -1,5 +1,5 @@
-//! Checks that the committed shell completions and manual pages equal those generated from the clap
-//! definition of the command line. `UPDATE=1` rewrites them.
+//! Checks that the committed shell completions and manual pages match what the clap definitions
+//! generate. `UPDATE=1` rewrites them.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -9,7 +9,7 @@ use clap_complete::Shell;
 
 use crate::support;
 
-/// Each shell with its name for `raftlog completions`, and the file with its completions.
+/// Each shell, its name in `raftlog completions`, and its completion file.
 const SHELLS: [(Shell, &str, &str); 5] = [
     (Shell::Bash, "bash", "raftlog.bash"),
     (Shell::Elvish, "elvish", "raftlog.elv"),
@@ -28,7 +28,7 @@ fn completions() -> BTreeMap<String, String> {
     files
 }
 
-/// The manual page of every command. The examples of its `--help` are under EXAMPLES.
+/// Renders the manual page of every command, with the `--help` examples under EXAMPLES.
 fn pages() -> BTreeMap<String, String> {
     let mut command = raftlog::cli::command().disable_help_flag(false);
     command.build();
@@ -57,7 +57,7 @@ fn page(command: clap::Command) -> String {
     text.replace(".SH EXTRA\n", ".SH EXAMPLES\n.nf\n").replace(".SH VERSION", ".fi\n.SH VERSION")
 }
 
-/// Removes blanks at the ends of lines, and empty lines at the end.
+/// Removes trailing whitespace from each line, and trailing empty lines.
 fn trim_lines(bytes: &[u8]) -> String {
     let text = std::str::from_utf8(bytes).expect("UTF-8");
     let lines: Vec<&str> = text.lines().map(str::trim_end).collect();
@@ -98,10 +98,11 @@ fn manual_pages_are_current() {
 #[test]
 fn the_binary_prints_the_committed_completions() {
     let expected = completions();
-    for (_, word, name) in SHELLS {
-        let (code, stdout, stderr) = support::result_of(&support::raftlog(["completions", word]));
-        assert_eq!((code, stderr.as_str()), (0, ""), "{word}");
-        assert!(stdout == expected[name], "{word}");
+    for (_, shell_name, name) in SHELLS {
+        let (code, stdout, stderr) =
+            support::result_of(&support::raftlog(["completions", shell_name]));
+        assert_eq!((code, stderr.as_str()), (0, ""), "{shell_name}");
+        assert!(stdout == expected[name], "{shell_name}");
     }
 }
 

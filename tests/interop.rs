@@ -1,9 +1,9 @@
-//! The Go libraries that own the formats open files that raftlog wrote: bbolt, raft-boltdb 1 and 2,
-//! and raft-fastlog. A node of hashicorp/raft also uses the files, elects itself and appends
-//! entries.
+//! Checks that the upstream Go libraries (bbolt, raft-boltdb 1 and 2, raft-fastlog) can open the
+//! files that raftlog writes, and that a hashicorp/raft node can start from those files, elect
+//! itself and append entries.
 //!
-//! These tests need Go and the modules in `tests/interop/go.sum`. Without them, or at the level
-//! `quick`, each test prints a note and passes.
+//! These tests need Go and the modules in `tests/interop/go.sum`. Without them, or at the `quick`
+//! test level, each test prints a note and passes.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -21,7 +21,7 @@ use crate::support::{
 /// The number of state keys in each log. A dump begins with one line for each of them.
 const STATE_KEYS: usize = 3;
 
-/// Migrates a file below `dir` to FastLog and back to `format`. Returns the path of the new file.
+/// Migrates a file under `dir` to FastLog and back to `format`. Returns the path of the new file.
 fn there_and_back(path: &Path, dir: &Path, format: &str) -> PathBuf {
     let fastlog = path_for(path, dir, "fl");
     let fastlog = match format {
@@ -33,15 +33,15 @@ fn there_and_back(path: &Path, dir: &Path, format: &str) -> PathBuf {
     migrate(&fastlog, path_for(path, dir, "back"), format, &[])
 }
 
-/// A new path in `dir` for a file that is made from `path`, outside of the data directory that
-/// contains `path`.
+/// Returns a path for a file derived from `path`. The new path is directly in `dir`, outside the
+/// source's data directory.
 fn path_for(path: &Path, dir: &Path, extension: &str) -> PathBuf {
     let name = text(path.strip_prefix(dir).expect("below the directory")).replace('/', "-");
     dir.join(format!("{name}.{extension}"))
 }
 
-/// The versions of raft-boltdb that can read the append times of a file, each with the time
-/// encoding to configure it with. Version 1 reads only the old encoding.
+/// The raft-boltdb configurations (version, time encoding) that can read this file's append times.
+/// Version 1 reads only the old encoding.
 fn readers(bundled: &Bundled) -> &'static [(&'static str, &'static str)] {
     let has_new_times = ["bolt1-churn", "nomad-bolt", "openbao-raft", "wide-boltdb2-vault"];
     match has_new_times.contains(&bundled.fixture) {
@@ -51,7 +51,7 @@ fn readers(bundled: &Bundled) -> &'static [(&'static str, &'static str)] {
 }
 
 #[test]
-fn the_owning_libraries_read_the_same_from_a_copy_and_its_original() {
+fn raft_boltdb_reads_the_same_log_from_a_copy_and_its_original() {
     let Some(program) = interop() else { return };
     let dir = tempfile::tempdir().expect("directory");
     for bundled in DUMPED.iter().filter(|one| is_tested(one.fixture)) {
@@ -60,7 +60,7 @@ fn the_owning_libraries_read_the_same_from_a_copy_and_its_original() {
         output_of(program, &["check", text(&target)]);
         for (version, form) in readers(bundled) {
             let lines = library_dump(program, version, form, &target);
-            // The library read a copy with the extension `read`, and may have changed the copy.
+            // `library_dump` opened a `.read` copy, which the library may have changed.
             output_of(program, &["check", text(&target.with_extension("read"))]);
             let expected = library_dump(program, version, form, &original);
             assert!(lines == expected, "{} through {version}", bundled.file);
@@ -70,7 +70,7 @@ fn the_owning_libraries_read_the_same_from_a_copy_and_its_original() {
 }
 
 #[test]
-fn the_owning_libraries_append_to_files_of_raftlog() {
+fn raft_boltdb_appends_to_migrated_files() {
     let Some(program) = interop() else { return };
     let dir = tempfile::tempdir().expect("directory");
     for bundled in DUMPED.iter().filter(|one| is_tested(one.fixture)) {
@@ -102,8 +102,8 @@ fn append_times_in_the_old_form_are_read_by_the_old_library() {
     assert_eq!(code, 1, "the old library cannot read the original");
 }
 
-/// Asserts that the log has the last index and the term that a node printed after its election.
-fn assert_ends_as(path: &Path, elected: &Value) {
+/// Asserts that the log has the last index and current term that a node printed after its election.
+fn assert_last_index_and_term(path: &Path, elected: &Value) {
     let report = json(0, &["inspect", "--json", text(path)]);
     let group = &report["result"]["groups"][0];
     assert_eq!(group["last_index"], elected["last"], "{report}");
@@ -111,7 +111,7 @@ fn assert_ends_as(path: &Path, elected: &Value) {
 }
 
 #[test]
-fn a_node_starts_with_a_file_of_raftlog_and_raftlog_reads_the_result() {
+fn a_node_starts_from_a_migrated_file_and_raftlog_reads_the_result() {
     let Some(program) = interop() else { return };
     let dir = tempfile::tempdir().expect("directory");
     let voter = DUMPED.iter().find(|one| one.fixture == "bolt2-voter").expect("bundled");
@@ -123,12 +123,12 @@ fn a_node_starts_with_a_file_of_raftlog_and_raftlog_reads_the_result() {
         assert!(elected["term"].as_u64() > Some(3), "{elected}");
         output_of(program, &["check", text(&node)]);
         succeed(&["verify", "--strict", text(&node)]);
-        assert_ends_as(&node, &elected);
+        assert_last_index_and_term(&node, &elected);
     }
 }
 
 #[test]
-fn the_library_of_raft_fastlog_reads_files_of_raftlog_without_ghosts() {
+fn raft_fastlog_finds_no_ghost_entries_in_migrated_files() {
     let Some(program) = interop() else { return };
     let dir = tempfile::tempdir().expect("directory");
     for bundled in raft_fastlog::ALL.iter().filter(|one| is_tested(one.fixture)) {
@@ -159,15 +159,15 @@ fn both_libraries_read_the_same_log_from_boltdb_and_raft_fastlog() {
             ["stable", "hex", "index", "term", "kind", "data_hex"].map(|name| line[name].clone())
         };
         let (_, form) = readers(bundled)[0];
-        let of_bolt = library_dump(program, "v2", form, &bolt);
-        let of_fast = library_dump(program, "fast", "old", &fast);
-        let expected = of_bolt.iter().map(|line| fields(&with_other_byte_order(line)));
-        assert!(of_fast.iter().map(fields).eq(expected), "{}", bundled.file);
+        let bolt_lines = library_dump(program, "v2", form, &bolt);
+        let fast_lines = library_dump(program, "fast", "old", &fast);
+        let expected = bolt_lines.iter().map(|line| fields(&with_other_byte_order(line)));
+        assert!(fast_lines.iter().map(fields).eq(expected), "{}", bundled.file);
     }
 }
 
 #[test]
-fn the_library_of_raft_fastlog_appends_to_files_of_raftlog() {
+fn raft_fastlog_appends_to_migrated_files() {
     let Some(program) = interop() else { return };
     let dir = tempfile::tempdir().expect("directory");
     for bundled in raft_fastlog::ALL.iter().filter(|one| is_tested(one.fixture)) {
@@ -191,7 +191,7 @@ fn the_library_of_raft_fastlog_appends_to_files_of_raftlog() {
 }
 
 #[test]
-fn a_node_starts_with_a_raft_fastlog_file_of_raftlog_but_not_with_a_ghost() {
+fn a_node_starts_from_a_migrated_raft_fastlog_file_but_panics_on_a_ghost_entry() {
     let Some(program) = interop() else { return };
     let dir = tempfile::tempdir().expect("directory");
     let original = raft_fastlog::unpacked(raft_fastlog::named("voter.db"), dir.path());
@@ -199,9 +199,9 @@ fn a_node_starts_with_a_raft_fastlog_file_of_raftlog_but_not_with_a_ghost() {
     let node = copied(&target, "node");
     let elected = output_of(program, &["elect", "fast", text(&node)]);
     succeed(&["verify", "--strict", text(&node)]);
-    assert_ends_as(&node, &serde_json::from_str(&elected).expect("JSON"));
-    // With a ghost after the end of its log, the node panics, as `verify` predicts. With a migrated
-    // log the node starts.
+    assert_last_index_and_term(&node, &serde_json::from_str(&elected).expect("JSON"));
+    // A ghost (a deleted entry that the library brings back) past the end of the log makes the node
+    // panic, as `verify` predicts. After a migration, the node starts.
     let ghost = copied(&target, "ghost");
     output_of(program, &["ghost", text(&ghost)]);
     expect_exit(1, &["verify", text(&ghost)]);
@@ -259,8 +259,8 @@ fn raftlog_finds_all_damage_that_bbolt_finds() {
             broken[start + at..start + at + written.len()].copy_from_slice(&written);
             let path = dir.path().join("broken.db");
             std::fs::write(&path, broken).expect("a copy");
-            // bbolt crashes on some of these files. On others it runs very long, because a damaged
-            // page contains a count of four billion.
+            // bbolt crashes on some of these files. On others it runs for a very long time, because
+            // a damaged page contains a count of four billion.
             let mut check = Command::new("timeout");
             let check = check.arg("2").arg(program).args(["check", text(&path)]).output();
             let is_found_by_bbolt = !check.expect("runs").status.success();

@@ -1,7 +1,6 @@
-//! Compares raftlog with the Go packages that etcd itself uses for its log. Both read every bundled
-//! log and logs generated from seeds, and must return the same records and entries. The packages
-//! also open the results of `repair` and append to them, and raftlog respects the lock of an open
-//! log.
+//! Compares raftlog with the Go packages that etcd itself uses for its log. On bundled and
+//! generated logs, both must return the same records and entries. The packages must also be able to
+//! append to repaired logs, and raftlog must respect their lock on an open log.
 
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -19,22 +18,22 @@ const SHAPES: [&str; 7] =
     ["segments", "overwrite", "snapshots", "installed", "purged", "torn", "mixed"];
 /// How many logs of each shape are generated.
 const SEEDS: u64 = 6;
-/// The type of the records that contain entries.
+/// etcd's record type for an entry.
 const ENTRY: u8 = 2;
 
 fn parse_lines(text: &str) -> Vec<Value> {
     text.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect()
 }
 
-/// Runs raftlog, which must end with one of `codes`. Returns its output. Exit code 3 means that the
-/// last write was interrupted.
+/// Runs raftlog, which must exit with one of `codes`. Returns its output. Exit code 3 means that
+/// the last write was interrupted.
 fn run(codes: &[i32], arguments: &[&str]) -> String {
     let (code, out, err) = result_of(&raftlog(arguments));
     assert!(codes.contains(&code), "{code} of {arguments:?}: {out}{err}");
     out
 }
 
-/// The entries in the form of etcd's package.
+/// The entries as raftlog reads them, in the Go program's output format.
 fn entries(dir: &Path) -> Vec<Value> {
     let all = inspect_entries(dir, &["--payload", "hex"], &[0, 3]).into_iter();
     let entry = |line: Value| {
@@ -46,8 +45,7 @@ fn entries(dir: &Path) -> Vec<Value> {
     all.map(entry).collect()
 }
 
-/// The snapshot at which the log starts, the ids of its node and cluster, and the HardState, in the
-/// form of etcd's package.
+/// The starting snapshot, the node and cluster ids, and the HardState, as raftlog reads them.
 fn state(dir: &Path) -> Value {
     let report = run(&[0, 3], &["inspect", "--state", "--json", text(dir)]);
     let report: Value = serde_json::from_str(&report).expect("JSON");
@@ -66,9 +64,9 @@ fn state(dir: &Path) -> Value {
     })
 }
 
-/// Converts the first line that the packages print to the form of [`state`]. The ids are in the
-/// metadata of this line.
-fn state_of_packages(line: &Value) -> Value {
+/// Converts the Go program's first output line to the format of [`state`], decoding the ids from
+/// its `metadata` field.
+fn state_from_go(line: &Value) -> Value {
     let metadata = line["metadata"].as_str().expect("hex").as_bytes();
     let metadata = data_encoding::HEXLOWER.decode(metadata).expect("hex");
     let mut rest = metadata.as_slice();
@@ -89,11 +87,11 @@ fn state_of_packages(line: &Value) -> Value {
     json!({ "start": line["start"], "ids": ids, "state": line["state"] })
 }
 
-/// The complete records of the files, in the form of etcd's package.
+/// The complete records as raftlog reads them, in the Go program's output format.
 fn records(dir: &Path) -> Vec<Value> {
-    let words = ["inspect", "--records", "--format", "jsonl", text(dir)];
+    let arguments = ["inspect", "--records", "--format", "jsonl", text(dir)];
     let all =
-        parse_lines(&run(&[0, 3], &words)).into_iter().filter(|line| line["type"] == "record");
+        parse_lines(&run(&[0, 3], &arguments)).into_iter().filter(|line| line["type"] == "record");
     let record = |line: Value| {
         let kind = line["record_kind"].as_str().expect("a kind").to_owned();
         let number = match kind.split(',').next() {
@@ -115,13 +113,13 @@ fn records(dir: &Path) -> Vec<Value> {
     all.filter_map(record).collect()
 }
 
-/// Asserts that raftlog and the packages read the same, and that neither changes any byte.
+/// Asserts that raftlog and etcd's packages read the same log, and that neither changes any byte.
 fn assert_same_log(program: &Path, dir: &Path, case: &str) {
     let before = contents(dir);
     let dump = output_of(program, &["dump", text(dir)]);
     let report = run(&[0, 3], &["verify", "--json", text(dir)]);
     let expected = parse_lines(&dump);
-    assert_eq!(state(dir), state_of_packages(&expected[0]), "{case}: {report}");
+    assert_eq!(state(dir), state_from_go(&expected[0]), "{case}: {report}");
     assert_same_lines(&entries(dir), &expected[1..], case);
     let expected = parse_lines(&output_of(program, &["records", text(dir)]));
     assert_same_lines(&records(dir), &expected, case);
@@ -138,7 +136,7 @@ fn assert_same_lines(lines: &[Value], expected: &[Value], case: &str) {
 }
 
 #[test]
-fn every_bundled_log_is_read_as_by_etcds_packages() {
+fn raftlog_and_etcd_agree_on_every_bundled_log() {
     let Some(program) = interop_etcd() else { return };
     for archive in ALL {
         // The packages rename files that they consider broken, so they get a copy.
@@ -156,7 +154,7 @@ fn generate(program: &Path, shape: &str, seed: u64, temp: &Path) -> PathBuf {
 }
 
 #[test]
-fn generated_logs_are_read_as_by_etcds_packages() {
+fn raftlog_and_etcd_agree_on_generated_logs() {
     let Some(program) = interop_etcd() else { return };
     let temp = tempfile::tempdir().expect("directory");
     for shape in SHAPES {
@@ -169,12 +167,13 @@ fn generated_logs_are_read_as_by_etcds_packages() {
     }
 }
 
-/// Lets the packages read a log, repair it if its last write was interrupted, and append an entry.
-/// Asserts that they read `expected`, and that they repair the log if and only if `is_repaired`.
-fn append(program: &Path, dir: &Path, expected: &[Value], is_repaired: bool) {
+/// Lets etcd's packages read a log, repair it if its last write was interrupted, and append an
+/// entry. Asserts that they read `expected`, and that they repair the log if and only if
+/// `needs_repair`.
+fn append(program: &Path, dir: &Path, expected: &[Value], needs_repair: bool) {
     let lines = parse_lines(&output_of(program, &["append", text(dir)]));
     let [_state, entries @ .., end] = &lines[..] else { panic!("{lines:?}") };
-    assert_eq!((entries, &end["repaired"]), (expected, &json!(is_repaired)), "{}", dir.display());
+    assert_eq!((entries, &end["repaired"]), (expected, &json!(needs_repair)), "{}", dir.display());
 }
 
 /// Appends to a log that raftlog repaired. The packages must find nothing more to repair. Then
@@ -203,7 +202,7 @@ fn etcd_opens_a_repaired_log_and_appends_to_it() {
         // The packages' own repair of the source gives the same result.
         append(program, dir, &complete, true);
     }
-    // Damage the middle of the first, a middle or the newest segment, or remove a segment.
+    // Each seed picks a segment, then removes it or damages an entry halfway through it.
     for seed in 1..=SEEDS {
         let dir = generate(program, "segments", seed, temp.path());
         let wal = dir.join("member/wal");
@@ -251,17 +250,17 @@ fn a_log_that_etcd_has_open_is_locked() {
         BufReader::new(output).read_line(&mut line).expect("read");
         assert_eq!(line.trim(), "\"holding\"");
         let target = dir.path().join("target");
-        for words in [
+        for arguments in [
             vec!["verify", text(&log)],
             vec!["inspect", text(&log)],
             vec!["migrate", text(&log), text(&target), "--to", "fastlog"],
             vec!["repair", text(&log), "--out", text(&target)],
             vec!["backup", text(&log), text(&target)],
         ] {
-            let (code, out, err) = result_of(&raftlog(&words));
-            assert_eq!((code, out.as_str()), (11, ""), "{words:?}: {err}");
+            let (code, out, err) = result_of(&raftlog(&arguments));
+            assert_eq!((code, out.as_str()), (11, ""), "{arguments:?}: {err}");
             let pid = holder.id().to_string();
-            assert!(err.contains("in use") && err.contains(&pid), "{words:?}: {err}");
+            assert!(err.contains("in use") && err.contains(&pid), "{arguments:?}: {err}");
         }
         drop(holder.stdin.take());
         assert!(holder.wait().expect("ended").success());
@@ -301,7 +300,7 @@ fn etcd_starts_from_its_snapshot_if_the_repaired_log_lacks_its_beginning() {
         fs::remove_dir_all(&wal).expect("removed");
         fs::rename(&target, &wal).expect("renamed");
         run(&[0], &["verify", text(&data)]);
-        // A server reads the same as before, and can append to the log.
+        // A server reads the same log as before, and can append to it.
         assert_eq!(output_of(program, &["dump", text(&data)]), before, "seed {seed}");
         output_of(program, &["append", text(&data)]);
         run(&[0], &["verify", text(&data)]);

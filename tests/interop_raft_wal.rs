@@ -1,6 +1,6 @@
-//! hashicorp/raft-wal, a Go library, opens directories that raftlog wrote, appends to them and
-//! truncates them, and raftlog reads the results. The tests use bundled directories, logs generated
-//! from seeds, a node that elects itself, and a log with a hole that was left by restoring a
+//! Checks that the Go library hashicorp/raft-wal can open, append to and truncate the logs that
+//! raftlog writes, and that raftlog can read the results. The tests use bundled directories, logs
+//! generated from seeds, a node that elects itself, and a log with a hole left by restoring a
 //! snapshot.
 
 use std::path::Path;
@@ -20,7 +20,7 @@ const SHAPES: [&str; 6] = ["mixed", "sizes", "late", "novote", "empty", "nothing
 /// The number of state keys in each log.
 const STATE_KEYS: usize = 3;
 
-/// What raft-wal reads in a copy of a directory: a line for each stable key and for each entry.
+/// Dumps a copy of a log directory with raft-wal: one line per stable key and per entry.
 fn dump(program: &Path, path: &Path) -> Vec<Value> {
     let copy = tempfile::tempdir().expect("directory");
     let copy = shortened_copy(path, &copy.path().join("copy"));
@@ -37,14 +37,14 @@ fn is_refused(program: &Path, path: &Path) -> bool {
     code != 0
 }
 
-/// The number of entries in a store in which `verify` finds no error and no warning.
+/// Asserts that `verify` reports no errors or warnings, and returns the number of entries.
 fn count_sound_entries(path: &Path) -> u64 {
     let report = json(0, &["verify", "--json", text(path)]);
     report["result"]["stores"][0]["entries"].as_u64().expect("a number")
 }
 
 #[test]
-fn raft_wal_reads_the_same_from_a_copy_and_its_original() {
+fn raft_wal_reads_the_same_log_from_a_copy_and_its_original() {
     let Some(program) = interop() else { return };
     let dir = tempfile::tempdir().expect("directory");
     for bundled in DUMPED.iter().filter(|one| is_tested(one.fixture)) {
@@ -66,7 +66,7 @@ fn raft_wal_reads_the_same_from_a_copy_and_its_original() {
 }
 
 #[test]
-fn raft_wal_appends_to_and_truncates_files_of_raftlog() {
+fn raft_wal_appends_to_and_truncates_migrated_logs() {
     let Some(program) = interop() else { return };
     for (shape, entries) in [("mixed", 200), ("sizes", 60), ("late", 120), ("empty", 0)] {
         let dir = tempfile::tempdir().expect("directory");
@@ -78,9 +78,8 @@ fn raft_wal_appends_to_and_truncates_files_of_raftlog() {
         // raft-wal appends 150 entries and deletes the first one.
         let count = entries + 150 - 1;
         assert_eq!(count_sound_entries(&target), count, "{shape}: appended");
-        // After raft-wal 0.4.0 has truncated the last segment, it cannot read that segment any
-        // more. raftlog can, and writes a copy that the library accepts. `cut` deletes three
-        // entries and appends two.
+        // raft-wal 0.4.0 can no longer read the last segment once it has truncated it. raftlog can,
+        // and writes a copy that the library accepts. `cut` deletes three entries and appends two.
         output_of(program, &["cut", text(&target), "3"]);
         let (code, report) = run_json(&["verify", text(&target)]);
         assert_eq!(code, if is_refused(program, &target) { 3 } else { 0 }, "{shape}: {report}");
@@ -116,7 +115,7 @@ fn generated_logs_survive_a_migration_to_every_format_and_back() {
 }
 
 #[test]
-fn raft_wal_reads_the_same_in_migrated_boltdb_logs() {
+fn raft_wal_reads_migrated_boltdb_logs_unchanged() {
     let Some(program) = interop() else { return };
     for (version, form) in [("v1", "old"), ("v2", "old"), ("v2", "new")] {
         for (number, shape) in SHAPES.iter().enumerate() {
@@ -132,7 +131,7 @@ fn raft_wal_reads_the_same_in_migrated_boltdb_logs() {
 }
 
 #[test]
-fn a_node_starts_with_a_directory_of_raftlog_and_raftlog_reads_the_result() {
+fn a_node_starts_from_a_migrated_directory_and_raftlog_reads_the_result() {
     let Some(program) = interop() else { return };
     let dir = tempfile::tempdir().expect("directory");
     let voter = bolt::DUMPED.iter().find(|one| one.fixture == "bolt2-voter").expect("bundled");
@@ -155,11 +154,11 @@ fn a_node_continues_after_the_hole_that_a_restored_snapshot_leaves() {
     output_of(program, &["restored", "v2", text(dir.path())]);
     let path = dir.path().join("raft.db");
     let target = dir.path().join("wal");
-    let words = ["migrate", text(&path), text(&target), "--to", "raft-wal"];
-    let (code, _, err) = result_of(&raftlog(words));
+    let arguments = ["migrate", text(&path), text(&target), "--to", "raft-wal"];
+    let (code, _, err) = result_of(&raftlog(arguments));
     assert_ne!(code, 0);
     assert!(err.contains("hole"), "{err}");
-    succeed(&[&words[..], &["--allow-loss", "hole"]].concat());
+    succeed(&[&arguments[..], &["--allow-loss", "hole"]].concat());
     let elected = output_of(program, &["elect", "wal", text(&target), text(dir.path())]);
     let elected: Value = serde_json::from_str(&elected).expect("JSON");
     assert!(elected["last"].as_u64() > Some(30), "{elected}");

@@ -1,6 +1,6 @@
-//! The Go libraries that own the formats generate logs from seeds. raftlog migrates them to every
-//! format and back, and the libraries must then read the same log. Also tests that a node whose
-//! operator restored a snapshot can continue with a log that raftlog wrote.
+//! Round-trip tests. The upstream Go libraries generate logs from seeds, raftlog migrates each log
+//! to every format and back, and the libraries must then read the same log. Also tests that a node
+//! can start from a migrated log after a snapshot restore.
 
 use std::path::Path;
 
@@ -90,10 +90,9 @@ fn generated_raft_fastlog_logs_survive_a_migration_to_every_format_and_back() {
 }
 
 #[test]
-fn a_node_with_a_restored_snapshot_continues_with_a_log_of_raftlog() {
+fn a_node_with_a_restored_snapshot_starts_from_a_migrated_log() {
     let Some(program) = interop() else { return };
-    // The library that writes the log, the format to which raftlog migrates it, and the library
-    // that reads the new log.
+    // The library that writes the log, the target format, and the library that reads the new log.
     for (writer, format, reader) in [
         ("v1", "raft-fastlog", "fast"),
         ("v2", "raft-fastlog", "fast"),
@@ -115,7 +114,7 @@ fn a_node_with_a_restored_snapshot_continues_with_a_log_of_raftlog() {
         };
         let before = last_index(&source);
         assert_eq!(last_index(&target), before, "{writer} to {format}");
-        // The node starts with this log, because the snapshot beside it explains the hole.
+        // The node starts with this log, because the snapshot next to it explains the hole.
         let elected = output_of(program, &["elect", reader, text(&target), text(node.path())]);
         let elected: Value = serde_json::from_str(&elected).expect("JSON");
         assert!(elected["last"].as_u64() > before, "{writer} to {format}: {elected}");

@@ -1,6 +1,7 @@
 //! Runs jobs such as `migrate` and `backup` on a simulated disk. One test cuts the power before
 //! each file system call, and another makes each call fail. Afterwards the target must be complete
-//! or missing, nothing else may be left, and the source must be unchanged. [`JOBS`] lists the jobs.
+//! or missing, and the source unchanged. A failed call must also leave no partial files. [`JOBS`]
+//! lists the jobs.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -29,10 +30,10 @@ use crate::support::{self, bolt, ci_or_deep, etcd, raft_wal};
 
 struct Job {
     name: &'static str,
-    /// Makes the disk on which the job begins.
+    /// Builds the disk that the job starts with.
     start: fn(Profile) -> Disk,
     run: fn(&SimFs) -> Result<(), Failed>,
-    /// The path of the target, which is in [`MADE`].
+    /// The path of the target, which is in [`OUTPUT_DIR`].
     target: &'static str,
 }
 
@@ -43,13 +44,13 @@ struct Failed {
     message: String,
 }
 
-/// All files that a job reads are below this directory.
+/// All files that a job reads are under this directory.
 const SOURCE: &str = "/source";
 const LOG: &str = "/source/log";
 const NODE: &str = "/source/node";
 const ARCHIVE: &str = "/source/node.tar.gz";
-/// All files that a job writes are below this directory.
-const MADE: &str = "/made";
+/// All files that a job writes are under this directory.
+const OUTPUT_DIR: &str = "/made";
 const TARGET: &str = "/made/log";
 /// Whether a job may remove the leftovers of an interrupted run.
 const REPLACE_PARTIAL: bool = false;
@@ -123,7 +124,7 @@ const JOBS: [Job; 19] = [
 fn a_power_cut_leaves_all_or_nothing_under_the_final_name() {
     let profiles = [Profile::StrictPosix, Profile::Ext4Ordered];
     for (job, profile) in JOBS.iter().flat_map(|job| profiles.map(|profile| (job, profile))) {
-        // Only the level `deep` tries `Ext4Ordered`.
+        // Only the `deep` test level tries `Ext4Ordered`.
         if ci_or_deep(profile != Profile::StrictPosix, false) {
             continue;
         }
@@ -131,7 +132,7 @@ fn a_power_cut_leaves_all_or_nothing_under_the_final_name() {
         let moments = moments_of_job(&fs, &job.run);
         let moments = moments.unwrap_or_else(|failed| panic!("{}: {}", job.name, failed.message));
         let paths = JobPaths { source: Path::new(SOURCE), target: Path::new(job.target) };
-        // A power cut may leave many different disk contents. Only `samples` of them are tried.
+        // A power cut can leave the disk in many states. Only `samples` of them are tried.
         let tries = |_| Tries { samples: ci_or_deep(8, 512), ..Tries::default() };
         let cuts = cut_everywhere(&moments, &paths, &tries, &mut || ControlFlow::Continue(()));
         assert_eq!(cuts.broken, None, "{}", job.name);
@@ -139,8 +140,8 @@ fn a_power_cut_leaves_all_or_nothing_under_the_final_name() {
     }
 }
 
-/// The number of the next call or read to fail. The level `deep` tries every number. The other
-/// levels double the step each time.
+/// Picks the next call or read to fail. The `deep` test level tries each one in turn. Other levels
+/// double the step each time.
 fn next_number(number: u64) -> u64 {
     number + 1 + ci_or_deep(number, 0)
 }
@@ -165,15 +166,15 @@ fn a_failed_call_is_reported_and_leaves_nothing() {
     }
 }
 
-/// Runs the job again and again, each time with a different failing call. `fault(7)` makes call 7
-/// fail. Returns how often the job failed.
+/// Runs the job repeatedly, each time with a different failing call. `fault(7)` makes call 7 fail.
+/// Returns how often the job failed.
 fn fail_everywhere(job: &Job, start: &Disk, fault: &dyn Fn(u64) -> FaultPlan) -> u32 {
-    let (made, target) = (Path::new(MADE), Path::new(job.target));
+    let (output_dir, target) = (Path::new(OUTPUT_DIR), Path::new(job.target));
     let sound = SimFs::on(start.clone());
     let result = (job.run)(&sound);
     result.unwrap_or_else(|failed| panic!("{}: {}", job.name, failed.message));
     let complete = sound.disk();
-    // The files of a FastLog contain a random id, so compare what raftlog reads in them.
+    // FastLog files contain a random id, so compare the decoded logs if the bytes differ.
     let is_complete = |disk: &Disk| {
         let is_same = picture(disk, target) == picture(&complete, target);
         is_same || read(disk, target).is_some_and(|log| Some(log) == read(&complete, target))
@@ -193,9 +194,9 @@ fn fail_everywhere(job: &Job, start: &Disk, fault: &dyn Fn(u64) -> FaultPlan) ->
                 assert!(failed.is_io, "{case}: {}", failed.message);
                 // The last call syncs the directory. If it fails, the complete target already has
                 // its final name.
-                let left = picture(&disk, made);
+                let left = picture(&disk, output_dir);
                 assert!(
-                    left == picture(start, made) || is_complete(&disk),
+                    left == picture(start, output_dir) || is_complete(&disk),
                     "{case} leaves {left:?}"
                 );
             }
@@ -208,7 +209,7 @@ fn fail_everywhere(job: &Job, start: &Disk, fault: &dyn Fn(u64) -> FaultPlan) ->
     }
 }
 
-/// What raftlog reads in a store; `None` if there is no store.
+/// The contents of a store, or `None` if it is missing or unreadable.
 fn read(disk: &Disk, path: &Path) -> Option<Vec<(GroupId, LogState, Vec<Entry>)>> {
     let fs = shared(&SimFs::on(disk.clone()));
     let store = open(&fs, &SimClock::default(), path, &with_groups_in_names()).ok()?.store;
@@ -220,11 +221,11 @@ fn read(disk: &Disk, path: &Path) -> Option<Vec<(GroupId, LogState, Vec<Entry>)>
     store.groups().ok()?.into_iter().map(read_group).collect()
 }
 
-/// A disk with these files. All of them are synced.
+/// A disk with these files, all synced.
 fn disk(profile: Profile, files: Vec<(PathBuf, Vec<u8>)>) -> Disk {
     let fs = SimFs::new(profile);
     let parents = files.iter().flat_map(|(path, _)| path.ancestors().skip(1));
-    let dirs: BTreeSet<&Path> = parents.chain([MADE, "/"].map(Path::new)).collect();
+    let dirs: BTreeSet<&Path> = parents.chain([OUTPUT_DIR, "/"].map(Path::new)).collect();
     // The first directory is `/`, which exists.
     for dir in dirs.iter().skip(1) {
         fs.create_dir(dir).unwrap();
@@ -280,8 +281,8 @@ fn damage_middle(bytes: &mut [u8]) {
     bytes[middle] ^= 0xff;
 }
 
-/// A disk with the files of a log, without the zeros at the ends of its segments. The largest
-/// segment is damaged.
+/// A disk with a copy of the log in `dir`. Segments lose their trailing zeros, and the largest one
+/// is damaged.
 fn damaged_segments(profile: Profile, dir: &Path) -> Disk {
     let mut files = etcd::contents(dir);
     let mut segments = Vec::new();
@@ -312,8 +313,8 @@ fn shared(fs: &SimFs) -> Arc<dyn Fs> {
     Arc::new(fs.clone())
 }
 
-/// Options for [`two_files`]: the number in the name of a file is its group, which raftlog cannot
-/// detect by itself.
+/// Options for [`two_files`]: the number in a file name is the group, which raftlog cannot detect
+/// by itself.
 fn with_groups_in_names() -> OpenOptions {
     let file_pattern = Some("group-{}.redb".to_owned());
     let redb = RedbSchema { file_pattern, ..RedbSchema::default() };

@@ -1,6 +1,5 @@
-//! Pins the file format of FastLog, which `crates/fastlog/src/FORMAT.md` describes, to constants
-//! and expected bytes. If a test fails here, the format has changed, and existing stores can no
-//! longer be read.
+//! Pins FastLog's file format (`crates/fastlog/src/FORMAT.md`) to constants and expected bytes. If
+//! a test fails here, the format has changed, and existing stores can no longer be read.
 
 use std::time::Duration;
 
@@ -25,16 +24,16 @@ fn hex(bytes: &[u8]) -> String {
     data_encoding::HEXLOWER.encode(bytes)
 }
 
-/// The bytes of a sector in hexadecimal digits. The zeros between the fields and the checksum are
-/// only counted.
+/// Formats a sector as hex. The zero padding between the fields and the checksum is shown as a
+/// count.
 fn sector(bytes: &[u8; SECTOR_BYTES]) -> String {
     let (fields, checksum) = bytes.split_at(SECTOR_BYTES - 4);
     let end = fields.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
     format!("{} ({} zeros) {}", hex(&fields[..end]), fields.len() - end, hex(checksum))
 }
 
-/// The frame of a batch in segment 3, in hexadecimal digits: one line for the header, and one for
-/// the records that `add` adds.
+/// Formats a batch frame in segment 3 as hex: one line for the header, and one for the records
+/// written by `add`.
 fn batch(add: impl FnOnce(&mut Payload)) -> String {
     let mut payload = Payload::default();
     add(&mut payload);

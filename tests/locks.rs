@@ -29,8 +29,8 @@ fn assert_locked(path: &Path, target: &Path) {
     assert_eq!(fs::read(path).expect("readable"), before);
 }
 
-/// Copies a redb fixture. Returns the directory of the copy, the copy, and an unused path beside
-/// it.
+/// Copies a redb fixture. Returns the temporary directory, the copy, and an unused path next to the
+/// copy.
 fn copy(archive: &str, name: &str) -> (tempfile::TempDir, PathBuf, PathBuf) {
     let dir = tempfile::tempdir().expect("temporary directory");
     let path = dir.path().join("raft.db");
@@ -58,7 +58,7 @@ fn a_file_that_redb_2_has_open_is_locked() {
 }
 
 #[test]
-fn nobody_is_told_to_stop_a_server_that_has_a_deleted_file_open() {
+fn raftlog_does_not_advise_stopping_a_server_that_has_a_deleted_file_open() {
     let (dir, path, _target) = copy("redb-basic", "compacted");
     let _database = redb::Database::open(&path).expect("redb opens it");
     let deleted = dir.path().join("deleted");

@@ -1,5 +1,5 @@
-//! All tests of the `raftlog` program and of the public library. They are one test program, so that
-//! their common code is compiled only once.
+//! Integration tests for the `raftlog` program and the public library. They form a single test
+//! binary, so that shared code is compiled only once.
 
 #![allow(clippy::disallowed_methods)]
 

@@ -21,11 +21,11 @@ const RESIDENT_MAX_KIB: u64 = 100 << 10;
 /// The most address space that a command may reserve, used or not. The program and its threads
 /// alone need almost as much.
 const ADDRESS_SPACE_MAX_KIB: u64 = 700 << 10;
-/// The name of the first segment of etcd.
+/// The name of etcd's first segment.
 const SEGMENT: &str = "0000000000000000-0000000000000000.wal";
 
-/// A shell starts the program. If the peak resident memory is not above this, only the shell was
-/// measured.
+/// The program is started through a shell. A peak at or below this value means that only the shell
+/// was measured.
 const SHELL_MAX_KIB: u64 = 2_000;
 
 /// Runs raftlog. Returns its exit code, and its peak resident memory in KiB. If the run was too
@@ -53,14 +53,14 @@ fn measure_once(arguments: &[&str]) -> (i32, u64) {
     (child.wait().expect("ended").code().unwrap_or(-1), peak)
 }
 
-/// A size in bytes that is larger than the resident memory that a command may use.
+/// A size in bytes that exceeds the resident memory limit.
 fn large_size() -> u64 {
     ci_or_deep(160 << 20, 1 << 30)
 }
 
-/// Runs commands that read all of a store. Each must end with one of `exit_codes`, and within the
-/// memory limit. At the level `deep`, all commands run. At other levels, only one runs. The length
-/// of `case` selects it, so that different cases run different commands.
+/// Runs commands that read an entire store. Each must exit with one of `exit_codes` and stay within
+/// the memory limit. The `deep` test level runs them all. Other levels run only one, chosen by the
+/// length of `case`, so that different cases run different commands.
 fn assert_small_memory(store: &Path, case: &str, exit_codes: &[i32]) {
     let dir = tempfile::tempdir().expect("directory");
     let [target, repaired] = ["target", "repaired"].map(|name| dir.path().join(name));
@@ -112,7 +112,7 @@ fn a_log_larger_than_the_memory_limit_is_read_within_the_limit() {
     }
 }
 
-/// Creates a directory for a log of etcd. Returns it with the bytes of a small segment.
+/// Creates an empty directory for an etcd log. Returns its path and the bytes of a small segment.
 fn small_etcd_log(dir: &Path) -> (PathBuf, Vec<u8>) {
     let mut bytes = fs::read(wal(BASIC).join(SEGMENT)).expect("segment");
     bytes.truncate(frames(&bytes).last().expect("a frame").end);
@@ -122,13 +122,13 @@ fn small_etcd_log(dir: &Path) -> (PathBuf, Vec<u8>) {
 }
 
 #[test]
-fn a_record_of_etcd_that_claims_to_be_large_takes_no_memory() {
+fn an_etcd_record_that_claims_to_be_large_uses_little_memory() {
     let dir = tempfile::tempdir().expect("directory");
     let (path, bytes) = small_etcd_log(dir.path());
     let frames = frames(&bytes);
     let file = path.join(SEGMENT);
-    // Damage the length of a record in the middle, and then of the last record. The new lengths end
-    // inside the file or beyond it.
+    // Damage the length of a record in the middle, and then of the last record. The damaged lengths
+    // point either inside the file or past its end.
     for len in [large_size() - 4_096, 1 << 40, (1 << 56) - 1, u64::MAX] {
         for frame in [&frames[8], &frames[frames.len() - 1]] {
             let mut broken = bytes.clone();
@@ -157,7 +157,7 @@ fn a_record_of_etcd_that_claims_to_be_large_takes_no_memory() {
     }
 }
 
-/// Changes a BoltDB file: every page after the two meta pages claims four billion overflow pages.
+/// Makes every page of a BoltDB file, except the two meta pages, claim four billion overflow pages.
 fn claim_overflow_pages(path: &Path) {
     let mut pages = fs::read(path).expect("read");
     for page in 2..pages.len() / 4_096 {
@@ -167,7 +167,7 @@ fn claim_overflow_pages(path: &Path) {
 }
 
 #[test]
-fn etcd_snapshots_that_claim_to_be_large_take_no_memory() {
+fn etcd_snapshots_that_claim_to_be_large_use_little_memory() {
     let dir = tempfile::tempdir().expect("directory");
     unpack(SNAP, dir.path());
     let root = dir.path().join(SNAP);
@@ -193,7 +193,7 @@ fn etcd_snapshots_that_claim_to_be_large_take_no_memory() {
 }
 
 #[test]
-fn a_frame_of_raft_wal_that_claims_to_be_large_takes_no_memory() {
+fn a_raft_wal_frame_that_claims_to_be_large_uses_little_memory() {
     let dir = tempfile::tempdir().expect("directory");
     let path = shortened_copy(&unpacked(&TWO_SEGMENTS, dir.path()), &dir.path().join("copy"));
     let sealed = path.join("00000000000000000001-0000000000000000.wal");
@@ -239,10 +239,10 @@ fn a_frame_of_raft_wal_that_claims_to_be_large_takes_no_memory() {
 }
 
 #[test]
-fn a_log_of_d_engine_that_repeats_an_entry_is_read_within_the_limit() {
+fn a_d_engine_log_that_repeats_an_entry_is_read_within_the_limit() {
     let dir = tempfile::tempdir().expect("directory");
     fs::create_dir(dir.path().join("logs")).expect("directory");
-    // The length, and a no-op with index 1 and term 1.
+    // A length prefix, then a no-op with index 1 and term 1.
     let entry = [0, 0, 0, 0, 0, 0, 0, 8, 0x08, 1, 0x10, 1, 0x1a, 2, 0x0a, 0];
     fs::write(dir.path().join("logs/log.data"), entry.repeat(400_000)).expect("written");
     let (code, peak) = measure(&["verify", support::text(dir.path())], &dir.path().join("none"));

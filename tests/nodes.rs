@@ -17,8 +17,8 @@ use crate::support::{migrate, raftlog, result_of, run_json, text};
 fn back_up(dir: &Path, archive: &Path) -> (i32, Vec<String>) {
     let (code, out, err) = result_of(&raftlog(["backup", text(dir), text(archive)]));
     assert!(archive.exists(), "{out}{err}");
-    let (_, said) = run_json(&["verify", text(archive)]);
-    let findings = said["findings"].as_array().expect("findings").iter();
+    let (_, report) = run_json(&["verify", text(archive)]);
+    let findings = report["findings"].as_array().expect("findings").iter();
     let errors = findings.filter(|finding| finding["severity"] == "error");
     (code, errors.map(|one| one["code"].as_str().expect("a code").to_owned()).collect())
 }
@@ -27,8 +27,8 @@ fn back_up(dir: &Path, archive: &Path) -> (i32, Vec<String>) {
 /// errors.
 fn problems(command: &[&str], dir: &Path) -> (i32, Vec<String>) {
     let (code, out, err) = result_of(&raftlog([command, &[text(dir), "--json"]].concat()));
-    let said: Value = serde_json::from_str(&out).unwrap_or_else(|error| panic!("{error}: {err}"));
-    let findings = said["findings"].as_array().expect("findings").iter();
+    let report: Value = serde_json::from_str(&out).unwrap_or_else(|error| panic!("{error}: {err}"));
+    let findings = report["findings"].as_array().expect("findings").iter();
     let problems = findings.filter(|finding| finding["severity"] != "info");
     let message = |finding: &Value| finding["message"].as_str().expect("text").to_owned();
     (code, problems.map(message).collect())
@@ -46,8 +46,8 @@ fn a_node_that_will_never_vote_is_a_warning_in_every_command() {
         let (code, messages) = problems(command, &dir);
         assert_eq!((code, messages.len()), (3, 1), "{command:?} {messages:?}");
         assert!(messages[0].contains("this node is n7, which is not a member"), "{messages:?}");
-        let (_, said) = run_json(&["verify", text(&dir)]);
-        assert!(said["findings"].to_string().contains(r#""expected":"n1""#), "{said:#}");
+        let (_, report) = run_json(&["verify", text(&dir)]);
+        assert!(report["findings"].to_string().contains(r#""expected":"n1""#), "{report:#}");
         let (_, shown, _) = result_of(&raftlog(["compare", text(&dir)]));
         assert!(shown.contains("NO MAJORITY: the only voter was not given. These"), "{shown}");
         fs::write(&id, "n1").expect("its own id");
@@ -62,7 +62,7 @@ fn a_node_that_will_never_vote_is_a_warning_in_every_command() {
 }
 
 #[test]
-fn broken_rules_have_the_same_severity_in_every_command() {
+fn a_missing_snapshot_is_an_error_in_every_command() {
     let temp = tempfile::tempdir().expect("directory");
     unpack("compacted-server", temp.path());
     let dir = temp.path().join("nomad");
@@ -93,10 +93,10 @@ fn a_backup_verifies_both_logs_of_a_directory() {
     assert!(code == 3 && errors.contains(&DAMAGE.to_owned()), "{code} {errors:?}");
 }
 
-/// Vault does not start if its log is locked for more than a second. raftlog keeps the log locked
-/// while reading. Reading takes long if the log is large, or if a person pages through the entries.
+/// Vault does not start if its log is locked for more than a second. raftlog holds the lock while
+/// it reads, which can take a long time if the log is large or the user pages through the entries.
 #[test]
-fn raftlog_warns_if_it_may_lock_the_log_of_vault_for_long() {
+fn raftlog_warns_if_it_may_lock_a_vault_log_for_a_long_time() {
     let temp = tempfile::tempdir().expect("directory");
     unpack("vault-old-times", temp.path());
     let dir = temp.path().join("vault");
@@ -115,7 +115,7 @@ fn raftlog_warns_if_it_may_lock_the_log_of_vault_for_long() {
 }
 
 #[test]
-fn the_key_value_store_of_etcd_is_found_beside_its_log() {
+fn etcds_key_value_store_is_found_next_to_its_log() {
     let temp = tempfile::tempdir().expect("directory");
     etcd::unpack("etcd37-five-two-left", temp.path());
     let member = temp.path().join("five/m1");

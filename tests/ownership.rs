@@ -1,5 +1,6 @@
-//! Tests the owner of written files. A file that replaces a store must belong to the user of the
-//! server. If raftlog may not set the owner, it prints the command that root has to run.
+//! Tests the ownership of the files that raftlog writes. A file that replaces a store must belong
+//! to the server's user. If raftlog lacks permission to set the owner, it prints the command that
+//! root has to run.
 
 #![allow(clippy::print_stdout)]
 
@@ -12,7 +13,7 @@ use crate::support;
 use crate::support::{result_of, strace};
 
 const RAFTLOG: &str = env!("CARGO_BIN_EXE_raftlog");
-/// The ids of the server's user and of its group.
+/// The server's uid and gid.
 const SERVER: (u32, u32) = (12_345, 54_321);
 
 fn is_root() -> bool {
@@ -99,7 +100,7 @@ fn other_users_get_the_chown_command_and_their_group_gets_no_access() {
     }
     let dir = temp_with_node();
     assert_eq!(run(dir.path(), &["backup", "node", "a.tgz"]).0, 0);
-    // The user 65534 cannot run the program where it was built, so it gets a copy.
+    // User 65534 cannot run the program where it was built, so it gets a copy.
     support::copied_binary(dir.path());
     fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o777)).unwrap();
     fs::set_permissions(dir.path().join("a.tgz"), fs::Permissions::from_mode(0o644)).unwrap();
@@ -110,7 +111,7 @@ fn other_users_get_the_chown_command_and_their_group_gets_no_access() {
             &command.args(arguments).current_dir(dir.path()).stdin(Stdio::null()).output().unwrap(),
         )
     };
-    // The group of the server may read the source.
+    // The server's group can read the source.
     let reader = "--groups=54321";
     for (groups, arguments, expected) in [
         (reader, &["migrate", "node", "new", "--to", "boltdb"][..], (54_321, 0o640)),
@@ -131,7 +132,7 @@ fn other_users_get_the_chown_command_and_their_group_gets_no_access() {
     assert_eq!(json["chown"], "chown -R 12345:54321 new");
 }
 
-/// Without the syncs, a power cut could leave a log that its server may not open.
+/// Without the syncs, a power cut could leave a log that its server has no permission to open.
 #[test]
 fn owner_and_mode_of_files_and_directories_are_synced() {
     let dir = support::temp_with_node();
@@ -139,7 +140,7 @@ fn owner_and_mode_of_files_and_directories_are_synced() {
     fs::set_permissions(source, fs::Permissions::from_mode(0o660)).unwrap();
     let arguments = ["migrate", "node/raft/raft.db", "new", "--to", "fastlog"];
     let Some(calls) = strace::calls(dir.path(), &arguments) else { return };
-    // A change of mode ends with the path and the mode.
+    // In strace's output, the arguments of a chmod call end with the path and the mode.
     let are_synced = [("/new.partial", "0770"), ("/anchor.fastlog", "0660")]
         .map(|(path, mode)| strace::is_synced_after(&calls, &format!("{path}>, {mode}"), path));
     assert_eq!(are_synced, [true, true], "{calls:#?}");

@@ -26,7 +26,7 @@ fn a_payload_of_any_size_is_shown_as_text() {
         assert_eq!(code, 0, "{mode}: {err}");
         assert!(out.lines().count() > 400, "{mode}");
         assert!(out.lines().any(|line| line.len() > 70_000), "{mode}");
-        // The long payload does not make the lines of short ones longer.
+        // One long payload must not widen the lines of the other entries.
         let entry = out.lines().rfind(|line| line.trim_start().starts_with("400 "));
         assert!(entry.is_some_and(|line| line.len() < 10_000), "{mode}: {entry:?}");
     }
@@ -125,7 +125,7 @@ fn commands_of_an_unknown_program_are_not_decoded() {
 }
 
 #[test]
-fn a_new_type_of_command_of_consul_has_a_name() {
+fn a_new_consul_command_type_is_shown_by_name() {
     let temp = tempfile::tempdir().expect("directory");
     unpack("consul-new-times", temp.path());
     let dir = temp.path().join("consul");
@@ -178,14 +178,14 @@ fn statistics_show_what_fills_a_log_and_which_releases_cannot_read_it() {
 
     let etcd = statistics(&support::etcd::unpacked("etcd34-basic"));
     assert_eq!(etcd["times"], Value::Null, "etcd keeps no times");
-    // etcd has a request `put`, and a request `PUT` of its old API.
+    // `put` and `PUT` are different etcd requests. `PUT` belongs to the old API.
     let names: Vec<&Value> =
         etcd["by_request"].as_array().expect("rows").iter().map(|row| &row["request"]).collect();
     assert!(names.contains(&&"put".into()) && names.contains(&&"PUT".into()), "{names:?}");
 }
 
 #[test]
-fn a_payload_whose_size_is_a_power_of_two_is_counted_in_the_row_up_to_this_size() {
+fn size_histogram_buckets_include_their_upper_bound() {
     let temp = tempfile::tempdir().expect("directory");
     let path = write_commands(temp.path(), &[&[0; 128], &[0; 129], &[0; 1024]]);
     let rows = [(128, 1), (256, 1), (512, 0), (1024, 1)];
@@ -193,7 +193,7 @@ fn a_payload_whose_size_is_a_power_of_two_is_counted_in_the_row_up_to_this_size(
     assert_eq!(statistics(&path)["size_histogram"], json!(rows));
 }
 
-/// Writes a log of an unknown program with these commands into `dir`, and returns its path.
+/// Writes a log with these commands into `dir` and returns its path. No known server owns it.
 fn write_commands(dir: &Path, payloads: &[&[u8]]) -> PathBuf {
     let command =
         |(index, payload): (u64, &&[u8])| Entry::command(LogIndex(index), Term(1), payload);

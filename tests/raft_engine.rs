@@ -1,7 +1,7 @@
-//! Runs the `raftlog` program on directories of raft-engine, the library in which TiKV stores its
-//! logs. TiKV has one log for each region of its data. Every bundled directory is compared with a
-//! dump of what raft-engine reads in it, and some are converted from and to other formats. Also
-//! tests the reports about directories with which TiKV does not start.
+//! Runs the `raftlog` program on raft-engine directories, where TiKV keeps one log per region.
+//! Every bundled directory is compared with a dump made by raft-engine, and some are converted to
+//! and from other formats. Also tests what raftlog reports for directories that stop TiKV from
+//! starting.
 
 use std::fs;
 use std::path::Path;
@@ -26,7 +26,7 @@ use crate::support::etcd_builder::{bytes, numbers};
 use crate::support::raft_engine::{DUMPED, batches, dumped, inspected, unpacked};
 use crate::support::{ci_or_deep, fixtures, migrate, peak_kib, raftlog, result_of, run_json, text};
 
-/// The length of the header of each log file.
+/// The length of a log file's header.
 const HEADER_BYTES: usize = 69;
 
 /// Runs a command that must exit with `code`. Returns stdout followed by stderr.
@@ -84,8 +84,8 @@ fn a_log_of_another_program_can_be_converted_to_a_region() {
 fn a_damaged_batch_is_reported_and_corrected() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("damaged-footer", dir.path());
-    let said = expect_exit(1, &["verify", text(&path)]);
-    assert!(said.contains(DAMAGE) && said.contains("the server refuses to start"), "{said}");
+    let output = expect_exit(1, &["verify", text(&path)]);
+    assert!(output.contains(DAMAGE) && output.contains("the server refuses to start"), "{output}");
     let repaired = dir.path().join("repaired");
     expect_exit(3, &["repair", text(&path), "--out", text(&repaired)]);
     assert_eq!(inspected(&repaired), dumped("rotated"));
@@ -101,34 +101,34 @@ fn a_damaged_file_header_is_corrected_and_reported_once() {
     bytes[..16].fill(0);
     fs::write(&newest, bytes).expect("damaged");
     let repaired = dir.path().join("repaired");
-    let said = expect_exit(3, &["repair", text(&path), "--out", text(&repaired)]);
-    assert!(said.contains("1 place with wrong bytes, corrected in the result"), "{said}");
+    let output = expect_exit(3, &["repair", text(&path), "--out", text(&repaired)]);
+    assert!(output.contains("1 place with wrong bytes, corrected in the result"), "{output}");
     assert_eq!(inspected(&repaired), dumped("rotated"));
 }
 
-/// Nothing shows whether the file had entries and votes before it was filled with zeros.
+/// There is no way to tell whether the file held entries or votes before it was zeroed.
 #[test]
-fn a_log_whose_newest_file_has_only_zeros_is_not_called_whole() {
+fn a_log_whose_newest_file_is_zeroed_is_not_reported_as_complete() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("rotated", dir.path());
     let newest = path.join("0000000000000004.raftlog");
     let len = fs::read(&newest).expect("the newest file").len();
     fs::write(&newest, vec![0; len]).expect("damaged");
     let repaired = dir.path().join("repaired");
-    let said = expect_exit(4, &["repair", text(&path), "--out", text(&repaired)]);
-    assert!(said.contains("NOT PROVEN"), "{said}");
-    assert!(said.contains("compare with the log of another node"), "{said}");
-    // No command is suggested that would replace the log with the result.
-    assert!(!said.contains("mv "), "{said}");
+    let output = expect_exit(4, &["repair", text(&path), "--out", text(&repaired)]);
+    assert!(output.contains("NOT PROVEN"), "{output}");
+    assert!(output.contains("compare with the log of another node"), "{output}");
+    // raftlog must not suggest replacing the log with the result.
+    assert!(!output.contains("mv "), "{output}");
 }
 
 #[test]
-fn a_data_directory_of_tikv_is_recognised() {
+fn a_tikv_data_directory_is_recognised() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("tikv-store", dir.path());
-    let said = result_of(&raftlog(["inspect", text(&path)])).1;
-    assert!(said.contains("TiKV data directory"), "{said}");
-    assert!(said.contains("TiKV from 6.1 on"), "{said}");
+    let output = result_of(&raftlog(["inspect", text(&path)])).1;
+    assert!(output.contains("TiKV data directory"), "{output}");
+    assert!(output.contains("TiKV from 6.1 on"), "{output}");
     let engine = path.join("raft-engine");
     assert!(result_of(&raftlog(["inspect", text(&engine)])).1.contains("TiKV data directory"));
     // TiKV has these two files if it encrypts its log.
@@ -141,7 +141,7 @@ fn a_data_directory_of_tikv_is_recognised() {
     assert!(expect_exit(15, &["verify", text(&path)]).contains("encrypted"));
 }
 
-/// Begins a raft-engine store at `path`.
+/// Starts writing a raft-engine store at `path`.
 fn new_store(path: &Path) -> Box<dyn raftlog::store::LogSink> {
     let replace_partial = false;
     let target = Target::check(Arc::new(OsFs), path, replace_partial).expect("a target");
@@ -173,17 +173,17 @@ fn a_store_of_many_regions_is_read_with_little_memory() {
 }
 
 #[test]
-fn a_region_with_which_tikv_does_not_start_is_reported() {
+fn a_region_that_stops_tikv_from_starting_is_reported() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("tikv-store", dir.path());
-    let (code, said) = run_json(&["verify", text(&path)]);
-    let findings = said["findings"].as_array().expect("findings").iter();
+    let (code, output) = run_json(&["verify", text(&path)]);
+    let findings = output["findings"].as_array().expect("findings").iter();
     let errors = findings.filter(|finding| finding["severity"] == "error");
     let errors: Vec<_> = errors.map(|one| (&one["code"], &one["group"], &one["index"])).collect();
     assert_eq!(
         (code, errors),
         (1, vec![(&json!(STATE_MACHINE_DIFFERS), &json!("14"), &json!(52))]),
-        "{said:#}"
+        "{output:#}"
     );
     let seen = expect_exit(1, &["inspect", text(&path)]);
     assert!(seen.contains("this region stops TiKV from starting"), "{seen}");
@@ -195,41 +195,41 @@ fn a_region_with_which_tikv_does_not_start_is_reported() {
     expect_exit(0, &["verify", text(&path), "--group", "2"]);
     let target = dir.path().join("two");
     expect_exit(0, &["migrate", text(&path), text(&target), "--to", "fastlog", "--group", "2"]);
-    // Without TiKV's key-value database beside it, the log looks sound.
+    // Without TiKV's key-value database next to it, the log looks sound.
     expect_exit(0, &["verify", "--alone", text(&path.join("raft-engine"))]);
 }
 
 /// The test removes the last three batches of the log, as if they had been in a newer file that is
 /// gone. The rest of the log is sound.
 #[test]
-fn only_the_database_of_tikv_shows_that_the_newest_log_file_is_gone() {
+fn only_tikvs_database_shows_that_the_newest_log_file_is_missing() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("tikv-store", dir.path());
     let file = path.join("raft-engine/0000000000000001.raftlog");
     let whole = fs::read(&file).expect("read");
     let first_lost = batches(&whole).into_iter().nth_back(2).expect("a batch");
     fs::write(&file, &whole[..first_lost.start]).expect("written");
-    let (code, said) = run_json(&["verify", text(&path)]);
-    let findings = said["findings"].as_array().expect("findings");
+    let (code, output) = run_json(&["verify", text(&path)]);
+    let findings = output["findings"].as_array().expect("findings");
     let is_reported = findings.iter().any(|one| one["group"] == "2" && one["index"] == 60);
-    assert!(code == 1 && is_reported, "{said:#}");
+    assert!(code == 1 && is_reported, "{output:#}");
     expect_exit(0, &["verify", "--alone", text(&path.join("raft-engine"))]);
 }
 
 /// Before 6.1, TiKV stored its log in `raft`, a RocksDB database.
 #[test]
-fn region_states_are_also_read_beside_a_tikv_log_in_rocksdb() {
+fn region_states_are_also_read_if_the_tikv_log_is_in_rocksdb() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("tikv-store", dir.path());
     let log = rocksdb::unpack(rocksdb::TIKV, dir.path());
     fs::rename(log, path.join("raft")).expect("moved");
-    let said = expect_exit(12, &["inspect", text(&path)]);
-    assert!(said.contains("Found multiple raft data sets"), "{said}");
+    let output = expect_exit(12, &["inspect", text(&path)]);
+    assert!(output.contains("Found multiple raft data sets"), "{output}");
     fs::remove_dir_all(path.join("raft-engine")).expect("removed");
-    let (code, said) = run_json(&["inspect", text(&path), "--state"]);
-    let groups = said["result"]["groups"].as_array().expect("groups");
+    let (code, output) = run_json(&["inspect", text(&path), "--state"]);
+    let groups = output["result"]["groups"].as_array().expect("groups");
     let region = groups.iter().find(|group| group["group"] == "10").expect("region 10");
-    assert_eq!((code, &said["source"]["layout"]["node"]), (1, &json!("4")), "{said:#}");
+    assert_eq!((code, &output["source"]["layout"]["node"]), (1, &json!("4")), "{output:#}");
     assert_eq!(region["snapshot"]["index"], 20, "{region:#}");
     // The key-value database and this log come from two different fixtures, so they contradict each
     // other.
@@ -242,8 +242,8 @@ fn region_states_are_also_read_beside_a_tikv_log_in_rocksdb() {
 fn the_regions_of_two_stores_are_combined_into_one_log() {
     let dir = tempfile::tempdir().expect("directory");
     let regions = |path: &Path| {
-        let (_, said) = run_json(&["inspect", text(path)]);
-        let groups = said["result"]["groups"].as_array().expect("groups").clone();
+        let (_, output) = run_json(&["inspect", text(path)]);
+        let groups = output["result"]["groups"].as_array().expect("groups").clone();
         let name = |group: serde_json::Value| group["group"].as_str().expect("a name").to_owned();
         groups.into_iter().map(name).collect::<Vec<_>>()
     };
@@ -271,7 +271,7 @@ fn a_store_in_use_is_not_touched() {
     assert!(expect_exit(11, &["verify", text(&path)]).contains("in use"));
 }
 
-/// The log of a new TiKV has no region until TiKV creates the first one.
+/// A new TiKV node starts with a log that has no regions.
 #[test]
 fn a_log_without_regions_is_converted_to_an_empty_log() {
     let dir = tempfile::tempdir().expect("directory");
@@ -297,9 +297,9 @@ fn the_suggested_command_for_a_store_without_its_log_has_no_group_option() {
             fs::remove_file(path).expect("removed");
         }
     }
-    let said = expect_exit(1, &["verify", text(&store)]);
-    assert!(said.contains(STATE_MACHINE_DIFFERS) && !said.contains("--group"), "{said}");
-    assert!(said.contains(&format!("next: raftlog inspect {}\n", store.display())), "{said}");
+    let output = expect_exit(1, &["verify", text(&store)]);
+    assert!(output.contains(STATE_MACHINE_DIFFERS) && !output.contains("--group"), "{output}");
+    assert!(output.contains(&format!("next: raftlog inspect {}\n", store.display())), "{output}");
 }
 
 #[test]
@@ -310,37 +310,40 @@ fn verify_says_why_a_tikv_without_its_log_does_not_start() {
     fs::remove_dir_all(&log).expect("removed");
     fs::create_dir(&log).expect("directory");
     for path in [&log, &store] {
-        let said = expect_exit(1, &["verify", text(path)]);
-        assert!(said.contains("Cannot find raft data set") && said.contains("mount it"), "{said}");
-        assert!(!said.contains("raftlog repair"), "{said}");
+        let output = expect_exit(1, &["verify", text(path)]);
+        assert!(
+            output.contains("Cannot find raft data set") && output.contains("mount it"),
+            "{output}"
+        );
+        assert!(!output.contains("raftlog repair"), "{output}");
     }
     fs::remove_dir(&log).expect("removed");
-    let said = expect_exit(1, &["inspect", text(&store)]);
-    assert!(said.contains("Cannot find raft data set"), "{said}");
+    let output = expect_exit(1, &["inspect", text(&store)]);
+    assert!(output.contains("Cannot find raft data set"), "{output}");
 }
 
 #[test]
-fn a_moved_log_of_tikv_is_found() {
+fn a_moved_tikv_log_is_found() {
     for name in ["raft-engine.old", "logs"] {
         let dir = tempfile::tempdir().expect("directory");
         let store = unpacked("tikv-store", dir.path());
         let (log, moved) = (store.join("raft-engine"), store.join(name));
         fs::rename(&log, &moved).expect("moved");
-        let said = expect_exit(1, &["verify", text(&store)]);
-        assert!(said.contains(&format!("mv {} {}. ", text(&moved), text(&log))), "{said}");
+        let output = expect_exit(1, &["verify", text(&store)]);
+        assert!(output.contains(&format!("mv {} {}. ", text(&moved), text(&log))), "{output}");
     }
 }
 
 #[test]
-fn repair_reports_a_moved_log_of_tikv_even_if_it_lost_files() {
+fn repair_reports_a_moved_tikv_log_even_if_it_lost_files() {
     let dir = tempfile::tempdir().expect("directory");
     let [store, log] = ["tikv-store", "rewritten"].map(|name| unpacked(name, dir.path()));
     fs::remove_dir_all(store.join("raft-engine")).expect("removed");
     fs::remove_file(log.join("0000000000000001.rewrite")).expect("removed");
     fs::rename(&log, store.join("raft-engine.old")).expect("moved");
-    let said = expect_exit(4, &["repair", text(&store), "--out", text(&dir.path().join("new"))]);
+    let output = expect_exit(4, &["repair", text(&store), "--out", text(&dir.path().join("new"))]);
     for words in ["the .rewrite files are missing", "the server looks here for its log"] {
-        assert!(said.contains(words), "{words}: {said}");
+        assert!(output.contains(words), "{words}: {output}");
     }
 }
 
@@ -353,17 +356,17 @@ fn a_newer_version_of_the_format_is_not_reported_as_damage() {
         // Change the last byte of the version.
         bytes[60] = 3;
         fs::write(path, bytes).expect("written");
-        // If only one file has another version, its version number is damaged.
+        // If only one file has a different version, raftlog treats that as damage.
         if number == 0 {
             assert!(expect_exit(1, &["verify", text(&log)]).contains("version of the file"));
         }
     }
-    let said = expect_exit(15, &["verify", text(&log)]);
-    assert!(said.contains("version 3 of raft-engine's format"), "{said}");
+    let output = expect_exit(15, &["verify", text(&log)]);
+    assert!(output.contains("version 3 of raft-engine's format"), "{output}");
 }
 
 #[test]
-fn a_rewrite_file_without_its_entries_is_not_called_sound() {
+fn a_truncated_or_missing_rewrite_file_is_an_error() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("rewritten", dir.path());
     let file = path.join("0000000000000001.rewrite");
@@ -372,8 +375,8 @@ fn a_rewrite_file_without_its_entries_is_not_called_sound() {
     // batch, then everything.
     for len in [whole.len() - 40, HEADER_BYTES, 0] {
         fs::write(&file, &whole[..len]).expect("written");
-        let said = expect_exit(1, &["verify", text(&path)]);
-        assert!(said.contains("entries are lost"), "{said}");
+        let output = expect_exit(1, &["verify", text(&path)]);
+        assert!(output.contains("entries are lost"), "{output}");
     }
     fs::remove_file(&file).expect("removed");
     assert!(expect_exit(1, &["verify", text(&path)]).contains("the .rewrite files are missing"));
@@ -381,7 +384,7 @@ fn a_rewrite_file_without_its_entries_is_not_called_sound() {
 }
 
 #[test]
-fn a_tikv_without_its_database_is_not_called_sound() {
+fn a_tikv_without_its_database_is_an_error() {
     let dir = tempfile::tempdir().expect("directory");
     let store = unpacked("tikv-store", dir.path());
     fs::remove_dir_all(store.join("db")).expect("removed");
@@ -391,9 +394,10 @@ fn a_tikv_without_its_database_is_not_called_sound() {
     );
 }
 
-/// Writes the log of a region that has applied entry 6, and returns what `inspect` says about it.
-/// Each of `peers` is an id and a role: 0 voter, 2 incoming voter, 3 demoting voter. The committed
-/// `changes` follow entry 6. Each is a list of types and peers: 0 adds a voter, and 1 removes it.
+/// Writes the log of a region that has applied entry 6, and returns the `inspect` report. Each of
+/// `peers` is an id and a role: 0 voter, 2 incoming voter, 3 demoting voter. The committed
+/// `changes` follow entry 6. Each change is a list of (type, peer id) pairs: type 0 adds a voter,
+/// and type 1 removes it.
 fn inspect_region(peers: &[(u64, u64)], vote: u64, changes: &[&[(u64, u64)]]) -> Value {
     let mut entries = vec![Entry::command(LogIndex(6), Term(5), b"data")];
     for (index, change) in (7..).zip(changes) {
@@ -441,7 +445,7 @@ fn a_region_in_joint_consensus_has_two_sets_of_voters() {
 }
 
 #[test]
-fn changes_that_tikv_has_not_applied_name_peers_in_decimal() {
+fn peer_ids_from_unapplied_membership_changes_are_decimal() {
     let ids = |report: &Value| {
         let servers = report["result"]["groups"][0]["membership"]["servers"].as_array();
         json!(servers.expect("servers").iter().map(|server| &server["id"]).collect::<Vec<_>>())
@@ -456,8 +460,9 @@ fn changes_that_tikv_has_not_applied_name_peers_in_decimal() {
 
 #[test]
 fn repair_lists_rewritten_entries_that_it_drops_before_a_hole() {
-    // Entries 31 to 36 of region 1 are in the rewrite queue. These are the lengths of the batch
-    // with its entries 48 to 52, and of its first batch in the append queue.
+    // Entries 31 to 36 of region 1 are in the rewrite queue. Each case damages a batch length:
+    // first in the batch with entries 48 to 52, then in the region's first batch in the append
+    // queue.
     for (file, at, missing) in [(11, 0xf1e, "group 1: 31 … 52"), (10, 0x467, "group 1: 31 … 37")]
     {
         let dir = tempfile::tempdir().expect("directory");
@@ -466,7 +471,8 @@ fn repair_lists_rewritten_entries_that_it_drops_before_a_hole() {
         let mut bytes = fs::read(&file).expect("read");
         bytes[at] = 0xf1;
         fs::write(&file, bytes).expect("written");
-        let said = expect_exit(4, &["repair", text(&path), "--out", text(&dir.path().join("new"))]);
-        assert!(said.contains(missing), "{said}");
+        let output =
+            expect_exit(4, &["repair", text(&path), "--out", text(&dir.path().join("new"))]);
+        assert!(output.contains(missing), "{output}");
     }
 }

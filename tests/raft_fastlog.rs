@@ -1,5 +1,5 @@
-//! Runs the `raftlog` program on files of tidwall/raft-fastlog. Every bundled file is compared with
-//! a dump of what raft-fastlog reads in it, and converted from and to other formats.
+//! Runs the `raftlog` program on tidwall/raft-fastlog files. Every bundled file is compared with a
+//! dump made by raft-fastlog, and converted to and from other formats.
 //!
 //! Ghosts are deleted entries that raft-fastlog brings back when it loads a file. So a file has two
 //! readings: `meant` is the log without ghosts, and `loader` is the log that raft-fastlog loads.
@@ -21,11 +21,11 @@ use crate::support::{
 };
 
 /// Index and message of all findings with this code.
-fn findings(said: &Value, code: &str) -> Vec<(Option<u64>, String)> {
-    let findings = said["findings"].as_array().expect("findings").iter();
-    let of_code = findings.filter(|finding| finding["code"] == code);
+fn findings(report: &Value, code: &str) -> Vec<(Option<u64>, String)> {
+    let findings = report["findings"].as_array().expect("findings").iter();
+    let matching = findings.filter(|finding| finding["code"] == code);
     let message = |finding: &Value| finding["message"].as_str().expect("message").to_owned();
-    of_code.map(|finding| (finding["index"].as_u64(), message(finding))).collect()
+    matching.map(|finding| (finding["index"].as_u64(), message(finding))).collect()
 }
 
 #[test]
@@ -58,8 +58,8 @@ fn the_smallest_files_are_read_in_both_readings() {
     assert_eq!(indexes("b.db", "loader"), [1, 2, 3, 4, 5, 6, 7, 10]);
     let state = inspected(&unpacked(named("a.db"), dir.path()), &[]);
     assert_eq!(state.stable["CurrentTerm"], "0807060504030201", "the bytes in the file");
-    let said = json(3, &["inspect", "--json", text(&dir.path().join("a.db"))]);
-    let stable = &said["result"]["groups"][0]["stable"]["CurrentTerm"];
+    let report = json(3, &["inspect", "--json", text(&dir.path().join("a.db"))]);
+    let stable = &report["result"]["groups"][0]["stable"]["CurrentTerm"];
     assert_eq!(stable["u64"], 0x0102_0304_0506_0708u64, "the number that these bytes mean");
 }
 
@@ -77,12 +77,12 @@ fn verify_reports_every_ghost_with_its_consequence() {
             ghosts if ghosts.iter().all(is_harmless) => 3,
             _ => 1,
         };
-        let said = json(code, &["verify", "--json", text(&path)]);
-        let ghosts = findings(&said, GHOST);
+        let report = json(code, &["verify", "--json", text(&path)]);
+        let ghosts = findings(&report, GHOST);
         let indexes: Vec<u64> = ghosts.iter().filter_map(|(index, _)| *index).collect();
         assert_eq!(indexes, bundled.ghosts, "{}", bundled.file);
-        assert_eq!(said["result"]["stores"][0]["sound"], code == 0);
-        for finding in said["findings"].as_array().expect("findings") {
+        assert_eq!(report["result"]["stores"][0]["sound"], code == 0);
+        for finding in report["findings"].as_array().expect("findings") {
             let index = finding["index"].as_u64();
             if finding["code"] == GHOST {
                 let is_warning = is_harmless(&index.expect("an index"));
@@ -91,13 +91,13 @@ fn verify_reports_every_ghost_with_its_consequence() {
             }
         }
         // The format has neither checksums nor a lock.
-        assert_eq!(findings(&said, UNCHECKABLE).len(), 2, "{}", bundled.file);
-        let said = json(code, &["inspect", "--json", text(&path)]);
-        assert_eq!(findings(&said, GHOST).len(), bundled.ghosts.len(), "{}", bundled.file);
+        assert_eq!(findings(&report, UNCHECKABLE).len(), 2, "{}", bundled.file);
+        let report = json(code, &["inspect", "--json", text(&path)]);
+        assert_eq!(findings(&report, GHOST).len(), bundled.ghosts.len(), "{}", bundled.file);
     }
     let message = |code: i32, name: &str| {
-        let said = json(code, &["verify", "--json", text(&unpacked(named(name), dir.path()))]);
-        findings(&said, GHOST).pop().expect("a ghost").1
+        let report = json(code, &["verify", "--json", text(&unpacked(named(name), dir.path()))]);
+        findings(&report, GHOST).pop().expect("a ghost").1
     };
     for part in ["10 for the last index", "8 to 9 missing", "log not found", "ends at 7"] {
         assert!(message(1, "b.db").contains(part), "{}", message(1, "b.db"));
@@ -115,19 +115,19 @@ fn a_ghost_directly_after_the_end_is_reported_as_the_servers_last_entry() {
     bytes.extend(delete(2, 3));
     bytes.extend(entries(&[(2, 2)]));
     std::fs::write(&path, &bytes).expect("write");
-    let said = json(1, &["verify", "--json", text(&path)]);
-    let (index, message) = &findings(&said, GHOST)[0];
+    let report = json(1, &["verify", "--json", text(&path)]);
+    let (index, message) = &findings(&report, GHOST)[0];
     assert_eq!(*index, Some(3));
     assert!(message.contains("takes it, with its term 1, for its last entry"), "{message}");
     // A new entry 3 replaces the ghost.
     bytes.extend(entries(&[(3, 2)]));
     std::fs::write(&path, &bytes).expect("write");
-    let said = json(0, &["verify", "--json", text(&path)]);
-    assert_eq!(findings(&said, GHOST), []);
+    let report = json(0, &["verify", "--json", text(&path)]);
+    assert_eq!(findings(&report, GHOST), []);
 }
 
 #[test]
-fn ghosts_that_are_too_many_to_list_are_an_error_only_if_one_is_harmful() {
+fn more_ghosts_than_can_be_listed_are_an_error_only_if_one_is_harmful() {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("log");
     let mut bytes = entries(&(1..=1_010).map(|index| (index, 1)).collect::<Vec<_>>());
@@ -140,10 +140,10 @@ fn ghosts_that_are_too_many_to_list_are_an_error_only_if_one_is_harmful() {
 }
 
 /// A record with entries of these indexes and terms. Each entry has one byte of data.
-fn entries(heads: &[(u64, u64)]) -> Vec<u8> {
+fn entries(ids: &[(u64, u64)]) -> Vec<u8> {
     let mut bytes = vec![b'['];
-    bytes.extend((heads.len() as u64).to_le_bytes());
-    for (index, term) in heads {
+    bytes.extend((ids.len() as u64).to_le_bytes());
+    for (index, term) in ids {
         bytes.extend(index.to_le_bytes());
         bytes.extend(term.to_le_bytes());
         bytes.push(0);
@@ -158,7 +158,7 @@ fn delete(min: u64, max: u64) -> Vec<u8> {
     [&b"]"[..], &min.to_le_bytes(), &max.to_le_bytes()].concat()
 }
 
-/// Converts a log to a file beside it.
+/// Converts a log to a file next to it.
 fn migrated(path: &Path, format: &str, name: &str, options: &[&str]) -> PathBuf {
     migrate_with_warnings(path, path.with_file_name(name), format, options)
 }
@@ -251,7 +251,7 @@ fn a_log_can_be_migrated_with_its_ghosts_if_it_is_valid_with_them() {
     assert_eq!(count(&loader), count(&meant) + bundled.ghosts.len());
     expect_exit(1, &["diff", text(&path), text(&loader)]);
     succeed(&["diff", text(&path), text(&loader), "--reading", "loader"]);
-    // With its ghosts, this log has a term that falls, which stops the migration of any log.
+    // With its ghosts, this log has a decreasing term, which stops any migration.
     let wide = unpacked(named("wide-raft-fastlog/raft.fast"), dir.path());
     let target = dir.path().join("wide");
     let arguments =
@@ -272,11 +272,12 @@ fn an_empty_log_is_written_so_that_it_is_recognised() {
         "--to",
         "raft-fastlog",
     ]);
-    let said = json(0, &["inspect", "--json", text(&target)]);
-    assert_eq!(said["source"]["format"], "raft-fastlog");
-    assert_eq!(said["result"]["groups"][0]["entries"], 0);
+    let report = json(0, &["inspect", "--json", text(&target)]);
+    assert_eq!(report["source"]["format"], "raft-fastlog");
+    assert_eq!(report["result"]["groups"][0]["entries"], 0);
     succeed(&["verify", "--strict", text(&target)]);
-    // raft-fastlog itself writes an empty file for an empty log. Its format cannot be recognised.
+    // raft-fastlog itself writes an empty file for an empty log. raftlog cannot detect that file's
+    // format.
     std::fs::write(dir.path().join("none"), b"").expect("write");
     expect_exit(10, &["inspect", text(&dir.path().join("none"))]);
 }
@@ -292,11 +293,11 @@ fn a_torn_tail_is_left_out_and_reported_with_its_consequence() {
         std::fs::write(&path, &whole[..cut]).expect("write");
         // The deletion at 24,715 makes entry 300 a ghost, which is an error.
         let code = if cut > 24_715 { 1 } else { 3 };
-        let said = json(code, &["verify", "--json", text(&path)]);
-        let torn = findings(&said, TORN_TAIL);
-        assert_eq!(torn.len(), 1, "cut at {cut}: {said}");
+        let report = json(code, &["verify", "--json", text(&path)]);
+        let torn = findings(&report, TORN_TAIL);
+        assert_eq!(torn.len(), 1, "cut at {cut}: {report}");
         assert!(torn[0].1.contains("server refuses"), "{}", torn[0].1);
-        let store = &said["result"]["stores"][0];
+        let store = &report["result"]["stores"][0];
         assert!(store["torn_bytes"].as_u64().expect("bytes") > 0);
         let records = expect_exit(3, &["inspect", "--records", text(&path)]).0;
         assert!(records.contains("torn tail"), "{records}");
@@ -309,28 +310,28 @@ fn a_torn_tail_is_left_out_and_reported_with_its_consequence() {
     assert!(verdict.contains("findings to look at: "), "{verdict}");
     let zeros = [&whole[..], &[0; 5000]].concat();
     std::fs::write(&path, zeros).expect("write");
-    let said = json(1, &["verify", "--json", text(&path)]);
-    assert!(findings(&said, TORN_TAIL)[0].1.contains("5000 zero bytes"), "{said}");
-    assert_eq!(said["result"]["stores"][0]["torn_bytes"], 5000);
-    let said = json(1, &["inspect", "--json", text(&path)]);
-    assert_eq!(said["result"]["groups"][0]["entries"], 230, "all entries are before the zeros");
+    let report = json(1, &["verify", "--json", text(&path)]);
+    assert!(findings(&report, TORN_TAIL)[0].1.contains("5000 zero bytes"), "{report}");
+    assert_eq!(report["result"]["stores"][0]["torn_bytes"], 5000);
+    let report = json(1, &["inspect", "--json", text(&path)]);
+    assert_eq!(report["result"]["groups"][0]["entries"], 230, "all entries are before the zeros");
 }
 
 #[test]
-fn zeros_inside_a_record_of_entries_are_a_torn_tail() {
+fn zeros_inside_an_entries_record_are_a_torn_tail() {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("log");
     let mut bytes = entries(&[(1, 1), (2, 1)]);
     let mut torn = entries(&[(3, 1), (4, 1), (5, 1)]);
     let whole = torn.len();
-    // The header of a record has 9 bytes, and each of these entries has 26.
+    // A record header is 9 bytes, and each of these entries is 26.
     torn.truncate(9 + 26);
     torn.resize(whole + 4096, 0);
     bytes.extend(torn);
     std::fs::write(&path, &bytes).expect("write");
-    let said = json(3, &["inspect", "--json", text(&path)]);
-    assert_eq!(said["result"]["groups"][0]["last_index"], 2);
-    let torn = findings(&said, TORN_TAIL);
+    let report = json(3, &["inspect", "--json", text(&path)]);
+    assert_eq!(report["result"]["groups"][0]["last_index"], 2);
+    let torn = findings(&report, TORN_TAIL);
     // The first of the three entries looks complete, but the zeros may have replaced its end.
     assert!(torn[0].1.contains("0 of the 3 entries in the last record"), "{torn:?}");
 }
@@ -340,16 +341,15 @@ fn damage_before_other_records_is_not_a_torn_tail_and_stops_a_migration() {
     let dir = tempfile::tempdir().expect("directory");
     let whole = std::fs::read(unpacked(named("plain.db"), dir.path())).expect("file");
     let path = dir.path().join("log");
-    // Damage the number of entries in a record, the length of the first entry, and the marker of a
-    // record. The header of a record has 9 bytes. The length of an entry follows its first 17
-    // bytes.
+    // Damage a record's entry count, the first entry's length, and a record marker. A record header
+    // is 9 bytes, and an entry's length field is at offset 17 of the entry.
     for (at, byte) in [(770, 0xff), (9 + 17 + 2, 0x7f), (769, b'x')] {
         let mut bytes = whole.clone();
         bytes[at] = byte;
         std::fs::write(&path, &bytes).expect("write");
-        let said = json(1, &["verify", "--json", text(&path)]);
-        assert_eq!(findings(&said, DAMAGE).len(), 1, "byte {at}: {said}");
-        assert_eq!(findings(&said, TORN_TAIL), [], "byte {at}");
+        let report = json(1, &["verify", "--json", text(&path)]);
+        assert_eq!(findings(&report, DAMAGE).len(), 1, "byte {at}: {report}");
+        assert_eq!(findings(&report, TORN_TAIL), [], "byte {at}");
         let target = dir.path().join("target");
         expect_exit(1, &["migrate", text(&path), text(&target), "--to", "raft-fastlog"]);
         assert!(!target.exists(), "byte {at}: a target was written");
@@ -361,11 +361,11 @@ fn damage_before_other_records_is_not_a_torn_tail_and_stops_a_migration() {
 fn repaired(bytes: &[u8], dir: &Path) -> (i32, Value, PathBuf) {
     let (path, out) = (dir.join("damaged"), dir.join("repaired"));
     std::fs::write(&path, bytes).expect("write");
-    // Remove the new file of an earlier call, if there is one.
+    // Remove any output from an earlier call.
     let _ = std::fs::remove_file(&out);
-    let (code, said) = run_json(&["repair", text(&path), "--out", text(&out)]);
+    let (code, report) = run_json(&["repair", text(&path), "--out", text(&out)]);
     assert!(std::fs::read(&path).expect("file") == bytes, "the source was changed");
-    (code, said["result"].clone(), out)
+    (code, report["result"].clone(), out)
 }
 
 #[test]
@@ -373,7 +373,7 @@ fn repair_saves_what_is_before_and_after_the_damage() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked(named("dkron-fastlog-single/raft/raft.db"), dir.path());
     let mut bytes = std::fs::read(&path).expect("file");
-    // This sector has parts of the entries 99 to 104.
+    // This sector overlaps entries 99 to 104.
     bytes[15_872..][..512].fill(0);
     let (code, result, out) = repaired(&bytes, dir.path());
     let holes = serde_json::json!([{"first": 99, "last": 104}]);
@@ -422,8 +422,8 @@ fn repair_finds_the_next_entry_inside_a_damaged_record() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked(named("plain.db"), dir.path());
     let bytes = std::fs::read(&path).expect("file");
-    // Each case has an offset, the byte to write there, and the entries that are lost. They damage
-    // the length of entry 3, the marker of a record, and its number of entries.
+    // Each case has an offset, the byte to write there, and the entries that are lost. The cases
+    // damage the length of entry 3, a record marker, and a record's entry count.
     let cases: [(usize, u8, &[u64]); 3] =
         [(205 + 17 + 2, 0x7f, &[2, 3]), (769, b'x', &[8]), (770, 0xff, &[])];
     for (at, byte, lost) in cases {
@@ -436,7 +436,7 @@ fn repair_finds_the_next_entry_inside_a_damaged_record() {
 }
 
 #[test]
-fn repair_keeps_the_whole_entries_of_an_incomplete_last_record() {
+fn repair_keeps_the_complete_entries_of_a_torn_last_record() {
     let dir = tempfile::tempdir().expect("directory");
     // All entries, 61 to 290, are in the last record.
     let path = migrated(&unpacked(named("ghosts.db"), dir.path()), "raft-fastlog", "sound", &[]);
@@ -447,10 +447,10 @@ fn repair_keeps_the_whole_entries_of_an_incomplete_last_record() {
     assert_eq!(inspected(&out, &[]), inspected(&path, &[]).without(&[290]));
     let (_, err) = expect_exit(3, &["verify", text(&dir.path().join("damaged"))]);
     assert!(err.contains("next: raftlog repair "), "{err}");
-    // The last entry before zeros may lack its end. Each of these entries has 26 bytes.
+    // The last entry before the zeros may be incomplete. Each of these entries is 26 bytes.
     let mut zeros = entries(&[(1, 1), (2, 1), (3, 1), (4, 1)]);
     zeros[9 + 3 * 26..].fill(0);
-    // Damage to the marker of the second record also costs the entry before it.
+    // A damaged marker in the second record also loses the entry before it.
     let mut damaged = entries(&[(1, 1), (2, 1)]);
     let marker = damaged.len();
     damaged.extend([entries(&[(3, 1), (4, 1)]), entries(&[(5, 1), (6, 1), (7, 1)])].concat());
@@ -492,10 +492,10 @@ fn a_file_that_a_process_has_open_for_writing_is_refused() {
     expect_exit(11, &["migrate", text(&path), text(&target), "--to", "boltdb"]);
     assert!(!target.exists());
     drop(server);
-    let said = json(0, &["verify", "--json", text(&path)]);
+    let report = json(0, &["verify", "--json", text(&path)]);
     assert!(
-        findings(&said, UNCHECKABLE).iter().any(|(_, message)| message.contains("no lock")),
-        "{said}"
+        findings(&report, UNCHECKABLE).iter().any(|(_, message)| message.contains("no lock")),
+        "{report}"
     );
     drop(reader);
 }
@@ -503,7 +503,7 @@ fn a_file_that_a_process_has_open_for_writing_is_refused() {
 /// The jobs that Dkron starts may have its files open, too. Process ids wrap around, so a job may
 /// have a lower pid than its server.
 #[test]
-fn the_server_is_named_and_not_a_program_that_it_started() {
+fn the_in_use_error_names_the_server_rather_than_its_child() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked(named("plain.db"), dir.path());
     // The server gets pid 501, and its job 101.
@@ -531,9 +531,9 @@ fn the_file_of_an_interrupted_rewrite_is_a_leftover() {
     let left = path.with_file_name("raft.db.shrink");
     std::fs::write(&left, b"(").expect("write");
     for path in [dir.path().join("dkron-fastlog-single"), path] {
-        let said = json(3, &["verify", "--json", text(&path)]);
-        let leftovers = findings(&said, LEFTOVER);
-        assert_eq!(leftovers.len(), 1, "{said}");
+        let report = json(3, &["verify", "--json", text(&path)]);
+        let leftovers = findings(&report, LEFTOVER);
+        assert_eq!(leftovers.len(), 1, "{report}");
         assert!(leftovers[0].1.contains("raft.db.shrink"), "{leftovers:?}");
         assert!(leftovers[0].1.contains("rewrite"), "{leftovers:?}");
         succeed(&["verify", "--alone", text(&path)]);
@@ -545,8 +545,8 @@ fn a_data_directory_on_raft_fastlog_is_recognised_and_backed_up() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked(named("dkron-fastlog-single/raft/raft.db"), dir.path());
     let root = dir.path().join("dkron-fastlog-single");
-    let said = json(0, &["inspect", "--json", text(&root)]);
-    assert_eq!(said["source"]["format"], "raft-fastlog");
+    let report = json(0, &["inspect", "--json", text(&root)]);
+    assert_eq!(report["source"]["format"], "raft-fastlog");
     let archive = dir.path().join("archive.tar.gz");
     let restored = dir.path().join("restored");
     succeed(&["backup", text(&root), text(&archive)]);
@@ -585,9 +585,9 @@ fn repair_leaves_out_an_entry_whose_index_became_0() {
         bytes[at] = 0;
         std::fs::write(&path, bytes).expect("written");
         let out = dir.path().join(open);
-        let said = json(4, &["repair", "--json", text(&path), "--out", text(&out)]);
-        let result = &said["result"];
-        assert!(result["first_index"] == first && result["last_index"] == last, "{said:#}");
-        assert!(result[open] == true && out.exists(), "{said:#}");
+        let report = json(4, &["repair", "--json", text(&path), "--out", text(&out)]);
+        let result = &report["result"];
+        assert!(result["first_index"] == first && result["last_index"] == last, "{report:#}");
+        assert!(result[open] == true && out.exists(), "{report:#}");
     }
 }

@@ -1,9 +1,9 @@
-//! Runs the `raftlog` program on directories of hashicorp/raft-wal. Every bundled directory is
-//! compared with a dump of what raft-wal reads in it, and converted to every format and back. Also
-//! tests the reports about directories that raft-wal refuses.
+//! Runs the `raftlog` program on hashicorp/raft-wal directories. Every bundled directory is
+//! compared with a dump made by raft-wal, and converted to every format and back. Also tests what
+//! raftlog reports for directories that raft-wal refuses.
 //!
 //! A log consists of segments, which are files of 64 MiB by default. A full segment is sealed, and
-//! the last one is the tail. `wal-meta.db` has the list of the segments, the term and the vote.
+//! the last one is the tail. `wal-meta.db` holds the segment list, the term and the vote.
 
 use std::fs;
 use std::os::unix::fs::FileExt;
@@ -35,7 +35,7 @@ fn every_bundled_directory_matches_the_dump_of_its_library() {
         let expected = dumped(bundled);
         assert!(!expected.entries.is_empty() && !expected.stable.is_empty(), "{}", bundled.fixture);
         assert!(inspected(&path) == expected, "{}", bundled.fixture);
-        // raft-wal refuses one of them, which is a warning.
+        // raft-wal refuses to read this one fixture, so `verify` warns.
         let code = if bundled.fixture == "wal-unreadable" { 3 } else { 0 };
         expect_exit(code, &["verify", text(&path)]);
         assert!(contents(&path) == before, "{} was changed", bundled.fixture);
@@ -47,15 +47,15 @@ fn a_sealed_segment_and_a_tail_are_one_log() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked(&TWO_SEGMENTS, dir.path());
     // The current term in this fixture is deliberately lower than the term of the last entry.
-    let said = json(1, &["verify", "--json", text(&path)]);
-    assert_eq!(problem_codes(&said), [WRONG_HARD_STATE]);
+    let report = json(1, &["verify", "--json", text(&path)]);
+    assert_eq!(problem_codes(&report), [WRONG_HARD_STATE]);
     let records = support::inspect_records(&path, &[0]);
     // The finding points to the last entry in the file.
     let last = records.iter().rfind(|line| line["record_kind"] == "entry").expect("an entry");
-    assert_eq!(said["findings"][0]["index"], 401);
-    assert_eq!(said["findings"][0]["place"], last["place"]);
+    assert_eq!(report["findings"][0]["index"], 401);
+    assert_eq!(report["findings"][0]["place"], last["place"]);
     assert!(last["place"]["offset_bytes"].as_u64() > Some(0), "{last:#}");
-    let store = &said["result"]["stores"][0];
+    let store = &report["result"]["stores"][0];
     assert_eq!((&store["entries"], &store["format"]), (&401.into(), &"raft-wal".into()));
     assert_eq!(store["containers"]["segments"], 2);
     let content = inspected(&path);
@@ -74,9 +74,9 @@ fn a_migration_recovers_a_complete_log_that_raft_wal_refuses() {
     let dir = tempfile::tempdir().expect("directory");
     let bundled = named("wal-unreadable");
     let path = unpacked(bundled, dir.path());
-    let said = json(3, &["verify", "--json", text(&path)]);
-    assert_eq!(problem_codes(&said), [SERVER_REFUSES]);
-    assert_eq!(said["result"]["stores"][0]["entries"], 270);
+    let report = json(3, &["verify", "--json", text(&path)]);
+    assert_eq!(problem_codes(&report), [SERVER_REFUSES]);
+    assert_eq!(report["result"]["stores"][0]["entries"], 270);
     let (_, err) = expect_exit(3, &["verify", text(&path)]);
     assert!(err.contains("--to raft-wal"), "{err}");
     let rescued = migrate_with_warnings(&path, dir.path().join("rescued"), "raft-wal", &[]);
@@ -166,24 +166,24 @@ fn a_torn_tail_is_a_warning_and_damage_before_it_stops_a_migration() {
     let mut cut = whole[..whole.len() - 30].to_vec();
     cut.resize(65_536, 0);
     fs::write(torn.join(tail), &cut).expect("write");
-    let said = json(3, &["verify", "--json", text(&torn)]);
+    let report = json(3, &["verify", "--json", text(&torn)]);
     // The truncation removes entry 401, the only one whose term is higher than the current term.
-    assert_eq!(problem_codes(&said), [TORN_TAIL]);
+    assert_eq!(problem_codes(&report), [TORN_TAIL]);
     let target = migrate_with_warnings(&torn, dir.path().join("kept"), "raft-wal", &[]);
     expect_exit(0, &["verify", text(&target)]);
     let damaged = shortened_copy(&source, &dir.path().join("damaged"));
     let mut bytes = whole.clone();
     bytes[200] ^= 1;
     fs::write(damaged.join(tail), &bytes).expect("write");
-    let said = json(1, &["verify", "--json", text(&damaged)]);
-    assert!(problem_codes(&said).contains(&DAMAGE), "{said}");
+    let report = json(1, &["verify", "--json", text(&damaged)]);
+    assert!(problem_codes(&report).contains(&DAMAGE), "{report}");
     let target = dir.path().join("never");
     expect_exit(1, &["migrate", text(&damaged), text(&target), "--to", "raft-wal"]);
     assert!(!target.exists());
 }
 
-/// After a migration, a server writes to the log that raftlog made. A write that a crash interrupts
-/// there must look the same as in the server's own logs.
+/// After a migration, a server writes to the log that raftlog created. A torn write there must look
+/// the same as in a log that the server created.
 #[test]
 fn a_torn_write_in_a_converted_segment_is_not_an_incomplete_copy() {
     let dir = tempfile::tempdir().expect("directory");
@@ -229,8 +229,8 @@ fn one_wrong_byte_in_a_converted_log_is_damage_and_not_a_torn_write() {
         let mut bytes = sound.clone();
         bytes[at] ^= 0xff;
         fs::write(&path, bytes).expect("broken");
-        let said = json(1, &["verify", "--json", text(&wal)]);
-        assert!(problem_codes(&said).contains(&DAMAGE), "{at}: {said:#}");
+        let report = json(1, &["verify", "--json", text(&wal)]);
+        assert!(problem_codes(&report).contains(&DAMAGE), "{at}: {report:#}");
         let out = dir.path().join(format!("{at}"));
         // Byte 32 is in the header of a frame, where a wrong byte can be corrected.
         let code = if at == 32 { 3 } else { 4 };
@@ -252,7 +252,7 @@ fn a_log_without_its_tail_is_an_error_and_not_an_empty_log() {
         names.filter(|path| path.extension().is_some_and(|end| end == "wal")).max().expect("a tail")
     };
     // The only segment of this log begins at entry 151, because the server deleted the earlier
-    // entries. That proves that the segment was not empty.
+    // entries. So the segment cannot have been empty.
     let prefix = unpacked(named("wal-prefix"), dir.path());
     let two = unpacked(&TWO_SEGMENTS, dir.path());
     for (name, source, len_bytes) in [
@@ -267,14 +267,14 @@ fn a_log_without_its_tail_is_an_error_and_not_an_empty_log() {
             Some(len_bytes) => fs::write(&tail, vec![0; len_bytes]).expect("zeroed"),
             None => fs::remove_file(&tail).expect("removed"),
         }
-        let said = json(1, &["verify", "--json", text(&wal)]);
-        assert_eq!(problem_codes(&said), [MISSING_FILES], "{name}: {said:#}");
+        let report = json(1, &["verify", "--json", text(&wal)]);
+        assert_eq!(problem_codes(&report), [MISSING_FILES], "{name}: {report:#}");
         let target = dir.path().join("never");
         let (out, _) = expect_exit(1, &["migrate", text(&wal), text(&target), "--to", "boltdb"]);
         assert!(out.contains(MISSING_FILES) && !target.exists(), "{name}: {out}");
     }
-    // A new segment is empty until the next entry arrives. If its mtime is later than its creation,
-    // it has lost entries.
+    // A new segment is empty until the next entry arrives. But an empty segment that was modified
+    // after its creation has lost entries.
     let wal = shortened_copy(&two, &dir.path().join("full"));
     let tail = tail_of(&wal);
     fs::write(&tail, vec![0; 1 << 16]).expect("zeroed");
@@ -297,17 +297,17 @@ fn a_log_without_its_tail_is_an_error_and_not_an_empty_log() {
     touch(&tail, sealed);
     expect_exit(0, &["verify", "--strict", text(&wal)]);
     touch(&tail, created + Duration::from_secs(3600));
-    let said = json(3, &["verify", "--json", text(&wal)]);
-    assert_eq!(problem_codes(&said), [MISSING_FILES], "{said:#}");
-    assert!(said.to_string().contains("the last segment is empty"), "{said:#}");
+    let report = json(3, &["verify", "--json", text(&wal)]);
+    assert_eq!(problem_codes(&report), [MISSING_FILES], "{report:#}");
+    assert!(report.to_string().contains("the last segment is empty"), "{report:#}");
     expect_exit(4, &["repair", text(&wal), "--out", text(&dir.path().join("full.repaired"))]);
-    // Nothing was deleted from the only segment of this log. So the log may never have had an
-    // entry, and this is only a warning.
+    // Nothing was deleted from this log's only segment, so it may always have been empty. That is
+    // only a warning.
     let plain = shortened_copy(&unpacked(named("wal-plain"), dir.path()), &dir.path().join("all"));
     fs::write(tail_of(&plain), vec![0; 1 << 20]).expect("zeroed");
-    let said = json(3, &["verify", "--json", text(&plain)]);
-    assert_eq!(problem_codes(&said), [MISSING_FILES], "{said:#}");
-    assert!(said.to_string().contains("but its node voted in term"), "{said:#}");
+    let report = json(3, &["verify", "--json", text(&plain)]);
+    assert_eq!(problem_codes(&report), [MISSING_FILES], "{report:#}");
+    assert!(report.to_string().contains("but its node voted in term"), "{report:#}");
     // An empty log that raftlog wrote is sound.
     let emptied = bolt::DUMPED.iter().find(|one| one.fixture == "bolt2-emptied").expect("bundled");
     let empty = bolt::file(emptied, dir.path());
@@ -316,22 +316,21 @@ fn a_log_without_its_tail_is_an_error_and_not_an_empty_log() {
 }
 
 #[test]
-fn segments_without_their_list_are_an_error() {
+fn segments_without_wal_meta_db_are_an_error() {
     let dir = tempfile::tempdir().expect("directory");
     let wal = unpacked(&TWO_SEGMENTS, dir.path());
     fs::remove_file(wal.join("wal-meta.db")).expect("removed");
-    // Damage the header of the first segment too, so that only the names of the files show the
-    // format.
+    // Damage the header of the first segment too, so that only the file names reveal the format.
     let mut segments: Vec<PathBuf> =
         fs::read_dir(&wal).expect("listed").map(|name| name.expect("a name").path()).collect();
     segments.sort();
     let first = fs::File::options().write(true).open(&segments[0]).expect("opens");
     first.write_all_at(&[0; 8], 0).expect("damaged");
     for command in ["verify", "inspect"] {
-        let said = json(1, &[command, "--json", text(&wal)]);
-        assert_eq!(problem_codes(&said), [DAMAGED_DATABASE], "{said:#}");
-        assert!(said.to_string().contains("wal-meta.db is gone"), "{said:#}");
-        assert!(said.to_string().contains("Do not start the server"), "{said:#}");
+        let report = json(1, &[command, "--json", text(&wal)]);
+        assert_eq!(problem_codes(&report), [DAMAGED_DATABASE], "{report:#}");
+        assert!(report.to_string().contains("wal-meta.db is gone"), "{report:#}");
+        assert!(report.to_string().contains("Do not start the server"), "{report:#}");
     }
 }
 
@@ -339,19 +338,19 @@ fn segments_without_their_list_are_an_error() {
 fn replace(path: &Path, old: &[u8], new: &[u8]) {
     assert_eq!(old.len(), new.len());
     let mut bytes = fs::read(path).expect("read");
-    let places: Vec<usize> =
+    let offsets: Vec<usize> =
         (0..bytes.len() - old.len()).filter(|at| bytes[*at..].starts_with(old)).collect();
-    assert!(!places.is_empty(), "nothing to change");
-    places.iter().for_each(|at| bytes[*at..*at + new.len()].copy_from_slice(new));
+    assert!(!offsets.is_empty(), "nothing to change");
+    offsets.iter().for_each(|at| bytes[*at..*at + new.len()].copy_from_slice(new));
     fs::write(path, bytes).expect("changed");
 }
 
 #[test]
-fn one_wrong_byte_in_the_list_of_segments_does_not_give_an_empty_log() {
+fn one_wrong_byte_in_the_segment_list_does_not_make_the_log_look_empty() {
     let dir = tempfile::tempdir().expect("directory");
     let bundled = named("nomad-wal");
     let source = unpacked(bundled, dir.path());
-    // What is changed, its bytes, and the new bytes.
+    // Case name, old bytes, new bytes.
     let changes = [
         ("list", &b"\"Segments\""[..], &b"\"Segmentr\""[..]),
         ("bound", b"\"MinIndex\"", b"\"MinIndey\""),
@@ -367,11 +366,10 @@ fn one_wrong_byte_in_the_list_of_segments_does_not_give_an_empty_log() {
             ["db", "repaired"].map(|end| dir.path().join(format!("{name}.{end}")));
         expect_exit(1, &["migrate", text(&wal), text(&target), "--to", "boltdb"]);
         assert!(!target.exists(), "{name}");
-        // A wrong letter in the list is corrected. A wrong letter in the BoltDB key under which the
-        // list is stored is not.
+        // `repair` corrects a wrong letter in the list itself, but not in the list's BoltDB key.
         let (code, open_end) = if name == "key" { (4, true) } else { (3, false) };
-        let said = json(code, &["repair", "--json", text(&wal), "--out", text(&repaired)]);
-        assert_eq!(said["result"]["open_end"], open_end, "{name}: {said:#}");
+        let report = json(code, &["repair", "--json", text(&wal), "--out", text(&repaired)]);
+        assert_eq!(report["result"]["open_end"], open_end, "{name}: {report:#}");
         assert!(inspected(&repaired) == dumped(bundled), "{name}: all entries, and the vote");
     }
 }
@@ -395,23 +393,27 @@ fn segments_newer_than_their_list_are_not_leftovers() {
     let mut older = older.to_string().into_bytes();
     older.resize(end - begin, b' ');
     replace(&source.join("wal-meta.db"), &list[begin..end], &older);
-    let said = json(1, &["verify", "--json", text(&source)]);
-    assert!(problem_codes(&said).contains(&MISSING_FILES), "{said:#}");
-    assert!(!problem_codes(&said).contains(&LEFTOVER), "{said:#}");
-    assert!(said.to_string().contains("Entries 201 to 401 are in"), "{said:#}");
+    let report = json(1, &["verify", "--json", text(&source)]);
+    assert!(problem_codes(&report).contains(&MISSING_FILES), "{report:#}");
+    assert!(!problem_codes(&report).contains(&LEFTOVER), "{report:#}");
+    assert!(report.to_string().contains("Entries 201 to 401 are in"), "{report:#}");
     let [target, repaired] = ["db", "repaired"].map(|name| dir.path().join(name));
     expect_exit(1, &["migrate", text(&source), text(&target), "--to", "boltdb"]);
     assert!(!target.exists());
-    let said = json(4, &["repair", "--json", text(&source), "--out", text(&repaired)]);
-    let result = &said["result"];
+    let report = json(4, &["repair", "--json", text(&source), "--out", text(&repaired)]);
+    let result = &report["result"];
     // There may have been more entries after 401, and the vote is as old as the list.
-    assert_eq!((&result["entries"], &result["open_end"]), (&401.into(), &true.into()), "{said:#}");
-    assert_eq!(result["state"], "commit-before", "{said:#}");
+    assert_eq!(
+        (&result["entries"], &result["open_end"]),
+        (&401.into(), &true.into()),
+        "{report:#}"
+    );
+    assert_eq!(result["state"], "commit-before", "{report:#}");
     assert_eq!(inspected(&repaired).entries.len(), 401);
 }
 
 #[test]
-fn a_sealed_segment_without_an_entry_is_described_in_a_sentence() {
+fn an_empty_sealed_segment_is_not_reported_as_entries_1_to_0() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked(&TWO_SEGMENTS, dir.path());
     let list = path.join("wal-meta.db");

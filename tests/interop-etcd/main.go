@@ -1,5 +1,5 @@
-// Reads and writes logs of etcd with etcd's own packages, as a reference for raftlog. Prints what
-// it reads as JSON lines. tests/interop_etcd.rs and tests/follow.rs run it.
+// Reads and writes etcd logs with etcd's own packages, as a reference for raftlog. Prints what it
+// reads as JSON lines. tests/interop_etcd.rs and tests/follow.rs run it.
 package main
 
 import (
@@ -66,8 +66,8 @@ func printJSON(value any) {
 	fmt.Println(string(line))
 }
 
-// Returns the directories of the log and of the snapshots. Only a data directory, which has
-// member/wal, has snapshots; otherwise snapdir is empty.
+// Returns the log and snapshot directories. snapdir is empty unless dir is a data directory, which
+// contains member/wal.
 func findDirs(dir string) (waldir, snapdir string) {
 	member := filepath.Join(dir, "member")
 	if _, err := os.Stat(filepath.Join(member, "wal")); err == nil {

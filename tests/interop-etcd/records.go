@@ -1,4 +1,4 @@
-// The command "records", which lists the raw records of a log.
+// The "records" command, which lists the raw records of a log.
 
 package main
 

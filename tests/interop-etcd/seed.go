@@ -1,4 +1,4 @@
-// The command "seed", which generates a pseudo-random data directory of an etcd member.
+// The "seed" command, which generates a pseudo-random etcd data directory.
 
 package main
 
@@ -36,15 +36,15 @@ var shapes = map[string]shape{
 // The state of the member whose data directory is being generated.
 type member struct {
 	shape
-	random        *rand.Rand
-	waldir        string
-	log           *wal.WAL
-	snaps         *snap.Snapshotter
-	state         raftpb.HardState
-	last          uint64
-	lastTerm      uint64
-	lastSnapshot  uint64
-	termOfApplied map[uint64]uint64
+	random       *rand.Rand
+	waldir       string
+	log          *wal.WAL
+	snaps        *snap.Snapshotter
+	state        raftpb.HardState
+	last         uint64
+	lastTerm     uint64
+	lastSnapshot uint64
+	termAt       map[uint64]uint64
 }
 
 // Writes a member's data directory with segments of 16 KiB. Makes the same calls as a server, in
@@ -67,7 +67,7 @@ func seed(name string, number int64, dir string) error {
 	m := &member{
 		shape: kind, random: rand.New(rand.NewSource(number)), waldir: waldir, log: log,
 		snaps: snap.New(zap.NewNop(), snapdir), state: raftpb.HardState{Term: 1, Vote: 17},
-		termOfApplied: map[uint64]uint64{},
+		termAt: map[uint64]uint64{},
 	}
 	for step := 0; step < 120; step++ {
 		if err := m.step(); err != nil {
@@ -78,7 +78,7 @@ func seed(name string, number int64, dir string) error {
 		return err
 	}
 	db := filepath.Join(snapdir, "db")
-	if err := writeApplied(db, m.state.Commit, m.termOfApplied[m.state.Commit]); err != nil {
+	if err := writeApplied(db, m.state.Commit, m.termAt[m.state.Commit]); err != nil {
 		return err
 	}
 	if m.torn {
@@ -114,7 +114,7 @@ func (m *member) step() error {
 		// A new leader replaces uncommitted entries.
 		m.state.Term++
 		m.last = m.state.Commit + uint64(m.random.Intn(int(m.last-m.state.Commit)))
-		m.lastTerm = m.termOfApplied[m.last]
+		m.lastTerm = m.termAt[m.last]
 	case pick == 1:
 		m.state.Term += uint64(1 + m.random.Intn(3))
 		m.state.Vote = uint64(m.random.Intn(3))
@@ -127,7 +127,7 @@ func (m *member) step() error {
 	for range m.random.Intn(6) {
 		m.last++
 		m.lastTerm = m.state.Term
-		m.termOfApplied[m.last] = m.lastTerm
+		m.termAt[m.last] = m.lastTerm
 		kind, data := m.proposal()
 		entries = append(entries, raftpb.Entry{
 			Index: m.last, Term: m.lastTerm, Type: kind, Data: data,
@@ -176,7 +176,7 @@ func (m *member) data() []byte {
 
 // Saves a local snapshot, or installs one from a leader: first the file, then the marker record.
 func (m *member) snapshot(index uint64, installed bool) error {
-	term := m.termOfApplied[index]
+	term := m.termAt[index]
 	if installed {
 		term = m.state.Term
 	}
@@ -192,7 +192,7 @@ func (m *member) snapshot(index uint64, installed bool) error {
 		return err
 	}
 	m.lastSnapshot = index
-	m.termOfApplied[index] = term
+	m.termAt[index] = term
 	if installed {
 		m.last, m.lastTerm, m.state.Commit = index, term, index
 		if err := m.log.Save(m.state, nil); err != nil {
@@ -206,7 +206,7 @@ func (m *member) snapshot(index uint64, installed bool) error {
 	if err := m.log.ReleaseLockTo(index); err != nil {
 		return err
 	}
-	names, err := m.names()
+	names, err := m.segmentPaths()
 	if err != nil {
 		return err
 	}
@@ -226,7 +226,7 @@ func (m *member) snapshot(index uint64, installed bool) error {
 	return nil
 }
 
-func (m *member) names() ([]string, error) {
+func (m *member) segmentPaths() ([]string, error) {
 	names, err := filepath.Glob(filepath.Join(m.waldir, "*.wal"))
 	sort.Strings(names)
 	return names, err
@@ -235,12 +235,12 @@ func (m *member) names() ([]string, error) {
 // Simulates a crash while an entry is written to the newest segment. The beginning of the entry
 // remains, followed by zeros or by the end of the file.
 func (m *member) tear() error {
-	names, err := m.names()
+	names, err := m.segmentPaths()
 	if err != nil {
 		return err
 	}
 	name := names[len(names)-1]
-	log, err := wal.Open(zap.NewNop(), m.waldir, walpb.Snapshot{Index: m.lastSnapshot, Term: m.termOfApplied[m.lastSnapshot]})
+	log, err := wal.Open(zap.NewNop(), m.waldir, walpb.Snapshot{Index: m.lastSnapshot, Term: m.termAt[m.lastSnapshot]})
 	if err != nil {
 		return err
 	}

@@ -1,5 +1,5 @@
-// Command interop reads and writes Raft logs with the Go libraries that own their formats. The
-// tests and benchmarks compare raftlog with it.
+// Command interop reads and writes Raft logs with each format's upstream Go library. The tests
+// and benchmarks compare raftlog with it.
 //
 // LIB is v1 or v2 (raft-boltdb 1 or 2), fast (raft-fastlog), fast-low (raft-fastlog with one sync,
 // at the end) or wal (raft-wal with segments of 64 KiB; FILE is then a directory). TIMES is old or
@@ -12,13 +12,13 @@
 //	                                print its term and last index after its election
 //	seed LIB TIMES SHAPE SEED FILE  generate a log; SHAPE is mixed, sizes, late, novote, empty
 //	                                or nothing
-//	restored LIB DIR                create raft.db and snapshots of a node that restored a snapshot
+//	restored LIB DIR                run a new node in DIR and make it restore a snapshot
 //	read LIB FILE                   read every entry with GetLog
 //	route LIB FILE LIB FILE         copy a log from the first file to the second
-//	ghost FILE                      raft-fastlog: replace the last five entries by two of a new term
+//	ghost FILE                      raft-fastlog: replace the last 5 entries with 2 in a new term
 //	shrink FILE                     raft-fastlog: let the library rewrite the file
 //	migrate FILE DIR                copy from raft-boltdb 2 to raft-wal with raft-wal's CopyLogs
-//	cut FILE COUNT                  raft-wal: replace the last COUNT entries by two of a new term
+//	cut FILE COUNT                  raft-wal: replace the last COUNT entries with 2 in a new term
 package main
 
 import (
@@ -227,7 +227,7 @@ func extend(version, path string, count uint64) error {
 	return logs.SetUint64([]byte("CurrentTerm"), newTerm)
 }
 
-// replace deletes the last count entries and appends two of a new term, as a follower does after a
+// replace deletes the last count entries and appends two in a new term, as a follower does after a
 // conflict with its leader.
 func replace(version, path string, count uint64) error {
 	logs, err := open(version, false, path)

@@ -15,7 +15,9 @@ type machine struct{ applied uint64 }
 
 func (m *machine) Apply(*raft.Log) any { m.applied++; return nil }
 
-func (m *machine) Snapshot() (raft.FSMSnapshot, error) { return image(fmt.Sprint(m.applied)), nil }
+func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
+	return countSnapshot(fmt.Sprint(m.applied)), nil
+}
 
 func (m *machine) Restore(in io.ReadCloser) error {
 	defer in.Close()
@@ -23,17 +25,17 @@ func (m *machine) Restore(in io.ReadCloser) error {
 	return err
 }
 
-type image string
+type countSnapshot string
 
-func (i image) Persist(sink raft.SnapshotSink) error {
-	if _, err := io.WriteString(sink, string(i)); err != nil {
+func (s countSnapshot) Persist(sink raft.SnapshotSink) error {
+	if _, err := io.WriteString(sink, string(s)); err != nil {
 		sink.Cancel()
 		return err
 	}
 	return sink.Close()
 }
 
-func (image) Release() {}
+func (countSnapshot) Release() {}
 
 // lead starts the node n1 and waits until it is the leader.
 func lead(logs store, snapshots raft.SnapshotStore, bootstrap bool) (*raft.Raft, *machine, error) {
@@ -62,8 +64,8 @@ func lead(logs store, snapshots raft.SnapshotStore, bootstrap bool) (*raft.Raft,
 	}
 }
 
-// elect starts the single voter of the log and appends one command through it. If dir is not empty,
-// the node uses the snapshots in that directory.
+// elect starts the log's only voter and applies one command. If dir is not empty, the node uses the
+// snapshots in that directory.
 func elect(version, path, dir string) error {
 	logs, err := open(version, false, path)
 	if err != nil {

@@ -6,8 +6,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// route copies a log through the API of the libraries: GetLog for each entry, StoreLogs in batches
-// of 64, and then the stable keys. It does not compare the copy with the source.
+// route copies a log through the libraries' API: GetLog for each entry, StoreLogs in batches of 64,
+// and then the stable keys. It does not compare the copy with the source.
 func route(from, source, to, target string) error {
 	in, err := open(from, false, source)
 	if err != nil {

@@ -1,5 +1,5 @@
 //! Tests group commit: FastLog writes and syncs the batches of several threads together. The
-//! package shuttle switches threads at every lock and inside every sync. It tries thousands of
+//! shuttle crate switches threads at every lock and inside every sync. It tries thousands of
 //! schedules, each of which can be replayed, and reports a hang as a deadlock.
 
 #![cfg(shuttle)]
@@ -24,15 +24,15 @@ const ENTRIES_PER_WRITER: u64 = 3;
 const SCHEDULES: usize = 1_000;
 const SYNC_TIME: Duration = Duration::from_micros(100);
 
-/// A disk that lets other threads run during its writes and syncs. A sync takes some time, and one
-/// of them may fail.
+/// A disk that lets other threads run during its writes and syncs. Every sync takes some time, and
+/// one chosen sync can be made to fail.
 #[derive(Clone)]
 struct SlowDisk {
     fs: SimFs,
     clock: SimClock,
     /// The number of syncs so far.
     syncs: Arc<AtomicUsize>,
-    /// The number of the sync that fails. `None` if all succeed.
+    /// Which sync fails, counting from 0. `None` if all succeed.
     fails_at: Option<usize>,
     /// The number of syncs that have failed.
     failures: Arc<AtomicUsize>,
@@ -52,7 +52,8 @@ impl SlowDisk {
 
     fn begin_sync(&self) -> io::Result<()> {
         shuttle::thread::yield_now();
-        // This gives a flush some time to wait for the threads that the previous flush woke.
+        // Syncs must take time, or a flush would never wait for the threads woken by the previous
+        // flush.
         self.clock.advance(SYNC_TIME);
         let number = self.syncs.fetch_add(1, Ordering::SeqCst);
         if self.fails_at != Some(number) {
@@ -249,7 +250,7 @@ fn modes() -> impl Iterator<Item = Options> {
 }
 
 #[test]
-fn entries_acknowledged_as_durable_survive_in_every_order_of_threads() {
+fn entries_acknowledged_as_durable_survive_in_every_schedule() {
     for options in modes() {
         let run = move || {
             let disk = SlowDisk::new();
@@ -266,7 +267,7 @@ fn entries_acknowledged_as_durable_survive_in_every_order_of_threads() {
 #[test]
 fn a_failed_sync_stops_all_waiting_threads_and_loses_no_acknowledged_entry() {
     let failures = Arc::new(AtomicUsize::new(0));
-    // One of the syncs after the log was created fails.
+    // `later` selects which sync fails, counting from the end of the log's creation.
     for (options, later) in modes().flat_map(|options| [1, 3, 6].map(|later| (options, later))) {
         let failures = Arc::clone(&failures);
         let run = move || {
@@ -287,7 +288,7 @@ fn a_failed_sync_stops_all_waiting_threads_and_loses_no_acknowledged_entry() {
 
 /// Every wait with a deadline returns, and every callback is called once.
 #[test]
-fn every_waiting_thread_continues_in_every_order_of_threads() {
+fn every_waiting_thread_wakes_up_in_every_schedule() {
     for options in modes() {
         let run = move || {
             let disk = SlowDisk::new();

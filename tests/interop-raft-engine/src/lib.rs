@@ -1,5 +1,5 @@
-//! Test helpers that read a store of raft-engine, TiKV's log engine, both with the crate
-//! raft-engine and with the `raftlog` binary, so that the results can be compared.
+//! Test helpers that read the same store with raft-engine (TiKV's log engine) and with the
+//! `raftlog` binary, so that the results can be compared.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -11,7 +11,7 @@ use raft::eraftpb::Entry;
 use raft_engine::{Config, Engine, MessageExt, ReadableSize};
 use serde_json::Value;
 
-/// Tells raft-engine that entries have the type of raft-rs, as in TiKV.
+/// Tells raft-engine to use the raft-rs entry type, as TiKV does.
 pub struct Entries;
 
 impl MessageExt for Entries {
@@ -31,13 +31,13 @@ pub struct Group {
     pub state: [u64; 3],
 }
 
-/// The groups by their numbers.
+/// Groups, keyed by group number.
 pub type Groups = BTreeMap<u64, Group>;
 
 /// The key under which TiKV keeps term, vote and commit index.
 pub const LOCAL_STATE: &[u8] = b"R";
 
-/// Exit codes of a command that completed, without and with a warning.
+/// The exit codes for success (0) and success with warnings (3).
 const COMPLETED: [i32; 2] = [0, 3];
 
 /// Opens an engine that writes small files.
@@ -50,8 +50,8 @@ pub fn open_engine(dir: &Path) -> Result<Engine, String> {
         batch_compression_threshold: ReadableSize::kb(1),
         ..Config::default()
     };
-    // Other tests spawn processes. Between fork and exec, a child holds all open files of this
-    // process, and their locks. So retry.
+    // Retry, because other tests spawn processes: between fork and exec, a child holds this
+    // process's open files and their locks.
     for _ in 0..500 {
         match Engine::open(config.clone()) {
             Err(error) if error.to_string().contains("Failed to lock file") => {
@@ -95,8 +95,8 @@ pub fn read_groups(engine: &Engine) -> Result<Groups, String> {
     Ok(groups)
 }
 
-/// Term, vote and commit index of a RaftLocalState. Its field 1 is a HardState, which has these
-/// numbers in its fields 1 to 3.
+/// Decodes the term, vote and commit index from a RaftLocalState. They are fields 1 to 3 of the
+/// HardState in field 1.
 fn state_of(bytes: &[u8]) -> [u64; 3] {
     let mut numbers = [0; 3];
     let mut outer = protobuf::CodedInputStream::from_bytes(bytes);
@@ -116,7 +116,7 @@ fn state_of(bytes: &[u8]) -> [u64; 3] {
     numbers
 }
 
-/// Runs raftlog, which must end with one of `codes`. Returns what it prints.
+/// Runs raftlog, which must exit with one of `codes`. Returns its standard output.
 pub fn raftlog(codes: &[i32], arguments: &[&str]) -> String {
     let program = std::env::var_os("RAFTLOG").map(PathBuf::from).unwrap_or_else(|| {
         Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target/debug/raftlog")
@@ -162,7 +162,7 @@ pub fn read_by_raftlog(dir: &Path) -> Groups {
     groups
 }
 
-/// Unpacks a bundled store below `to`.
+/// Unpacks a bundled store into `to`.
 pub fn fixture(name: &str, to: &Path) -> PathBuf {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fixtures/raft-engine");
     let packed = fs::File::open(root.join(format!("{name}.tar.gz"))).expect("a fixture");

@@ -16,7 +16,7 @@ const STORES: [&str; 8] =
 /// Whether raft-engine syncs a write. These tests do not cut the power.
 const SYNC: bool = false;
 
-/// The exit codes of raftlog for success, without and with warnings.
+/// raftlog's exit codes for success (0) and success with warnings (3).
 const DONE: [i32; 2] = [0, 3];
 
 fn text(path: &Path) -> &str {
@@ -28,15 +28,15 @@ struct Dice(u64);
 
 impl Dice {
     fn below(&mut self, bound: u64) -> u64 {
-        // The constants of Knuth's generator MMIX.
+        // The constants of Knuth's MMIX generator.
         self.0 =
             self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (self.0 >> 33) % bound
     }
 }
 
-/// Changes a store at random as a node of TiKV does: appends and replaces entries of a region,
-/// which is a Raft group, compacts or removes a region, purges files, and opens the engine again.
+/// Applies random operations that a TiKV node would: append or replace entries in a region (a Raft
+/// group), compact or remove a region, purge files, and reopen the engine.
 fn write_at_random(dir: &Path, seed: u64) {
     let mut dice = Dice(seed);
     let mut engine = open_engine(dir).expect("opened");
@@ -66,9 +66,9 @@ fn write_at_random(dir: &Path, seed: u64) {
     }
 }
 
-/// Appends up to four entries to a region, or replaces its last ones by entries of a new term.
+/// Appends up to four entries to a region. Sometimes they start a new term and overwrite the tail.
 fn append(engine: &Engine, region: u64, term: &mut u64, dice: &mut Dice) {
-    // TiKV begins the log of a region at index 6.
+    // TiKV starts a region's log at index 6.
     let next = engine.last_index(region).map_or(6, |last| last + 1);
     let first = engine.first_index(region).unwrap_or(next);
     let mut start = next;

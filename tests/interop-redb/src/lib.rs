@@ -1,6 +1,6 @@
-//! Common code of tests with projects that keep the log of openraft in redb. It unpacks bundled
-//! logs of these projects, runs the `raftlog` program, and reads and writes logs through the
-//! storage that each project implements for openraft.
+//! Helpers for testing against projects that store an openraft log in redb. They unpack bundled
+//! logs, run the `raftlog` binary, and read and write logs through each project's own
+//! `RaftLogStorage` implementation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -51,7 +51,7 @@ impl TestDir {
         self.migrate_there_and_back_with(0, file)
     }
 
-    /// As [`TestDir::migrate_there_and_back`], but each migration must end with `exit_code`.
+    /// Like [`TestDir::migrate_there_and_back`], but each migration must exit with `exit_code`.
     pub fn migrate_there_and_back_with(&self, exit_code: i32, file: &Path) -> PathBuf {
         let (there, back) = (self.path("there.fastlog"), self.path("back.redb"));
         migrate(exit_code, file, &there, "fastlog");
@@ -59,7 +59,7 @@ impl TestDir {
         back
     }
 
-    /// Migrates a redb file directly to another redb file. The migration must end with `exit_code`.
+    /// Migrates a redb file directly to another redb file. raftlog must exit with `exit_code`.
     pub fn migrate_to_redb(&self, exit_code: i32, file: &Path) -> PathBuf {
         let direct = self.path("direct.redb");
         migrate(exit_code, file, &direct, "redb");
@@ -69,22 +69,21 @@ impl TestDir {
 
 fn migrate(exit_code: i32, from: &Path, to: &Path, format: &str) {
     let arguments = ["migrate", text(from), text(to), "--to", format, "--quiet"];
-    raftlog_ending(exit_code, &arguments);
+    raftlog_with_exit_code(exit_code, &arguments);
 }
 
 fn text(path: &Path) -> &str {
     path.to_str().expect("a path in UTF-8")
 }
 
-/// Runs raftlog, which must find nothing wrong, and returns what it prints. The environment
-/// variable `RAFTLOG` is the path of the binary. The default is the debug build in the root of the
-/// repository.
+/// Runs raftlog, which must find nothing wrong, and returns its standard output. Uses the binary
+/// named by the `RAFTLOG` environment variable, or else the repository's debug build.
 pub fn raftlog(arguments: &[&str]) -> String {
-    raftlog_ending(0, arguments)
+    raftlog_with_exit_code(0, arguments)
 }
 
-/// Runs raftlog, which must end with `code`. Returns what it prints.
-fn raftlog_ending(code: i32, arguments: &[&str]) -> String {
+/// Runs raftlog, which must exit with `code`. Returns its standard output.
+fn raftlog_with_exit_code(code: i32, arguments: &[&str]) -> String {
     let built = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target/debug/raftlog");
     let program = std::env::var_os("RAFTLOG").map_or(built, PathBuf::from);
     let out = Command::new(&program).args(arguments).output();
@@ -127,7 +126,7 @@ where
     }
 }
 
-/// Asserts that `inspect` shows the same log as the project's storage, whose result is `read`.
+/// Asserts that `inspect` agrees with `read`, the contents that the project's storage returned.
 pub fn assert_inspect_agrees(file: &Path, read: &Contents) {
     let lines = raftlog(&["inspect", text(file), "--entries", "--format", "jsonl", "--quiet"]);
     let lines = lines.lines().map(|line| serde_json::from_str::<Value>(line).expect("JSON"));
@@ -162,8 +161,8 @@ pub fn assert_inspect_agrees(file: &Path, read: &Contents) {
 }
 
 /// Migrates a bundled log with `entries` entries to FastLog and back. `store` opens a file with the
-/// storage of the project that wrote the log. That storage must read the same as before, and
-/// continue the log.
+/// storage of the project that wrote the log. That storage must read the same contents as before,
+/// and be able to append to the log.
 pub async fn assert_converted_and_continued<C, S>(
     fixture: &str,
     entries: usize,
@@ -187,8 +186,8 @@ pub async fn assert_converted_and_continued<C, S>(
     assert_inspect_agrees(&back, &longer);
 }
 
-/// Lets a project's storage write random logs. raftlog must read the same in them, and they must be
-/// unchanged after a migration to FastLog and back.
+/// Lets a project's storage write random logs. raftlog must read the same contents, and each log
+/// must survive a migration to FastLog and back unchanged.
 pub async fn assert_random_logs_converted<C, S>(
     store: impl Fn(&Path) -> S,
     command: impl Fn(u64) -> C::D + Copy,
@@ -281,7 +280,7 @@ impl Node {
         let count = 1 + self.random.below(40);
         let mut entries: Vec<Entry<C>> = vec![];
         for index in self.next_index()..self.next_index() + count {
-            // The first membership has term 0, as `initialize` of openraft writes it.
+            // The first membership has term 0, as written by openraft's `initialize`.
             let (term, leader) = if index == 0 { (0, 0) } else { (self.term, 1) };
             let payload = match (index, self.random.below(12)) {
                 (0, _) | (_, 0) => EntryPayload::Membership(membership(index)),

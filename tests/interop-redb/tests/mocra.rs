@@ -1,5 +1,5 @@
-//! Tests logs of the crate mocra-cluster 0.5, which keeps the log of openraft in redb 2, encoded in
-//! msgpack. The tests use its storage and a whole node.
+//! Tests against mocra-cluster 0.5, which stores its openraft log in redb 2 as MessagePack. The
+//! tests use both the crate's log store and a running node.
 
 use std::path::Path;
 use std::time::Duration;
@@ -25,12 +25,12 @@ fn command(number: u64) -> Cmd {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_package_reads_and_continues_its_own_log_after_a_migration_to_fastlog_and_back() {
+async fn mocra_reads_and_appends_to_its_log_after_a_migration_to_fastlog_and_back() {
     assert_converted_and_continued("real-mocra-purged.redb", 150, store, command).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn random_logs_of_the_package_are_unchanged_after_a_migration_to_fastlog_and_back() {
+async fn random_mocra_logs_are_unchanged_after_a_migration_to_fastlog_and_back() {
     assert_random_logs_converted(store, command).await;
 }
 

@@ -1,13 +1,13 @@
 //! Tests redb tables whose keys or values have composite types. redb 4.2 changed how a file records
 //! such types. Both redb 3 and redb 4 must open the tables that raftlog writes. The modules `three`
-//! and `four` use these two versions.
+//! and `four` wrap redb 3 and redb 4.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use raftlog_interop_redb::{TestDir, assert_verified};
 
-/// A module that reads and inserts rows with one version of the redb crate.
+/// Defines a module that reads and inserts rows with one version of the redb crate.
 macro_rules! redb_version {
     ($name:ident $redb:ident) => {
         mod $name {
@@ -30,7 +30,6 @@ macro_rules! redb_version {
                 .collect()
             }
 
-            /// Inserts rows.
             pub fn insert<'k, K: Key + 'static, V: Value + 'static>(
                 file: &Path,
                 table: &str,
@@ -71,10 +70,10 @@ fn entry(index: u64) -> Vec<u8> {
 const VOTE: &str = r#"{"leader_id":{"term":3,"node_id":1},"committed":true}"#;
 
 #[test]
-fn the_redb_versions_read_the_shards_of_sorock_after_a_migration() {
+fn both_versions_read_sorock_shards_after_a_migration() {
     let temp = TestDir::default();
     let source = temp.fixture("real-sorock-unclean.redb");
-    // The migrations end with a warning (3), because the terms of this log go down.
+    // The migrations exit with a warning (3), because terms decrease in this log.
     for back in [temp.migrate_there_and_back_with(3, &source), temp.migrate_to_redb(3, &source)] {
         for shard in 0..5 {
             let (log, ballot) = (format!("log-{shard}"), format!("ballot-{shard}"));

@@ -1,5 +1,5 @@
-//! Tests logs of the crate zlayer-consensus 0.14, which keeps the log of openraft in redb 2,
-//! encoded in postcard.
+//! Tests against zlayer-consensus 0.14, which stores its openraft log in redb 2, encoded with
+//! postcard.
 
 use std::io::Cursor;
 use std::path::Path;
@@ -38,11 +38,11 @@ fn command(number: u64) -> Command {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_package_reads_and_continues_its_own_log_after_a_migration_to_fastlog_and_back() {
+async fn zlayer_reads_and_appends_to_its_log_after_a_migration_to_fastlog_and_back() {
     assert_converted_and_continued("real-zlayer-full.redb", 201, store, command).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn random_logs_of_the_package_are_unchanged_after_a_migration_to_fastlog_and_back() {
+async fn random_zlayer_logs_are_unchanged_after_a_migration_to_fastlog_and_back() {
     assert_random_logs_converted(store, command).await;
 }
