@@ -1,5 +1,5 @@
-//! Tests archives that raftlog did not write itself: backups that somebody compressed or packed
-//! again, data directories that were packed with `tar`, and snapshots that servers saved.
+//! Tests archives that raftlog did not write itself: recompressed or repacked backups, data
+//! directories packed with `tar`, and snapshots saved by servers.
 
 use std::fs;
 use std::os::unix::fs::{FileExt, PermissionsExt};
@@ -16,11 +16,11 @@ fn shell(dir: &Path, script: &str) {
 }
 
 #[test]
-fn a_backup_that_was_packed_or_compressed_again_is_accepted() {
+fn a_repacked_or_recompressed_backup_is_accepted() {
     let dir = temp_with_node();
     assert_eq!(raftlog_in(dir.path(), &["backup", "node", "a.tgz"]).0, 0);
     shell(dir.path(), "mkdir out; tar xzf a.tgz -C out; chmod -R go-rwx out");
-    let ways = [
+    let variants = [
         ("recompressed", "gunzip -c a.tgz | gzip -1 > b"),
         (
             "with a name and a time in the gzip header",
@@ -28,9 +28,9 @@ fn a_backup_that_was_packed_or_compressed_again_is_accepted() {
         ),
         ("unpacked by a browser", "gunzip -c a.tgz > b"),
         ("padded", "cat a.tgz <(head -c 10000 /dev/zero) > b"),
-        ("./ in front", "tar czf b -C out ."),
-        ("another order", "tar czf b -C out END.json data/raft MANIFEST.json"),
-        ("below a directory", "tar czf b out"),
+        ("./ prefix", "tar czf b -C out ."),
+        ("reordered", "tar czf b -C out END.json data/raft MANIFEST.json"),
+        ("inside a directory", "tar czf b out"),
         ("files only", "(cd out; find . -type f | sort -r) > list; tar czf b -C out -T list"),
         ("without END.json", "tar czf b -C out MANIFEST.json data"),
         ("pax", "tar --format=pax -czf b -C out ."),
@@ -42,7 +42,7 @@ fn a_backup_that_was_packed_or_compressed_again_is_accepted() {
             r"tar czf b -C out --transform='s,/,\\,g;s,^\.\\,,' --show-transformed .",
         ),
     ];
-    for (name, script) in ways.into_iter().step_by(support::quick_or_ci(3, 1)) {
+    for (name, script) in variants.into_iter().step_by(support::quick_or_ci(3, 1)) {
         shell(dir.path(), script);
         let (code, out, err) = raftlog_in(dir.path(), &["verify", "--strict", "b"]);
         assert_eq!(code, 0, "{name}: {out}{err}");
@@ -114,7 +114,7 @@ fn a_saved_snapshot_without_its_checksums_is_not_sound() {
         let (code, out, _) = raftlog_in(dir.path(), &["verify", "b"]);
         assert!(code == 1 && out.contains("R109") && out.contains("state.bin"), "{sums}: {out}");
     }
-    // The snapshot directory of a server has no `SHA256SUMS`, but a CRC-64 in `meta.json`.
+    // A server's snapshot directory has no `SHA256SUMS`. Its `meta.json` holds a CRC-64 instead.
     fs::write(dir.path().join("meta.json"), meta.replace('}', r#","CRC":"AAAAAAAAAAA="}"#))
         .unwrap();
     shell(dir.path(), "tar czf b meta.json state.bin");
@@ -122,7 +122,7 @@ fn a_saved_snapshot_without_its_checksums_is_not_sound() {
     assert_eq!(code, 0, "{out}{err}");
 }
 
-/// Packs the directory `node` and empty files with these names into `a.tar`.
+/// Packs the `node` directory into `a.tar`, along with an empty file for each of `names`.
 fn pack_node_with(dir: &Path, names: impl IntoIterator<Item = String>) {
     let mut archive = tar::Builder::new(Vec::new());
     for name in names {
@@ -135,7 +135,7 @@ fn pack_node_with(dir: &Path, names: impl IntoIterator<Item = String>) {
 }
 
 #[test]
-fn packed_files_with_too_deep_or_too_long_names_are_skipped() {
+fn packed_files_whose_paths_are_too_deep_or_too_long_are_skipped() {
     let dir = temp_with_node();
     let long = ("d".repeat(255) + "/").repeat(20) + "f";
     pack_node_with(dir.path(), ["d/".repeat(30_000) + "f", "f".repeat(1_025), long]);
@@ -144,7 +144,7 @@ fn packed_files_with_too_deep_or_too_long_names_are_skipped() {
 }
 
 #[test]
-fn too_many_packed_files_are_refused_with_the_limit() {
+fn an_archive_with_too_many_files_is_refused_and_the_error_states_the_limit() {
     let dir = temp_with_node();
     pack_node_with(dir.path(), (0..20_001).map(|number| number.to_string()));
     let (code, _, err) = raftlog_in(dir.path(), &["verify", "a.tar"]);
@@ -169,17 +169,17 @@ fn verify_checks_the_log_in_a_data_directory_packed_with_tar() {
     shell(dir.path(), "tar czf a.tgz node");
     let (code, out, _) = raftlog_in(dir.path(), &["verify", "a.tgz"]);
     assert!(code == 1 && out.contains("a.tgz/node/raft/raft.db"), "{out}");
-    // There are only `node` and `a.tgz`: `verify` unpacked nothing.
+    // Only `node` and `a.tgz` exist, so `verify` unpacked nothing.
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 2);
 }
 
 #[test]
-fn packed_files_that_are_too_large_for_the_memory_are_refused_with_the_limit() {
+fn an_archive_too_large_for_memory_is_refused_and_the_error_states_the_limit() {
     if support::skip_if_quick() {
         return;
     }
     let dir = tempfile::tempdir().unwrap();
-    // The archive stays small, because it has the same compressed MiB 513 times.
+    // The archive stays small because it repeats one highly compressible MiB 513 times.
     shell(
         dir.path(),
         "truncate -s 513M big; tar cf - big | head -c 512 | gzip > a.tgz; rm big; \
@@ -203,7 +203,7 @@ fn verify_checks_the_log_in_a_backup_without_its_manifest() {
 }
 
 #[test]
-fn files_that_are_not_archives_are_not_called_damaged() {
+fn unsupported_files_are_not_reported_as_damaged_archives() {
     let dir = temp_with_node();
     shell(dir.path(), "gzip -c node/raft/raft.db > raft.db.gz; echo text | gzip > text.gz");
     shell(dir.path(), r"printf 'PK\3\4zip' > a.zip; printf '\x28\xb5\x2f\xfd...' > a.tar.zst");
@@ -219,15 +219,14 @@ fn files_that_are_not_archives_are_not_called_damaged() {
             assert!(err.contains(what) && !err.contains("R115"), "{command:?}: {err}");
         }
     }
-    // An existing `raft.db` may be the log of a server, so the printed command must not overwrite
-    // it.
+    // An existing `raft.db` may be a server's log, so the suggested command must not overwrite it.
     shell(dir.path(), "cp node/raft/raft.db .");
     let (_, _, err) = raftlog_in(dir.path(), &["verify", "raft.db.gz"]);
     assert!(err.contains("gunzip -c raft.db.gz > raft.db2 && raftlog verify raft.db2\n"), "{err}");
 }
 
 #[test]
-fn sparse_files_are_stored_without_their_empty_ranges_and_stay_sparse() {
+fn sparse_files_are_stored_without_their_holes_and_restored_intact() {
     let dir = temp_with_node();
     let sparse = fs::File::create(dir.path().join("node/raft/sparse")).unwrap();
     sparse.set_len(64 << 30).unwrap();
@@ -307,9 +306,9 @@ fn snapshots_saved_by_etcdctl_are_verified_by_their_hash() {
         let input = fs::File::open(dir.path().join(name)).unwrap();
         let output = Command::new(RAFTLOG).args(["verify", "-"]).stdin(input).output().unwrap();
         let (code, out, err) = result_of(&output);
-        let said = out + &err;
-        assert_eq!(code, expected, "{name}: {said}");
-        assert!(said.contains(words), "{name}: {said}");
+        let printed = out + &err;
+        assert_eq!(code, expected, "{name}: {printed}");
+        assert!(printed.contains(words), "{name}: {printed}");
     }
     let (code, out, err) = raftlog_in(dir.path(), &["restore", "good", "r"]);
     assert_eq!((code, out.as_str()), (15, ""), "{err}");
@@ -317,7 +316,7 @@ fn snapshots_saved_by_etcdctl_are_verified_by_their_hash() {
 }
 
 #[test]
-fn the_state_of_a_snapshot_is_compared_even_if_it_has_a_hole() {
+fn a_sparse_snapshot_state_file_is_checked_against_its_crc() {
     let dir = tempfile::tempdir().unwrap();
     let state = fs::File::create(dir.path().join("state.bin")).unwrap();
     state.write_all_at(b"a", 1 << 20).unwrap();
@@ -339,7 +338,7 @@ fn the_state_of_a_snapshot_is_compared_even_if_it_has_a_hole() {
 }
 
 #[test]
-fn a_snapshot_of_vault_without_its_checksums_gets_no_advice_about_consul() {
+fn a_vault_snapshot_without_checksums_gets_no_consul_advice() {
     let dir = tempfile::tempdir().unwrap();
     let meta = r#"{"Version":1,"ID":"2-40-1","Index":40,"Term":2,"Size":0}"#;
     fs::write(dir.path().join("meta.json"), meta).unwrap();

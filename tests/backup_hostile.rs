@@ -1,5 +1,5 @@
-//! Tests malformed archives: they are truncated, have flipped bits, or have members that no backup
-//! contains. Each must be refused for the right reason, and no target may be left. A member is a
+//! Tests malformed archives: truncations, flipped bits, and members that no backup would contain.
+//! Each archive must be refused for the right reason and leave no target behind. A member is a
 //! file, directory or link in a tar archive.
 
 use std::fs;
@@ -24,14 +24,14 @@ use crate::support::{self, ci_or_deep};
 
 const MTIME: u64 = 1_700_000_000;
 
-/// A member of an archive. Its header may be wrong.
+/// An archive member, whose header may be invalid.
 #[derive(Clone)]
 struct Member {
     header: tar::Header,
     content: Vec<u8>,
 }
 
-/// A member of the given type. `0` is a file and `5` a directory.
+/// `kind` is the tar type flag: `b'0'` for a file, `b'5'` for a directory.
 fn member(name: &str, kind: u8, content: &[u8]) -> Member {
     let mut header = tar::Header::new_ustar();
     header.as_ustar_mut().unwrap().name[..name.len()].copy_from_slice(name.as_bytes());
@@ -59,7 +59,7 @@ fn with_changed_header(mut member: Member, change: impl FnOnce(&mut tar::Header)
     member
 }
 
-/// The tar stream of `members`, with the two blocks of zeros at its end.
+/// The tar stream of `members`, terminated by two zero blocks.
 fn tar_of(members: &[Member]) -> Vec<u8> {
     let mut tar = Vec::new();
     for Member { header, content } in members {
@@ -95,7 +95,7 @@ fn crc32(bytes: &[u8]) -> u32 {
     crc.sum()
 }
 
-fn file_line(name: &str, content: &[u8]) -> Value {
+fn listed_file(name: &str, content: &[u8]) -> Value {
     json!({
         "path": name, "size_bytes": content.len(), "mode": "0644",
         "mtime_s": MTIME, "mtime_ns": 5,
@@ -103,7 +103,7 @@ fn file_line(name: &str, content: &[u8]) -> Value {
     })
 }
 
-fn directory_line(name: &str) -> Value {
+fn listed_dir(name: &str) -> Value {
     json!({ "path": name, "mode": "0755", "mtime_s": MTIME, "mtime_ns": 5 })
 }
 
@@ -141,8 +141,8 @@ fn end_member(manifest: &[u8], members: usize, contents: &[&[u8]]) -> Member {
 /// The members of a correct archive: the manifest, `data`, `data/a`, `data/b` and `END.json`.
 fn correct_members() -> Vec<Member> {
     let (a, b) = (b"first".as_slice(), [7u8; 2000].as_slice());
-    let lines = vec![file_line("data/a", a), file_line("data/b", b)];
-    let manifest = manifest_bytes(&manifest_json(vec![directory_line("data")], lines));
+    let lines = vec![listed_file("data/a", a), listed_file("data/b", b)];
+    let manifest = manifest_bytes(&manifest_json(vec![listed_dir("data")], lines));
     vec![
         file("MANIFEST.json", &manifest),
         directory("data/"),
@@ -152,8 +152,8 @@ fn correct_members() -> Vec<Member> {
     ]
 }
 
-/// The correct archive with other lists of directories and files in its manifest.
-fn correct_except(directories: Vec<Value>, files: Vec<Value>) -> Vec<Member> {
+/// Like `correct_members`, but the manifest lists the given directories and files instead.
+fn with_listing(directories: Vec<Value>, files: Vec<Value>) -> Vec<Member> {
     let mut members = correct_members();
     members[0] = file("MANIFEST.json", &manifest_bytes(&manifest_json(directories, files)));
     members
@@ -167,14 +167,14 @@ fn verify(path: &Path, level: Level) -> Checked {
     backup::verify(&os(), path, level, &mut Unobserved).unwrap()
 }
 
-/// Verifies and restores `bytes`. Both must fail for the same reason and leave nothing. Returns the
-/// first fault as code, severity and text.
+/// Verifies and restores `bytes`. Both must fail for the same reason and leave nothing behind.
+/// Returns the code, severity and text of the first finding.
 fn expect_refusal(bytes: &[u8]) -> (Code, Severity, String) {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("a.tar.gz");
     fs::write(&path, bytes).unwrap();
     let found = verify(&path, Level::Full);
-    let fault = found.findings.kept().next().expect("a fault").clone();
+    let fault = found.findings.kept().next().expect("a finding").clone();
     assert!(fault.place.is_some(), "{fault}");
     let sources = [
         Source::File(path.clone()),
@@ -190,11 +190,14 @@ fn expect_refusal(bytes: &[u8]) -> (Code, Severity, String) {
         )
         .expect_err("refused");
         let Error::Damaged { findings, .. } = error else { panic!("{error}") };
-        let restoring = findings.kept().next().unwrap();
-        // The sizes in the manifest can only be compared with the size of the archive if the
-        // archive is a file. As a stream, it is refused for another reason.
+        let restore_fault = findings.kept().next().unwrap();
+        // Checking the manifest's sizes against the archive size only works for a file. A stream
+        // is refused for a different reason.
         if !fault.to_string().contains("the sum of all sizes") {
-            assert_eq!((restoring.code, restoring.to_string()), (fault.code, fault.to_string()));
+            assert_eq!(
+                (restore_fault.code, restore_fault.to_string()),
+                (fault.code, fault.to_string())
+            );
         }
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1, "nothing is left behind");
     }
@@ -209,7 +212,7 @@ fn assert_refused(what: &str, bytes: &[u8], reason: &str) {
 }
 
 #[test]
-fn a_correct_archive_made_by_this_test_is_accepted() {
+fn the_unmodified_test_archive_is_accepted() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("a.tar.gz");
     fs::write(&path, archive_of(&correct_members())).unwrap();
@@ -226,16 +229,16 @@ fn a_correct_archive_made_by_this_test_is_accepted() {
     assert_eq!(fs::read(target.join("a")).unwrap(), b"first");
 }
 
-/// The correct archive with `member` in the place of `data/a`.
-fn instead_of_a(member: Member) -> Vec<u8> {
+/// The correct archive with `data/a` replaced by `member`.
+fn replacing_file_a(member: Member) -> Vec<u8> {
     let mut members = correct_members();
     members[2] = member;
     archive_of(&members)
 }
 
 #[test]
-fn names_that_leave_the_target_are_refused() {
-    // Each name is given to a member, and then to a file in the manifest. The reasons may differ.
+fn names_that_escape_the_target_are_refused() {
+    // Try each name as a member name and as a manifest path. The two errors may differ.
     for (name, member_reason, manifest_reason) in [
         ("/etc/passwd", "absolute", "absolute"),
         ("../a", "'..'", "'..'"),
@@ -244,21 +247,20 @@ fn names_that_leave_the_target_are_refused() {
         ("data/a\n", "control", "control"),
         ("", "", "empty"),
     ] {
-        assert_refused(name, &instead_of_a(file(name, b"first")), "data/a is missing");
+        assert_refused(name, &replacing_file_a(file(name, b"first")), "data/a is missing");
         let mut more = correct_members();
         more.push(file(name, b"first"));
         // A member without a name is ignored.
         if !name.is_empty() {
             assert_refused(name, &archive_of(&more), member_reason);
         }
-        let lines = vec![file_line(name, b"first")];
-        let listed = correct_except(vec![directory_line("data")], lines);
+        let lines = vec![listed_file(name, b"first")];
+        let listed = with_listing(vec![listed_dir("data")], lines);
         assert_refused(name, &archive_of(&listed), manifest_reason);
     }
-    let outside = correct_except(vec![directory_line("data")], vec![file_line("etc/passwd", b"x")]);
+    let outside = with_listing(vec![listed_dir("data")], vec![listed_file("etc/passwd", b"x")]);
     assert_refused("outside of data", &archive_of(&outside), "outside of data");
-    let manifest =
-        correct_except(vec![directory_line("data")], vec![file_line("MANIFEST.json", b"")]);
+    let manifest = with_listing(vec![listed_dir("data")], vec![listed_file("MANIFEST.json", b"")]);
     assert_refused("the manifest itself", &archive_of(&manifest), "outside of data");
 }
 
@@ -275,17 +277,17 @@ fn links_and_devices_are_refused() {
         let link = with_changed_header(member("data/a", kind, b""), |header| {
             header.as_ustar_mut().unwrap().linkname[..11].copy_from_slice(b"/etc/passwd");
         });
-        assert_refused(reason, &instead_of_a(link), reason);
+        assert_refused(reason, &replacing_file_a(link), reason);
     }
 }
 
-/// The size in an extension header is checked before it is used. A sparse file has a map of the
-/// parts that are not holes. This map must fit the file.
+/// The size in an extension header is validated before use. A sparse file's map, which lists its
+/// data ranges, must be consistent with the file size.
 #[test]
-fn wrong_extension_headers_are_refused() {
+fn invalid_extension_headers_are_refused() {
     let long_name =
         with_changed_header(member("long", b'L', b"x"), |header| header.set_size(1 << 40));
-    assert_refused("a long name", &instead_of_a(long_name), "the size of a header");
+    assert_refused("a long name", &replacing_file_a(long_name), "the size of a header");
     let mut sparse = tar::Header::new_gnu();
     sparse.as_gnu_mut().unwrap().name[..6].copy_from_slice(b"data/a");
     sparse.set_entry_type(tar::EntryType::GNUSparse);
@@ -302,10 +304,10 @@ fn wrong_extension_headers_are_refused() {
         gnu.realsize[..11].copy_from_slice(size.as_bytes());
         header.set_cksum();
         let map = Member { header, content: b"first".to_vec() };
-        assert_refused("a map", &instead_of_a(map), "the map of a sparse file");
+        assert_refused("a map", &replacing_file_a(map), "the map of a sparse file");
     }
-    // A hole of 4 EiB costs nothing to write, but computing its digest would never end. The leading
-    // byte 0x80 marks the size as binary instead of octal.
+    // A hole of 4 EiB costs nothing to write, but would take forever to hash. The leading byte
+    // 0x80 marks the size as binary instead of octal.
     let mut header = sparse.clone();
     header.as_gnu_mut().unwrap().realsize = [0x80, 0, 0, 0, 0x40, 0, 0, 0, 0, 0, 0, 0];
     header.set_size(0);
@@ -318,7 +320,7 @@ fn wrong_extension_headers_are_refused() {
 
 /// The limit applies to the total size of the holes in all sparse files.
 #[test]
-fn the_size_of_all_holes_is_reported_if_it_is_above_the_limit() {
+fn a_total_hole_size_above_the_limit_is_reported() {
     let hole = |name: &str, size_bytes: u64| {
         let mut header = tar::Header::new_gnu();
         header.set_entry_type(tar::EntryType::GNUSparse);
@@ -331,11 +333,11 @@ fn the_size_of_all_holes_is_reported_if_it_is_above_the_limit() {
         header.set_cksum();
         Member { header, content: Vec::new() }
     };
-    let mut large = file_line("data/b", b"");
+    let mut large = listed_file("data/b", b"");
     large["size_bytes"] = json!(16u64 << 30);
-    let lines = vec![file_line("data/a", &[0; 4096]), large];
+    let lines = vec![listed_file("data/a", &[0; 4096]), large];
     let members = [
-        file("MANIFEST.json", &manifest_bytes(&manifest_json(vec![directory_line("data")], lines))),
+        file("MANIFEST.json", &manifest_bytes(&manifest_json(vec![listed_dir("data")], lines))),
         directory("data/"),
         hole("data/a", 4096),
         hole("data/b", 16 << 30),
@@ -344,10 +346,10 @@ fn the_size_of_all_holes_is_reported_if_it_is_above_the_limit() {
     assert_refused("holes", &archive_of(&members), reason);
 }
 
-/// An archive may have been packed again, so the order of its members and their headers may differ.
-/// The contents must match the manifest.
+/// Repacking an archive may reorder its members and change their headers, but the contents must
+/// still match the manifest.
 #[test]
-fn an_archive_must_contain_every_file_of_its_manifest_once() {
+fn an_archive_must_contain_each_listed_file_exactly_once() {
     let correct = correct_members();
     let archive_with = |numbers: &[usize]| {
         archive_of(&numbers.iter().map(|number| correct[*number].clone()).collect::<Vec<_>>())
@@ -364,10 +366,14 @@ fn an_archive_must_contain_every_file_of_its_manifest_once() {
         &archive_with(&[0, 1, 2, 3, 4, 4]),
         "\"END.json\", which is there twice",
     );
-    assert_refused("another case", &instead_of_a(file("data/A", b"first")), "data/a is missing");
+    assert_refused(
+        "another case",
+        &replacing_file_a(file("data/A", b"first")),
+        "data/a is missing",
+    );
     assert_refused(
         "another kind",
-        &instead_of_a(directory("data/a/")),
+        &replacing_file_a(directory("data/a/")),
         "a file in the archive is a directory",
     );
     let mut other_end = correct.clone();
@@ -376,18 +382,18 @@ fn an_archive_must_contain_every_file_of_its_manifest_once() {
 }
 
 #[test]
-fn sizes_and_contents_must_be_those_of_the_manifest() {
-    assert_refused("longer", &instead_of_a(file("data/a", b"first!")), "the archive is 6");
-    assert_refused("shorter", &instead_of_a(file("data/a", b"firs")), "the archive is 4");
-    assert_refused("content", &instead_of_a(file("data/a", b"First")), "a file's CRC-32");
+fn sizes_and_contents_must_match_the_manifest() {
+    assert_refused("longer", &replacing_file_a(file("data/a", b"first!")), "the archive is 6");
+    assert_refused("shorter", &replacing_file_a(file("data/a", b"firs")), "the archive is 4");
+    assert_refused("content", &replacing_file_a(file("data/a", b"First")), "a file's CRC-32");
     let mut wrong = file("data/a", b"first");
     // A tar header has its checksum at offset 148.
     wrong.header.as_mut_bytes()[148] ^= 1;
-    assert_refused("header checksum", &instead_of_a(wrong), "checksum");
+    assert_refused("header checksum", &replacing_file_a(wrong), "checksum");
     let huge =
         with_changed_header(file("data/a", b"first"), |header| header.set_size(u64::MAX / 2));
-    // The archive ends long before the end of such a file, so it is reported as truncated.
-    let (code, _, text) = expect_refusal(&instead_of_a(huge));
+    // The declared size extends far past the end of the archive, which is reported as truncation.
+    let (code, _, text) = expect_refusal(&replacing_file_a(huge));
     assert_eq!(code, Code::R114, "{text}");
 }
 
@@ -419,7 +425,7 @@ fn restore_writes_only_what_the_manifest_lists() {
 fn only_the_full_check_notices_different_contents_with_the_same_crc() {
     let (good, bad) = ([0u8; 8], [0x41u8, 0x06, 0x71, 0xdb, 0x01, 0, 0, 0]);
     assert_eq!(crc32(&bad), crc32(&good));
-    let manifest = manifest_bytes(&manifest_json(vec![], vec![file_line("data/x", &good)]));
+    let manifest = manifest_bytes(&manifest_json(vec![], vec![listed_file("data/x", &good)]));
     let members = [
         file("MANIFEST.json", &manifest),
         file("data/x", &bad),
@@ -434,24 +440,29 @@ fn only_the_full_check_notices_different_contents_with_the_same_crc() {
 
 #[test]
 fn manifests_that_contradict_themselves_are_refused() {
-    let data = || vec![directory_line("data")];
-    let a = || file_line("data/a", b"first");
+    let data = || vec![listed_dir("data")];
+    let a = || listed_file("data/a", b"first");
     let cases: Vec<(&str, Vec<Value>, Vec<Value>, &str)> = vec![
         ("twice", data(), vec![a(), a()], "every name once"),
-        ("order", data(), vec![file_line("data/b", b""), a()], "in order"),
+        ("order", data(), vec![listed_file("data/b", b""), a()], "in order"),
         (
             "file and directory",
-            vec![directory_line("data"), directory_line("data/a")],
+            vec![listed_dir("data"), listed_dir("data/a")],
             vec![a()],
             "every name once",
         ),
-        ("below a file", data(), vec![a(), file_line("data/a/b", b"")], "its directory listed"),
-        ("orphan", data(), vec![file_line("data/x/y", b"")], "its directory listed"),
-        ("orphan directory", vec![directory_line("data/x")], vec![], "its directory listed"),
-        ("the top as a file", vec![], vec![file_line("data", b"")], "a file in the archive"),
+        ("below a file", data(), vec![a(), listed_file("data/a/b", b"")], "its directory listed"),
+        ("orphan", data(), vec![listed_file("data/x/y", b"")], "its directory listed"),
+        ("orphan directory", vec![listed_dir("data/x")], vec![], "its directory listed"),
+        (
+            "top-level directory as a file",
+            vec![],
+            vec![listed_file("data", b"")],
+            "a file in the archive",
+        ),
     ];
     for (what, directories, files, reason) in cases {
-        assert_refused(what, &archive_of(&correct_except(directories, files)), reason);
+        assert_refused(what, &archive_of(&with_listing(directories, files)), reason);
     }
     for (key, value, reason) in [
         ("mode", json!("10000"), "a mode is"),
@@ -465,7 +476,7 @@ fn manifests_that_contradict_themselves_are_refused() {
     ] {
         let mut line = a();
         line[key] = value;
-        assert_refused(key, &archive_of(&correct_except(data(), vec![line])), reason);
+        assert_refused(key, &archive_of(&with_listing(data(), vec![line])), reason);
     }
 }
 
@@ -490,7 +501,7 @@ fn a_manifest_with_a_wrong_checksum_is_refused() {
 }
 
 #[test]
-fn a_newer_manifest_is_unsupported_and_not_called_damaged() {
+fn a_newer_manifest_is_reported_as_unsupported_not_damaged() {
     let mut newer = manifest_json(vec![], vec![]);
     newer["manifest_version"] = json!(3);
     newer["files"] = json!("something else");
@@ -506,11 +517,11 @@ fn decompression_bombs_are_refused() {
     if support::skip_if_quick() {
         return;
     }
-    // Header and manifest say that a file has 8 TiB. Even compressed, such a file would need a
-    // larger archive.
-    let mut line = file_line("data/a", b"");
+    // The header and the manifest declare an 8 TiB file, which could not fit in an archive this
+    // small even when compressed.
+    let mut line = listed_file("data/a", b"");
     line["size_bytes"] = json!(1u64 << 43);
-    let manifest = manifest_bytes(&manifest_json(vec![directory_line("data")], vec![line]));
+    let manifest = manifest_bytes(&manifest_json(vec![listed_dir("data")], vec![line]));
     let huge_file = with_changed_header(file("data/a", b""), |header| header.set_size(1 << 43));
     let members = [file("MANIFEST.json", &manifest), directory("data/"), huge_file];
     assert_refused("absurd sum", &archive_of(&members), "the sum of all sizes");
@@ -528,8 +539,9 @@ fn decompression_bombs_are_refused() {
     if support::level() != support::Level::Deep {
         return;
     }
-    let many: Vec<Value> = (0..100_001).map(|n| file_line(&format!("data/{n:06}"), b"")).collect();
-    let many = correct_except(vec![directory_line("data")], many);
+    let many: Vec<Value> =
+        (0..100_001).map(|n| listed_file(&format!("data/{n:06}"), b"")).collect();
+    let many = with_listing(vec![listed_dir("data")], many);
     let (_, _, text) = expect_refusal(&archive_of(&many));
     assert!(
         text.contains("the number of names") || text.contains("size of the manifest"),
@@ -540,7 +552,7 @@ fn decompression_bombs_are_refused() {
 /// What gzip writes for an empty input.
 const EMPTY_GZIP: [u8; 20] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 255, 3, 0, 0, 0, 0, 0, 0, 0, 0, 0];
 
-/// Code and severity of each finding of `verify` in an archive. `restore` must accept the archive.
+/// Returns the code and severity of each `verify` finding, and asserts that `restore` succeeds.
 fn findings_in(bytes: &[u8]) -> Vec<(Code, Severity)> {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("a");
@@ -554,7 +566,7 @@ fn findings_in(bytes: &[u8]) -> Vec<(Code, Severity)> {
 }
 
 #[test]
-fn zeros_after_the_end_are_accepted_and_other_data_is_a_warning() {
+fn trailing_zeros_are_accepted_and_other_trailing_data_is_a_warning() {
     let good = archive_of(&correct_members());
     for padding in [vec![0], vec![0; 10_240], EMPTY_GZIP.to_vec(), gzip(&[0; 512])] {
         assert_eq!(findings_in(&[good.as_slice(), &padding].concat()), []);
@@ -563,7 +575,7 @@ fn zeros_after_the_end_are_accepted_and_other_data_is_a_warning() {
         let found = findings_in(&[good.as_slice(), &more].concat());
         assert!(matches!(found[..], [(_, Severity::Warning)]), "{found:?}");
     }
-    // An archive without one of the two blocks at its end, without both, and without `END.json`.
+    // Cut off one of the two terminating zero blocks, then both, then `END.json` as well.
     let whole = tar_of(&correct_members());
     for (cut_bytes, expected) in [(512, 0), (1024, 1), (1536 + 100, 1)] {
         assert_eq!(
@@ -575,7 +587,7 @@ fn zeros_after_the_end_are_accepted_and_other_data_is_a_warning() {
 }
 
 #[test]
-fn an_archive_cut_at_any_length_is_refused_as_cut_off() {
+fn an_archive_cut_at_any_length_is_refused_as_truncated() {
     let good = archive_of(&correct_members());
     for length in (0..good.len()).step_by(ci_or_deep(29, 1)) {
         let (code, severity, text) = expect_refusal(&good[..length]);
@@ -602,9 +614,9 @@ fn an_archive_with_a_flipped_bit_is_refused_or_has_the_same_contents() {
             noticed += 1;
             continue;
         }
-        // Some flipped bits do not change the decompressed data. Others change only the checksum of
-        // gzip, which does not matter because the manifest has digests. In both cases the
-        // decompressed bytes must be the same.
+        // Some flipped bits do not change the decompressed data. Others change only the gzip
+        // checksum, which does not matter because the manifest has its own digests. Either way, the
+        // decompressed bytes must be unchanged.
         let mut content = Vec::new();
         let read = MultiGzDecoder::new(flipped.as_slice()).read_to_end(&mut content);
         assert!(content == tar, "bit {bit} went unnoticed: {read:?}");

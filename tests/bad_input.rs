@@ -32,12 +32,12 @@ impl Files {
         path
     }
 
-    /// A copy of a fixture, which the test may change.
+    /// Copies a fixture so that the test can modify it.
     fn copy(&self, archive: &str, name: &str) -> PathBuf {
         self.create(&format!("{name}.redb"), &fs::read(redb(archive, name)).expect("fixture"))
     }
 
-    /// Every path below the directory, with the bytes of a file or `None` for a directory.
+    /// Maps every path under the directory to the file's contents, or to `None` for a directory.
     fn contents(&self) -> BTreeMap<PathBuf, Option<Vec<u8>>> {
         let mut found = BTreeMap::new();
         collect(self.dir.path(), &mut found);
@@ -57,9 +57,9 @@ fn collect(dir: &Path, found: &mut BTreeMap<PathBuf, Option<Vec<u8>>>) {
     }
 }
 
-/// Runs `inspect`, `verify` and `migrate --to fastlog` on `source`. Checks their exit codes, that
-/// each command which does not succeed prints `message`, that standard output is empty after an
-/// error, and that no file changed.
+/// Runs `inspect`, `verify` and `migrate --to fastlog` on `source`. They must exit with `codes` and
+/// change no file. Each must print `message` unless it exits with 0, and must leave stdout empty
+/// after an error.
 fn check_commands(files: &Files, source: &Path, codes: [i32; 3], message: &str) {
     let before = files.contents();
     let target = files.path("target.fastlog");
@@ -85,12 +85,12 @@ fn check_commands(files: &Files, source: &Path, codes: [i32; 3], message: &str) 
             assert!(matches!(code, 0 | 3), "{shown}");
             fs::remove_dir_all(&target).expect("remove target");
         }
-        assert_eq!(files.contents(), before, "something changed or was left: {shown}");
+        assert_eq!(files.contents(), before, "files were changed or left behind: {shown}");
     }
 }
 
 #[test]
-fn paths_without_a_store_are_not_found() {
+fn paths_without_a_store_are_reported_as_not_found() {
     let files = Files::new();
     fs::create_dir(files.path("dir")).expect("directory");
     fs::write(files.path("dir/notes.txt"), "nothing here").expect("file");
@@ -117,30 +117,30 @@ fn a_redb_file_without_its_magic_number_is_recognised_by_its_commit_slots() {
 }
 
 #[test]
-fn unsupported_versions_are_not_called_corrupt() {
+fn unsupported_versions_are_not_reported_as_corrupt() {
     let files = Files::new();
     let format_1 = files.copy("redb-basic", "format-v1");
     check_commands(&files, &format_1, [15, 15, 15], "not 1");
     let (_, _, err) = result_of(&raftlog([Path::new("inspect"), &format_1]));
     assert!(!err.contains("corrupt"), "{err}");
-    assert!(err.contains("hint: "), "the way to upgrade is named: {err}");
+    assert!(err.contains("hint: "), "the hint explains how to upgrade: {err}");
 }
 
 #[test]
-fn for_an_unsupported_database_the_tool_that_reads_it_is_named() {
+fn the_error_for_an_unsupported_database_names_a_tool_that_reads_it() {
     let files = Files::new();
     let cockroach = files.path("cockroach-mixed");
     let message = "`cockroach debug raft-log";
     bolt::unpack("cockroach-mixed", files.dir.path());
     check_commands(&files, &cockroach, [15; 3], message);
-    // One of these files is enough to recognise the database: the options, the manifest or a table.
+    // Any one of the options file, the manifest and a table is enough to recognise the database.
     fs::remove_file(cockroach.join("OPTIONS-000003")).expect("removed");
     check_commands(&files, &cockroach, [15; 3], message);
     fs::remove_file(cockroach.join("MANIFEST-000001")).expect("removed");
     check_commands(&files, &cockroach, [15; 3], message);
     check_commands(&files, &cockroach.join("000005.sst"), [10; 3], "part of a pebble directory");
 
-    // The magic number of Badger is at the beginning of the file, that of LMDB after 16 bytes.
+    // Badger's magic number is at offset 0, and LMDB's is at offset 16.
     for (name, file, bytes, message) in [
         ("badger", "MANIFEST", &b"Bdgr\0\0\0\x08"[..], "`dgraph debug --wal"),
         (
@@ -163,7 +163,7 @@ fn for_an_unsupported_database_the_tool_that_reads_it_is_named() {
 }
 
 #[test]
-fn logical_damage_is_named_by_its_rule() {
+fn logical_damage_is_reported_with_its_finding_code() {
     let cases = [
         ("bad-entry", [1, 1, 1], "R122"),
         ("key-differs", [1, 1, 1], "R120"),
@@ -220,8 +220,8 @@ fn a_flipped_bit_in_a_value_is_reported_with_its_page() {
     assert!(out.contains("135,168") || out.contains("135168"), "the page is named: {out}");
 }
 
-/// Runs `inspect` on `path` as a user who is not root. `None` if this process is root and `setpriv`
-/// is not available to drop its privileges.
+/// Runs `inspect` on `path` as an unprivileged user. Returns `None` if this process is root and
+/// `setpriv` is not available to drop privileges.
 fn inspect_without_root(
     binary: &Path,
     path: &Path,
@@ -234,7 +234,7 @@ fn inspect_without_root(
     match command.arg("inspect").arg(path).output() {
         Ok(output) => Some(result_of(&output)),
         Err(error) => {
-            println!("skipped: no setpriv to give up root with ({error})");
+            println!("skipped: setpriv is needed to drop root privileges ({error})");
             None
         }
     }
@@ -256,15 +256,15 @@ fn a_file_without_read_permission_is_an_io_error() {
 }
 
 #[test]
-fn a_directory_without_read_permission_is_named() {
+fn the_error_names_the_directory_without_read_permission() {
     let files = Files::new();
-    let closed = files.path("member/snap");
-    fs::create_dir_all(&closed).expect("directory");
+    let unreadable = files.path("member/snap");
+    fs::create_dir_all(&unreadable).expect("directory");
     fs::set_permissions(files.dir.path(), fs::Permissions::from_mode(0o755)).expect("mode");
     let binary = copied_binary(files.dir.path());
-    let set_mode = |mode| fs::set_permissions(&closed, fs::Permissions::from_mode(mode));
+    let set_mode = |mode| fs::set_permissions(&unreadable, fs::Permissions::from_mode(mode));
     set_mode(0o000).expect("mode");
-    let is_root = fs::read_dir(&closed).is_ok();
+    let is_root = fs::read_dir(&unreadable).is_ok();
     // With mode 444, the directory can be listed, but nothing in it can be opened.
     for mode in [0o000, 0o444] {
         set_mode(mode).expect("mode");
@@ -272,19 +272,22 @@ fn a_directory_without_read_permission_is_named() {
             // raftlog looks for `anchor.fastlog` in every directory. The error must not name this
             // file, because it does not exist.
             assert!(!(out + &err).contains("anchor.fastlog"), "{mode:o}: {err}");
-            assert!(mode != 0 || err.contains(&format!("list {}\n", closed.display())), "{err}");
+            assert!(
+                mode != 0 || err.contains(&format!("list {}\n", unreadable.display())),
+                "{err}"
+            );
         }
     }
 }
 
 #[test]
-fn a_full_disk_leaves_nothing_and_exits_14() {
+fn a_full_disk_exits_with_14_and_leaves_nothing_behind() {
     for to in ["fastlog", "redb"] {
         let files = Files::new();
         let source = files.copy("redb-basic", "synth");
         let target = files.path("target");
         let before = files.contents();
-        // A limit on file sizes makes a write fail half way, as a full disk does.
+        // A file size limit makes a write fail partway through, as a full disk does.
         let script = format!(
             "trap '' XFSZ; ulimit -f 64; exec {} migrate {} {} --to {to}",
             env!("CARGO_BIN_EXE_raftlog"),

@@ -1,6 +1,6 @@
-//! Tests BoltDB files of hashicorp/raft-boltdb with the real binary. Each bundled file comes with a
-//! dump of its contents as raft-boltdb reads them. raftlog must read the same value in every field,
-//! also after a conversion to other formats.
+//! Runs the real binary on BoltDB files written by hashicorp/raft-boltdb. Each bundled file comes
+//! with a dump of its contents as raft-boltdb reads them. raftlog must read the same value in every
+//! field, even after converting the file to other formats.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -19,10 +19,10 @@ use sha2::{Digest, Sha256};
 use crate::support::bolt::{DUMPED, Dump, dump, file, unpack};
 use crate::support::{is_tested, json, quick_or_ci, raftlog, result_of, succeed, text};
 
-/// Normalises an entry of a dump for comparison. The dumps of different versions of raft-boltdb
-/// have different fields.
+/// Normalises a dumped entry for comparison. Dumps from different raft-boltdb versions have
+/// different fields.
 fn normalize_dumped(line: &Value) -> Value {
-    // The position of a kind is its number in hashicorp/raft.
+    // Indexed by the number that hashicorp/raft assigns to each kind.
     let kinds = ["command", "noop", "add-peer", "remove-peer", "barrier", "configuration"];
     let kind = match (&line["type"], &line["kind"]) {
         (Value::Number(number), _) | (_, Value::Number(number)) => number.as_u64(),
@@ -39,7 +39,7 @@ fn normalize_dumped(line: &Value) -> Value {
         Value::String(digest) => digest.clone(),
         _ => HEXLOWER.encode(&Sha256::digest(bytes("data_hex", "data"))),
     };
-    // Programs in Go write the year 1 if there is no time.
+    // Go represents an unset time as the year 1.
     let time = line["appended_at"].as_str().filter(|time| !time.starts_with("0001-"));
     serde_json::json!({
         "index": line["index"],
@@ -53,15 +53,15 @@ fn normalize_dumped(line: &Value) -> Value {
 
 fn nanoseconds(time: &str) -> String {
     // Some dumps have a UTC offset with seconds, which no standard allows.
-    let (time, odd_seconds) = match time.strip_suffix("+01:00:17") {
+    let (time, offset_seconds) = match time.strip_suffix("+01:00:17") {
         Some(rest) => (format!("{rest}+01:00"), 17),
         None => (time.to_owned(), 0),
     };
     let time: jiff::Timestamp = time.parse().unwrap_or_else(|error| panic!("{time}: {error}"));
-    (time.as_nanosecond() - odd_seconds * 1_000_000_000).to_string()
+    (time.as_nanosecond() - offset_seconds * 1_000_000_000).to_string()
 }
 
-/// Converts an entry of `inspect --entries --payload hex` to the same form as [`normalize_dumped`].
+/// Like [`normalize_dumped`], but for an entry printed by `inspect --entries --payload hex`.
 fn normalize_inspected(line: &Value) -> Value {
     let hex = |name: &str| line[name].as_str().unwrap_or_default().to_owned();
     let data = HEXLOWER.decode(hex("data_hex").as_bytes()).expect("hex");
@@ -148,22 +148,22 @@ fn conversions_to_boltdb_lose_nothing_and_need_no_more_space() {
             let sizes = [&path, &target].map(|path| std::fs::metadata(path).expect("file").len());
             assert!(sizes[1] <= sizes[0], "{}: {} became {}", bundled.file, sizes[0], sizes[1]);
         }
-        // Both files are written from the same entries, so they have the same bytes.
+        // Both files are written from the same entries, so they must be byte-identical.
         let [first, second] = ["from-fastlog", "from-boltdb"].map(|name| {
             std::fs::read(dir.path().join(format!("{number}.{name}.db"))).expect("file")
         });
-        assert!(first == second, "{}: two files of one log differ", bundled.file);
+        assert!(first == second, "{}: the two conversions differ", bundled.file);
     }
 }
 
-/// The bundled file of a fixture that has only one.
+/// Returns the path of the only BoltDB file in `fixture`.
 fn bundled_file(fixture: &str, dir: &Path) -> PathBuf {
     let bundled = DUMPED.iter().find(|one| one.fixture == fixture).expect("a fixture");
     file(bundled, dir)
 }
 
-/// The first byte of the append time in each encoded entry. In these files it is `af`, which begins
-/// a string of 15 bytes, if the time has the old form of `migrate --time-form`.
+/// The first byte of the append time in each encoded entry. In these files, times in the old form
+/// (`migrate --time-form old`) start with `0xaf`, the msgpack marker for a 15-byte string.
 fn first_bytes_of_times(path: &Path) -> Vec<u8> {
     let name = b"AppendedAt";
     let first_byte = |value: &Vec<u8>| {
@@ -174,14 +174,14 @@ fn first_bytes_of_times(path: &Path) -> Vec<u8> {
 }
 
 #[test]
-fn the_form_of_append_times_is_reported_and_changed_only_on_request() {
+fn the_append_time_form_is_reported_and_is_only_changed_on_request() {
     let dir = tempfile::tempdir().expect("directory");
     let [dkron, nomad] = ["dkron-single", "nomad-bolt"].map(|name| bundled_file(name, dir.path()));
     let cases = [(&dkron, "old", "new"), (&nomad, "new", "old")];
-    for (number, (path, own, other)) in cases.into_iter().enumerate() {
+    for (number, (path, original, other)) in cases.into_iter().enumerate() {
         let kept = dir.path().join(format!("{number}.kept"));
         let out = succeed(&["migrate", text(path), text(&kept), "--to", "boltdb"]);
-        assert!(out.contains(&format!("in the {own} form")), "{out}");
+        assert!(out.contains(&format!("in the {original} form")), "{out}");
         assert_eq!(first_bytes_of_times(&kept), first_bytes_of_times(path));
         let converted = dir.path().join(format!("{number}.converted"));
         let to = ["--to", "boltdb", "--time-form", other];
@@ -197,16 +197,16 @@ fn the_form_of_append_times_is_reported_and_changed_only_on_request() {
 }
 
 #[test]
-fn a_time_form_that_the_program_cannot_read_is_refused_unless_requested() {
+fn a_time_form_that_the_server_cannot_read_is_refused_unless_requested() {
     let dir = tempfile::tempdir().expect("directory");
     let dkron = bundled_file("dkron-single", dir.path());
     unpack("openbao-raft", dir.path());
-    // Put a log with old append times into the directory of an OpenBao server. OpenBao would hang
-    // on such times without a message.
+    // Put a log with old append times into an OpenBao data directory. OpenBao would hang silently
+    // on such times.
     let inside = dir.path().join("openbao-raft/raft/raft.db");
     std::fs::copy(&dkron, &inside).expect("copy");
     let target = dir.path().join("target.db");
-    // The state of OpenBao beside this log belongs to another log. Accept the findings about that.
+    // The rest of the data directory belongs to a different log. Accept the resulting findings.
     let accepted = ["--accept", "R106,R108"];
     let arguments =
         [&["migrate", text(&inside), text(&target), "--to", "boltdb"], &accepted[..]].concat();
@@ -231,7 +231,7 @@ fn values(path: &Path) -> Vec<Vec<u8>> {
 }
 
 #[test]
-fn encoded_entries_are_the_same_after_a_conversion_and_back() {
+fn encoded_entries_are_unchanged_after_a_round_trip() {
     let dir = tempfile::tempdir().expect("directory");
     unpack("small", dir.path());
     let small = ["v1.db", "v2.db", "fresh.db"].map(|name| dir.path().join(name));
@@ -251,9 +251,9 @@ fn encoded_entries_are_the_same_after_a_conversion_and_back() {
     }
 }
 
-/// A freelist lists the unused pages of a file. If there are more than the page header can count,
-/// the header has the count 0xffff, and the real count precedes the page numbers. The test writes a
-/// short list in this way. The list must still be read, and a wrong count must be reported.
+/// A freelist lists the unused pages of a file. If its length overflows the page header's count
+/// field, that field holds 0xffff and the real count precedes the page numbers. This test encodes a
+/// short list that way. The list must still be read, and a wrong count must be reported.
 #[test]
 fn a_freelist_with_its_count_before_the_page_numbers_is_read() {
     let dir = tempfile::tempdir().expect("directory");
@@ -268,7 +268,7 @@ fn a_freelist_with_its_count_before_the_page_numbers_is_read() {
     let (_, page) = evidence.split_once("freelist at page ").expect("a freelist");
     let digits: String = page.chars().take_while(char::is_ascii_digit).collect();
     let at = 4096 * digits.parse::<usize>().expect("a page");
-    // The page header has 16 bytes. The count is at byte 10.
+    // The page header is 16 bytes long, with the count at offset 10.
     let count = usize::from(u16::from_le_bytes([bytes[at + 10], bytes[at + 11]]));
     assert_eq!(count as u64, listed);
     bytes.copy_within(at + 16..at + 16 + 8 * count, at + 24);
@@ -308,11 +308,11 @@ fn the_smallest_files_are_read() {
 }
 
 #[test]
-fn a_file_that_is_open_in_its_server_is_refused_with_the_process_id() {
+fn a_file_locked_by_its_server_is_refused_and_the_error_names_the_pid() {
     let dir = tempfile::tempdir().expect("directory");
     let path = bundled_file("bolt1-churn", dir.path());
     let server = std::fs::OpenOptions::new().read(true).write(true).open(&path).expect("open");
-    server.try_lock().expect("a free file");
+    server.try_lock().expect("not locked yet");
     let (code, out, err) = result_of(&raftlog(["inspect", text(&path)]));
     assert_eq!((code, out.as_str()), (11, ""), "{err}");
     assert!(err.contains(&std::process::id().to_string()), "{err}");
@@ -321,7 +321,7 @@ fn a_file_that_is_open_in_its_server_is_refused_with_the_process_id() {
 }
 
 #[test]
-fn the_program_of_a_data_directory_is_recognised() {
+fn the_product_that_wrote_a_data_directory_is_recognised() {
     let dir = tempfile::tempdir().expect("directory");
     let products =
         [("dkron-single", "dkron"), ("nomad-bolt", "nomad"), ("openbao-raft", "openbao")];
@@ -334,7 +334,7 @@ fn the_program_of_a_data_directory_is_recognised() {
 }
 
 #[test]
-fn a_file_without_a_sound_meta_page_is_described_in_a_sentence() {
+fn verify_explains_that_neither_meta_page_is_sound() {
     let dir = tempfile::tempdir().expect("directory");
     unpack("openbao-raft", dir.path());
     let path = dir.path().join("openbao-raft/raft/raft.db");
@@ -351,10 +351,10 @@ fn a_file_without_a_sound_meta_page_is_described_in_a_sentence() {
     assert!(out.contains("and no sound meta page follows"), "{out}");
 }
 
-/// BoltDB has no checksums. If a disk loses sectors inside a payload, the entry still decodes. Only
-/// zeros that fill whole sectors show the loss.
+/// BoltDB has no checksums. If a disk loses sectors inside a payload, the entry still decodes. The
+/// only sign of the loss is that whole sectors are zero.
 #[test]
-fn sectors_of_zeros_inside_a_payload_are_reported() {
+fn zeroed_sectors_inside_a_payload_are_reported() {
     let dir = tempfile::tempdir().expect("directory");
     let path = bundled_file("nomad-bolt", dir.path());
     let sound = std::fs::read(&path).expect("fixture");
@@ -382,8 +382,8 @@ fn sectors_of_zeros_inside_a_payload_are_reported() {
         );
         assert_eq!(finding["place"]["offset_bytes"], at, "{finding}");
         assert!(finding.to_string().contains("raftlog compare"), "{finding}");
-        // In the new file the zeros are at another offset, where `verify` does not detect them, so
-        // `repair` must warn.
+        // `repair` must warn, because it moves the zeros to an offset where `verify` no longer
+        // detects them.
         let new = dir.path().join(format!("{lost_bytes}.db"));
         let (code, out, err) = result_of(&raftlog(["repair", text(&path), "--out", text(&new)]));
         assert!(code == 3 && out.contains("whole disk sectors"), "{code}: {out}{err}");
@@ -391,7 +391,7 @@ fn sectors_of_zeros_inside_a_payload_are_reported() {
 }
 
 #[test]
-fn a_truncated_file_is_reported_with_its_size_and_the_expected_one() {
+fn a_truncated_file_is_reported_with_its_actual_and_expected_size() {
     let dir = tempfile::tempdir().expect("directory");
     unpack("dkron-single", dir.path());
     let path = dir.path().join("dkron-single/raft/raft.db");
@@ -413,7 +413,7 @@ fn runs_have_the_term_kind_and_payload_size_of_their_entries() {
         let group = GroupId::Unnamed;
         let heads = store.heads(&group, IndexRange::ALL).expect("heads");
         let heads: Vec<_> = heads.map(|one| one.expect("sound").head).collect();
-        // While it is checked, the store groups consecutive entries of one term and kind into runs.
+        // `check` groups consecutive entries with the same term and kind into runs.
         store.check(Level::Full, &mut |_| ControlFlow::Continue(())).expect("checked");
         let mut heads = heads.iter();
         for piece in store.head_runs(&group, IndexRange::ALL).expect("runs") {

@@ -1,6 +1,7 @@
 //! Runs `bench` with the real binary, so briefly that the figures mean nothing. The tests check
 //! what is measured, printed and refused, and that no files remain. A cell is one measurement of
-//! one engine. The engine `limit` writes the same bytes with plain system calls.
+//! one engine. The `limit` engine is the baseline: it writes the same bytes with plain system
+//! calls.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -27,7 +28,7 @@ impl BenchDir {
         self.dir.path().to_owned()
     }
 
-    /// Runs `bench` here, and checks that it leaves no files, however it ends.
+    /// Runs `bench` in this directory and checks that it leaves no files behind, even if it fails.
     fn bench(&self, arguments: &str) -> (i32, String, String) {
         let words = arguments.split_whitespace().map(Into::into);
         let output = raftlog(
@@ -36,7 +37,7 @@ impl BenchDir {
         assert_eq!(
             names_in(self.dir.path()),
             Vec::<String>::new(),
-            "{arguments}: something is left"
+            "{arguments}: files were left behind"
         );
         result_of(&output)
     }
@@ -71,7 +72,7 @@ fn the_options_choose_what_is_measured() {
     let rows = temp.rows("--workload A --value-size 128,4KiB");
     let engines: Vec<&str> =
         rows.iter().map(|row| row["engine"].as_str().expect("a name")).collect();
-    assert_eq!(engines[..4], ["limit", "limit-direct", "fastlog", "redb"], "each in turn");
+    assert_eq!(engines[..4], ["limit", "limit-direct", "fastlog", "redb"], "engine order");
     for row in rows.iter().filter(|row| row["not_measured"].is_null()) {
         for figure in ["ops_per_s", "ratio_to_limit"] {
             let [min, median, max] =
@@ -89,8 +90,8 @@ fn the_options_choose_what_is_measured() {
         "--workload C,D --engine fastlog,limit --value-size 1KiB --durability -1,high \
          --strategy mem-first --flush immediate,batch:8,20",
     );
-    // Workload, operation, engine, durability, strategy, flush, payload bytes, entries in each
-    // call, writers, size of the log before, seconds.
+    // Workload, operation, engine, durability, strategy, flush, payload bytes, entries per call,
+    // writers, initial log size, seconds.
     let expected = [
         "C append limit -1 - - 1024 64 1 0 0.01",
         "C append fastlog -1 mem-first immediate 1024 64 1 0 0.01",
@@ -137,7 +138,7 @@ fn every_workload_is_measured_with_each_of_its_engines() {
     }
 }
 
-/// Peers are the log engines of other projects, which the feature `bench-peers` builds in.
+/// Peers are other projects' log engines. The `bench-peers` feature compiles them in.
 #[cfg(feature = "bench-peers")]
 #[test]
 fn peers_are_measured_if_they_were_built_in() {
@@ -160,7 +161,7 @@ fn peers_are_measured_if_they_were_built_in() {
 }
 
 #[test]
-fn opening_a_log_is_reported_in_seconds_and_memory() {
+fn the_time_and_memory_needed_to_open_a_log_are_reported() {
     let temp = BenchDir::new();
     let rows = temp.rows("--workload G --engine limit,fastlog --log 300x4KiB");
     let operations: Vec<&str> = rows.iter().filter_map(|row| row["operation"].as_str()).collect();
@@ -177,7 +178,7 @@ fn opening_a_log_is_reported_in_seconds_and_memory() {
 }
 
 #[test]
-fn without_the_limit_there_is_no_ratio_and_no_verdict() {
+fn without_the_limit_engine_there_is_no_ratio_and_no_verdict() {
     let rows = BenchDir::new().rows("--workload A --engine fastlog --value-size 128");
     assert_eq!(rows.len(), 1);
     assert!(rows[0]["ops_per_s"]["median"].as_f64() > Some(0.0));
@@ -185,7 +186,7 @@ fn without_the_limit_there_is_no_ratio_and_no_verdict() {
 }
 
 #[test]
-fn the_table_says_what_was_measured_and_stderr_how_much_time_and_space_that_needs() {
+fn the_table_describes_the_workload_and_stderr_estimates_time_and_space() {
     let temp = BenchDir::new();
     let arguments = format!("--workload A --engine limit,redb --value-size 64KiB {SHORT}");
     let (code, stdout, stderr) = temp.bench(&arguments);
@@ -201,7 +202,7 @@ fn the_table_says_what_was_measured_and_stderr_how_much_time_and_space_that_need
 }
 
 #[test]
-fn invalid_choices_are_refused_before_any_file_is_made() {
+fn invalid_options_are_refused_before_any_file_is_created() {
     let temp = BenchDir::new();
     for (arguments, code, message) in [
         ("--workload X", 2, "possible values: A, "),
@@ -239,14 +240,14 @@ fn invalid_choices_are_refused_before_any_file_is_made() {
 }
 
 #[test]
-fn a_report_is_a_self_contained_page_and_replaces_no_file() {
+fn a_report_is_a_self_contained_page_and_never_overwrites_a_file() {
     let temp = BenchDir::new();
     let elsewhere = tempfile::tempdir().expect("a directory");
     let page = elsewhere.path().join("bench.html");
     let arguments = format!("--workload A --value-size 128 {SHORT} --report {}", page.display());
     let (code, stdout, stderr) = temp.bench(&arguments);
     assert_eq!(code, 0, "{stderr}");
-    assert!(stdout.contains("of the limit"), "the table is printed all the same: {stdout}");
+    assert!(stdout.contains("of the limit"), "the table is still printed: {stdout}");
     let html = fs::read_to_string(&page).expect("a page");
     for reference in ["http", "src=", "href=", "url(", "@import", "<script", "<link"] {
         assert!(!html.contains(reference), "{reference}");
@@ -287,7 +288,7 @@ fn one_cell_is_measured_in_the_given_directory() {
     }
 }
 
-/// Entries without a payload show the overhead of each entry. The 64 MiB are for the whole process.
+/// Empty payloads expose the per-entry overhead. The 64 MiB limit applies to the whole process.
 #[test]
 fn a_million_empty_entries_fit_in_64_mib() {
     if support::skip_if_quick() {
@@ -309,7 +310,7 @@ fn a_million_empty_entries_fit_in_64_mib() {
     assert!(entries >= Some(1_000_000), "{found}");
 }
 
-/// `timeout` sends a signal to the process and then to its group, so the process gets it twice.
+/// `timeout` sends a signal to the process and then to its group, so the process receives it twice.
 #[test]
 fn two_signals_at_once_count_as_one() {
     let temp = BenchDir::new();
@@ -332,7 +333,7 @@ fn two_signals_at_once_count_as_one() {
     kill_process(pid, Signal::TERM).expect("sent");
     let (code, _, stderr) = result_of(&child.wait_with_output().expect("ends"));
     assert_eq!(code, 143, "{stderr}");
-    assert_eq!(names_in(temp.dir.path()), Vec::<String>::new(), "something is left");
+    assert_eq!(names_in(temp.dir.path()), Vec::<String>::new(), "files were left behind");
 }
 
 #[test]
@@ -347,7 +348,7 @@ fn ctrl_c_prints_finished_cells_and_leaves_no_files() {
         .stderr(Stdio::piped())
         .spawn()
         .expect("starts");
-    // When a FastLog store exists, the second cell has begun.
+    // The second cell has begun once a FastLog store exists.
     let cell = temp.path().join(format!("raftlog-bench.{}/cell", child.id()));
     support::wait_until("the second cell has begun", || {
         names_if_present(&cell).iter().any(|name| name != "limit")
@@ -367,7 +368,7 @@ fn ctrl_c_prints_finished_cells_and_leaves_no_files() {
     assert_eq!(names_in(temp.dir.path()), Vec::<String>::new());
 }
 
-/// The names in a directory that another process may create or remove at the same time.
+/// Lists `dir`, which another process may be creating or removing concurrently.
 fn names_if_present(dir: &Path) -> Vec<String> {
     let names = fs::read_dir(dir).into_iter().flatten().flatten();
     names.map(|name| name.file_name().to_string_lossy().into_owned()).collect()
@@ -391,7 +392,7 @@ fn jobs_run_on_every_format_and_are_compared_with_the_go_libraries() {
         assert!(names.contains(&format!("verify {format}").as_str()), "{names:?}");
         assert!(names.contains(&format!("inspect --entries {format}").as_str()), "{names:?}");
     }
-    // The pace is the number of entries per second. Only these jobs have to reach a given pace.
+    // `pace` is the throughput in entries per second. Only these jobs have a throughput target.
     let jobs_with_pace: Vec<&str> = jobs
         .iter()
         .filter(|job| job["pace"]["entries_per_s"]["min"].as_f64() > Some(0.0))

@@ -28,7 +28,7 @@ fn run(arguments: &str) -> (i32, String, String) {
 }
 
 #[test]
-fn mistakes_on_the_command_line_end_with_2_and_nothing_on_stdout() {
+fn usage_errors_exit_with_2_and_print_nothing_on_stdout() {
     let mistakes = [
         ("", "Usage:"),
         ("frobnicate", "unrecognized subcommand"),
@@ -130,7 +130,7 @@ fn long_help_begins_with_examples_and_short_help_is_short() {
 }
 
 #[test]
-fn short_help_fits_a_screen_and_the_long_one_has_everything() {
+fn short_help_fits_on_a_screen_and_long_help_has_everything() {
     const SCREEN: usize = 24;
     for command in
         ["inspect", "verify", "migrate", "compact", "backup", "restore", "diff", "repair"]
@@ -158,7 +158,7 @@ fn short_help_fits_a_screen_and_the_long_one_has_everything() {
 }
 
 #[test]
-fn the_option_output_also_works_by_its_older_name_format() {
+fn the_format_option_is_an_alias_for_output() {
     for flag in ["--output", "--format"] {
         let (code, out, err) = run(&format!("inspect {{}} {flag} json"));
         assert_eq!(code, 0, "{err}");
@@ -176,7 +176,7 @@ fn verify_prints_nothing_with_quiet_if_it_succeeds() {
 }
 
 #[test]
-fn a_comparison_is_shown_with_quiet_too() {
+fn diff_and_compare_print_their_result_even_with_quiet() {
     for command in ["diff {} {}", "compare {}"] {
         let (code, shown, _) = run(command);
         assert!(code == 0 && !shown.is_empty(), "{command}: {code}");
@@ -185,7 +185,7 @@ fn a_comparison_is_shown_with_quiet_too() {
 }
 
 #[test]
-fn standard_input_must_be_an_archive_and_can_be_named_once() {
+fn standard_input_must_be_an_archive_and_can_be_given_only_once() {
     let log = fs::File::open(redb("redb-basic", "synth")).expect("log");
     let (code, _, err) =
         result_of(&binary().args(["verify", "-"]).stdin(log).output().expect("runs"));
@@ -201,20 +201,20 @@ fn a_backup_is_verified_from_standard_input() {
     let dir = tempfile::tempdir().expect("directory");
     let archive = dir.path().join("a.tar.gz");
     assert_eq!(run(&format!("backup {{}} {}", archive.display())).0, 0);
-    let verify_without_end = |missing_bytes: u64| {
+    let verify_truncated_by = |missing_bytes: u64| {
         let input = fs::OpenOptions::new().read(true).write(true).open(&archive).expect("archive");
         let size = input.metadata().expect("size").len();
         input.set_len(size - missing_bytes).expect("cut");
         result_of(&binary().args(["verify", "-"]).stdin(input).output().expect("runs"))
     };
-    let (code, out, err) = verify_without_end(0);
+    let (code, out, err) = verify_truncated_by(0);
     assert_eq!(code, 0, "{out}{err}");
     assert!(out.contains("archive") && out.contains("sound"), "{out}");
-    assert_eq!(verify_without_end(100).0, 1);
+    assert_eq!(verify_truncated_by(100).0, 1);
 }
 
 #[test]
-fn colour_is_only_used_on_request_and_changes_no_word() {
+fn piped_output_is_coloured_only_on_request_and_has_the_same_text() {
     let store = redb("redb-damaged", "dmg-leaf-value");
     let inspect = |variables: &[(&str, &str)], color: &[&str]| {
         let output = binary()
@@ -229,7 +229,7 @@ fn colour_is_only_used_on_request_and_changes_no_word() {
         String::from_utf8(text).expect("UTF-8")
     };
     let plain = inspect(&[], &[]);
-    assert!(!plain.contains('\u{1b}'), "a pipe is no terminal");
+    assert!(!plain.contains('\u{1b}'), "a pipe is not a terminal");
     assert_eq!(inspect(&[("CLICOLOR_FORCE", "1"), ("NO_COLOR", "1")], &[]), plain);
     assert_eq!(inspect(&[("CLICOLOR_FORCE", "1")], &["--color", "never"]), plain);
     for colored in [
@@ -253,7 +253,7 @@ fn without_colour(text: &str) -> String {
 }
 
 #[test]
-fn inspect_ends_silently_with_0_when_the_reader_of_its_output_stops() {
+fn inspect_exits_silently_with_0_on_a_broken_pipe() {
     for flags in
         [&["--entries", "--payload", "hex"][..], &["--entries", "--payload", "base64", "--json"]]
     {
@@ -337,7 +337,7 @@ fn errors_name_the_path_and_the_next_command_on_stderr() {
 fn json_is_complete_if_the_command_fails() {
     let (code, stdout, stderr) = run("inspect /nowhere/at/all --json");
     assert_eq!(code, 10);
-    assert!(stderr.starts_with("error: "), "the same is on stderr: {stderr}");
+    assert!(stderr.starts_with("error: "), "the error is also on stderr: {stderr}");
     let envelope: Value = serde_json::from_str(&stdout).expect("one object");
     let keys: Vec<&String> = envelope.as_object().expect("an object").keys().collect();
     let all = [
@@ -373,8 +373,8 @@ fn json_is_complete_if_the_command_fails() {
 #[test]
 fn quiet_prints_only_the_result_and_verbose_adds_evidence_and_duration() {
     let (_, normal, hints) = run("inspect {} --state");
-    let (code, quiet, nothing) = run("inspect {} --state --quiet");
-    assert_eq!((code, nothing.as_str()), (0, ""));
+    let (code, quiet, stderr) = run("inspect {} --state --quiet");
+    assert_eq!((code, stderr.as_str()), (0, ""));
     assert_eq!(quiet, normal);
     assert!(hints.contains("next: "));
     let (_, _, verbose) = run("inspect {} --state --verbose");
@@ -382,7 +382,7 @@ fn quiet_prints_only_the_result_and_verbose_adds_evidence_and_duration() {
 }
 
 #[test]
-fn names_from_a_file_cannot_move_the_cursor() {
+fn control_characters_from_a_log_are_escaped() {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("log.redb");
     let names = ["\u{1b}[31mred", "two\nlines", "left\u{202e}right", "-", ""];
@@ -438,13 +438,14 @@ fn csv_has_a_header_and_the_same_number_of_fields_in_every_row() {
         assert_eq!(code, 0, "{stderr}");
         assert_eq!(stdout.lines().next(), Some(header));
         let mut reader = csv::Reader::from_reader(stdout.as_bytes());
-        let rows = reader.records().collect::<Result<Vec<_>, _>>().expect("as many fields").len();
+        let rows =
+            reader.records().collect::<Result<Vec<_>, _>>().expect("equal field counts").len();
         assert!(rows > 3, "{flags}: {rows}");
     }
 }
 
 #[test]
-fn an_unknown_topic_is_not_found_and_the_list_is_on_stderr() {
+fn explain_lists_the_topics_on_stderr_when_given_an_unknown_one() {
     let (code, stdout, stderr) = run("explain R999");
     assert_eq!((code, stdout.as_str()), (10, ""));
     for topic in ["R101", "R127", "not-found (10)", "appended-at"] {
@@ -486,7 +487,7 @@ fn a_locked_log_is_refused_unless_a_lock_timeout_is_given() {
 }
 
 #[test]
-fn for_a_locked_log_a_way_to_back_up_a_running_server_is_named() {
+fn backup_of_a_locked_log_explains_how_to_back_up_a_running_server() {
     let temp = tempfile::tempdir().expect("directory");
     let back_up_locked = |archive: &str, dir: &str, log: &str| {
         support::bolt::unpack(archive, temp.path());
@@ -505,7 +506,7 @@ fn for_a_locked_log_a_way_to_back_up_a_running_server_is_named() {
 }
 
 #[test]
-fn verify_reports_all_paths_and_ends_with_the_most_severe_exit_code() {
+fn verify_reports_all_paths_and_exits_with_the_most_severe_code() {
     let (code, stdout, stderr) = run("verify {} /nowhere/at/all");
     assert_eq!((code, stdout.as_str()), (10, ""));
     assert!(stderr.contains("   redb   sound\n") && stderr.contains("error: /nowhere/at/all"));

@@ -1,4 +1,4 @@
-//! Tests that the JSON output of each command fits the schema that `raftlog schema` prints.
+//! Tests that the JSON output of each command matches the schema that `raftlog schema` prints.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -14,7 +14,7 @@ fn schema(command: &str) -> Value {
     serde_json::from_str(&stdout).expect("JSON")
 }
 
-/// Runs `arguments` with `--json`, and returns the printed object. The object must fit its schema.
+/// Runs `arguments` with `--json`, and returns the output after validating it against `schema`.
 fn run_json(schema: &Value, arguments: &str, expected_code: i32) -> Value {
     let (code, stdout, stderr) =
         result_of(&raftlog(arguments.split_whitespace().chain(["--json", "--quiet"])));
@@ -31,12 +31,12 @@ fn run_json(schema: &Value, arguments: &str, expected_code: i32) -> Value {
     value
 }
 
-fn path(archive: &str, name: &str) -> String {
+fn fixture(archive: &str, name: &str) -> String {
     redb(archive, name).to_str().expect("UTF-8").to_owned()
 }
 
 #[test]
-fn inspect_fits_its_schema() {
+fn inspect_matches_its_schema() {
     let schema = schema("inspect");
     let stores = [
         ("redb-twins", "twin-dkron-single", 0),
@@ -47,7 +47,7 @@ fn inspect_fits_its_schema() {
         ("redb-logical", "conf-short", 1),
     ];
     for (archive, name, code) in stores.into_iter().step_by(quick_or_ci(2, 1)) {
-        let store = path(archive, name);
+        let store = fixture(archive, name);
         for selector in ["", "--state", "--stats"] {
             let value = run_json(&schema, &format!("inspect {store} {selector}"), code);
             let has_stats = value["result"].get("stats").is_some();
@@ -81,17 +81,20 @@ fn inspect_fits_its_schema() {
 }
 
 #[test]
-fn verify_fits_its_schema_and_sorts_findings_by_place() {
+fn verify_matches_its_schema_and_sorts_findings_by_offset() {
     let schema = schema("verify");
-    run_json(&schema, &format!("verify {}", path("redb-twins", "twin-v1")), 0);
-    run_json(&schema, &format!("verify {}", path("redb-unclean", "torn-commit")), 3);
-    run_json(&schema, &format!("verify --strict {}", path("redb-unclean", "torn-commit")), 1);
-    run_json(&schema, &format!("verify {}", path("redb-basic", "format-v1")), 15);
+    run_json(&schema, &format!("verify {}", fixture("redb-twins", "twin-v1")), 0);
+    run_json(&schema, &format!("verify {}", fixture("redb-unclean", "torn-commit")), 3);
+    run_json(&schema, &format!("verify --strict {}", fixture("redb-unclean", "torn-commit")), 1);
+    run_json(&schema, &format!("verify {}", fixture("redb-basic", "format-v1")), 15);
     run_json(&schema, "verify /nowhere/a /nowhere/b", 10);
-    let two_paths =
-        format!("verify {} {}", path("redb-twins", "twin-v1"), path("redb-logical", "bad-entry"));
+    let two_paths = format!(
+        "verify {} {}",
+        fixture("redb-twins", "twin-v1"),
+        fixture("redb-logical", "bad-entry")
+    );
     run_json(&schema, &two_paths, 1);
-    let value = run_json(&schema, &format!("verify {}", path("redb-logical", "bad-entry")), 1);
+    let value = run_json(&schema, &format!("verify {}", fixture("redb-logical", "bad-entry")), 1);
     let offsets: Vec<u64> = value["findings"]
         .as_array()
         .expect("findings")
@@ -102,7 +105,7 @@ fn verify_fits_its_schema_and_sorts_findings_by_place() {
 }
 
 #[test]
-fn simulate_fits_its_schema() {
+fn simulate_matches_its_schema() {
     let schema = schema("simulate");
     let mode = "--durability -1 --strategy mem-first --flush immediate";
     let small = format!("simulate --steps 24 --images 4 --points 4 {}", quick_or_ci(mode, ""));
@@ -118,10 +121,10 @@ fn simulate_fits_its_schema() {
 }
 
 #[test]
-fn migrate_backup_restore_and_diff_fit_their_schemas() {
+fn migrate_backup_restore_and_diff_match_their_schemas() {
     let dir = tempfile::tempdir().expect("directory");
     let at = |name: &str| -> PathBuf { dir.path().join(name) };
-    let source = path("redb-twins", "twin-dkron-single");
+    let source = fixture("redb-twins", "twin-dkron-single");
     let migrate = schema("migrate");
     let log = at("log.fastlog");
     let log = log.display();
@@ -131,10 +134,11 @@ fn migrate_backup_restore_and_diff_fit_their_schemas() {
     assert_eq!(done["result"]["compared"]["equal"], true);
     assert_eq!(done["result"]["compared"]["entries"], 613);
     run_json(&migrate, &format!("migrate {source} {log} --to fastlog"), 12);
-    let falling_term = path("redb-logical", "term-down");
+    let decreasing_term = fixture("redb-logical", "term-down");
     let refused = at("refused");
     let refused = refused.display();
-    let broken = run_json(&migrate, &format!("migrate {falling_term} {refused} --to fastlog"), 1);
+    let broken =
+        run_json(&migrate, &format!("migrate {decreasing_term} {refused} --to fastlog"), 1);
     assert_eq!(broken["error"]["kind"], "damaged");
     assert!(broken["error"]["hint"].as_str().is_some_and(|hint| hint.ends_with("--accept R102")));
     assert!(broken["result"]["copied"].is_null());
@@ -163,7 +167,7 @@ fn migrate_backup_restore_and_diff_fit_their_schemas() {
     let diff = schema("diff");
     let same = run_json(&diff, &format!("diff {source} {target}"), 0);
     assert_eq!(same["result"]["identical"], true);
-    let node = path("redb-twins", "twin-dkron-3node-n1");
+    let node = fixture("redb-twins", "twin-dkron-3node-n1");
     let differ = run_json(&diff, &format!("diff {source} {node}"), 1);
     assert!(differ["result"]["first_difference"].is_object());
     assert!(differ["source"].is_null() && differ["error"].is_null());
@@ -171,16 +175,16 @@ fn migrate_backup_restore_and_diff_fit_their_schemas() {
 }
 
 #[test]
-fn formats_fits_its_schema_and_names_what_can_be_read_and_written() {
+fn formats_matches_its_schema_and_reports_read_and_write_support() {
     let (code, stdout, _) = result_of(&raftlog(["formats", "--json"]));
     assert_eq!(code, 0);
     let value: Value = serde_json::from_str(&stdout).expect("JSON");
     assert_fits(&schema("formats"), &value);
     let formats = value["result"]["formats"].as_array().expect("formats");
-    let source = path("redb-twins", "twin-v1");
+    let source = fixture("redb-twins", "twin-v1");
     for format in formats {
         let id = format["id"].as_str().expect("an id");
-        // Use a new directory each time: two logs beside each other would be ambiguous.
+        // Use a new directory each time: two logs in one directory would be ambiguous.
         let dir = tempfile::tempdir().expect("directory");
         let target = dir.path().join(id);
         let target = target.to_str().expect("UTF-8");
@@ -203,7 +207,7 @@ fn formats_fits_its_schema_and_names_what_can_be_read_and_written() {
 
 #[test]
 fn usage_errors_of_recover_and_bench_are_printed_as_json() {
-    let store = path("redb-twins", "twin-dkron-single");
+    let store = fixture("redb-twins", "twin-dkron-single");
     for arguments in [format!("recover {store} {store}"), "bench --jobs --job none".to_owned()] {
         let command = arguments.split_whitespace().next().expect("a command");
         let value = run_json(&schema(command), &arguments, 2);

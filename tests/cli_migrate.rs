@@ -67,7 +67,7 @@ fn a_plan_never_underestimates_the_space_needed() {
 }
 
 #[test]
-fn hints_of_a_refused_dry_run_are_dry_runs() {
+fn commands_suggested_after_a_refused_dry_run_keep_the_dry_run_flag() {
     let dir = tempfile::tempdir().expect("a directory");
     let target = dir.path().join("target");
     let source = redb("redb-logical", "term-down");
@@ -87,7 +87,7 @@ fn hints_of_a_refused_dry_run_are_dry_runs() {
     let mut arguments = arguments.to_vec();
     arguments.push("--json");
     let refusal = json(&arguments);
-    assert_eq!(refusal["source"]["format"], "redb", "the format of a log in use is recognised");
+    assert_eq!(refusal["source"]["format"], "redb", "the format of a locked log is recognised");
     assert!(refusal["source"]["evidence"][0].is_string(), "{refusal}");
 }
 
@@ -107,7 +107,7 @@ fn the_suggested_commands_name_the_chosen_group() {
 }
 
 #[test]
-fn a_wrong_format_of_the_source_is_refused_and_the_right_one_named() {
+fn a_wrong_source_format_is_refused_and_the_error_names_the_right_one() {
     let source = redb("redb-twins", "twin-dkron-single");
     let dir = tempfile::tempdir().expect("a directory");
     let target = dir.path().join("target");
@@ -127,7 +127,7 @@ fn a_wrong_format_of_the_source_is_refused_and_the_right_one_named() {
 }
 
 #[test]
-fn for_a_missing_group_inspect_prints_no_items() {
+fn inspect_prints_no_items_for_a_missing_group() {
     let source = redb("redb-twins", "twin-dkron-single");
     for items in ["--entries", "--records"] {
         for form in ["text", "csv"] {
@@ -154,10 +154,10 @@ fn a_missing_path_gives_a_hint_to_list_its_directory() {
     assert!(stderr.contains(&format!("hint: ls -la {}\n", dir.path().display())), "{stderr}");
 }
 
-/// Changes a byte in the partial target while raftlog is stopped by a signal.
+/// Corrupts one byte of the partial target while raftlog is paused with SIGSTOP.
 #[test]
 fn a_target_that_does_not_read_back_as_written_is_set_aside() {
-    /// An offset in the first segment at which the log has entries.
+    /// An offset that falls within the first segment's entries.
     const OFFSET: u64 = 64 << 10;
     let dir = tempfile::tempdir().expect("a directory");
     let (source, target) = (dir.path().join("raft.redb"), dir.path().join("raft.fl"));
@@ -177,16 +177,16 @@ fn a_target_that_does_not_read_back_as_written_is_set_aside() {
     kill_process(pid, Signal::STOP).expect("stopped");
     let partial = OpenOptions::new().write(true).open(&segment).expect("not published yet");
     partial.write_all_at(&[!byte_at(OFFSET).expect("there")], OFFSET).expect("changed");
-    kill_process(pid, Signal::CONT).expect("goes on");
+    kill_process(pid, Signal::CONT).expect("resumed");
     let (code, stdout, stderr) = result_of(&child.wait_with_output().expect("ends"));
     assert_eq!((code, stdout.as_str()), (13, ""), "{stderr}");
     let failed = dir.path().join("raft.fl.failed");
     assert!(stderr.contains("differs from its source"), "{stderr}");
     assert!(stderr.contains(text(&failed)), "{stderr}");
     assert!(failed.is_dir() && !target.exists() && !segment.exists());
-    assert!(fs::read(&source).expect("the source") == before, "the source is as it was");
+    assert!(fs::read(&source).expect("the source") == before, "the source is unchanged");
     let (code, _, stderr) = result_of(&raftlog(["verify", text(&failed)]));
-    assert_eq!(code, 1, "the damage can be looked at: {stderr}");
+    assert_eq!(code, 1, "the failed target can be examined: {stderr}");
 }
 
 #[test]
@@ -219,7 +219,7 @@ fn a_mount_point_is_refused_before_anything_is_copied() {
             .args([text(&target), "--to", "fastlog"])
             .args(flags)
             .output();
-        // `unshare` fails with code 1, which raftlog uses too. Only the message shows who failed.
+        // Both `unshare` and raftlog can exit with 1. Only the message shows which one failed.
         let done = output.ok().map(|output| result_of(&output));
         let mounted = done.filter(|(code, _, err)| *code != 99 && !err.starts_with("unshare:"));
         let Some((code, _, stderr)) = mounted else {
@@ -232,7 +232,7 @@ fn a_mount_point_is_refused_before_anything_is_copied() {
 }
 
 #[test]
-fn the_printed_time_is_that_of_the_whole_command() {
+fn the_printed_time_covers_the_whole_command() {
     let dir = tempfile::tempdir().expect("a directory");
     let (source, target) = (redb("redb-twins", "twin-dkron-single"), dir.path().join("target"));
     let arguments = ["migrate", text(&source), text(&target), "--to", "fastlog", "--verbose"];
@@ -243,8 +243,8 @@ fn the_printed_time_is_that_of_the_whole_command() {
         let (number, unit) = time.trim().split_once(' ').expect("a unit");
         number.parse::<f64>().expect("a number") * if unit == "s" { 1000.0 } else { 1.0 }
     };
-    let (printed, whole) = (ms(&out, "synced "), ms(&err, "took "));
-    assert!(printed > 0.8 * whole, "{printed} of {whole}");
+    let (printed, total) = (ms(&out, "synced "), ms(&err, "took "));
+    assert!(printed > 0.8 * total, "{printed} of {total}");
 }
 
 #[test]

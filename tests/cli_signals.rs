@@ -1,4 +1,4 @@
-//! Sends SIGINT (Ctrl-C), SIGTERM and SIGHUP to the real binary while it works. It must exit with
+//! Sends SIGINT (Ctrl-C), SIGTERM and SIGHUP to the real binary during a job. It must exit with
 //! 130 after SIGINT or 143 after the other two, and leave no unfinished files.
 
 use std::fs;
@@ -45,19 +45,19 @@ fn is_pending(pid: u32, signal: Signal) -> bool {
     pending("ShdPnd:") || pending("SigPnd:")
 }
 
-/// Whether this process ignores SIGHUP, because `nohup` or a similar program started the tests.
-/// Then raftlog ignores it too.
+/// Whether this process ignores SIGHUP, as it does under `nohup`. If so, raftlog ignores the signal
+/// too.
 fn ignores_hangups() -> bool {
     let ignored = u64::from_str_radix(&status(std::process::id(), "SigIgn:"), 16).expect("a mask");
     let ignores = ignored & (1 << (Signal::HUP.as_raw() - 1)) != 0;
     if ignores {
-        writeln!(std::io::stdout(), "skipped: SIGHUP is ignored here").expect("said");
+        writeln!(std::io::stdout(), "skipped: SIGHUP is ignored here").expect("stdout");
     }
     ignores
 }
 
 /// Starts a job that writes `target`, sends `signal` as soon as the partial target exists, and
-/// returns the output. If the job finished before the signal, starts it again.
+/// returns the output. Retries if the job finishes before the signal arrives.
 fn run_and_stop(arguments: &[&Path], target: &Path, signal: Signal) -> Output {
     let partial = target.with_added_extension("partial");
     for _ in 0..10 {
@@ -79,10 +79,10 @@ fn run_and_stop(arguments: &[&Path], target: &Path, signal: Signal) -> Output {
             fs::remove_file(target).expect("removed");
         }
     }
-    panic!("{} was always there before the signal", target.display());
+    panic!("{} was complete before the signal in every attempt", target.display());
 }
 
-/// Checks that a stopped program printed only an error, and that only the source is in `dir`.
+/// Checks that a stopped program printed only an error, and that `dir` holds only the source.
 fn assert_stopped(output: &Output, code: i32, dir: &Path) {
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(code), "{stderr} {:?}", output.status.signal());
@@ -92,10 +92,10 @@ fn assert_stopped(output: &Output, code: i32, dir: &Path) {
 }
 
 #[test]
-fn signals_stop_every_long_job_and_leave_nothing() {
+fn signals_stop_every_long_job_and_leave_nothing_behind() {
     let dir = tempfile::tempdir().expect("directory");
     let source = dir.path().join("log.redb");
-    // Enough entries that a job can be stopped half way, even on a fast machine.
+    // Enough entries that a job can be stopped halfway, even on a fast machine.
     let entries = support::quick_or_ci(20_000, 60_000);
     support::stores::write_large_log(Format::Redb, &source, entries, 512);
     let before = fs::metadata(&source).expect("source").modified().expect("time");
@@ -142,7 +142,7 @@ fn a_second_signal_ends_a_program_that_does_not_notice_the_first() {
     let pipe = child.stdout.as_ref().expect("its stdout");
     let mut filled = 0;
     support::wait_until("the pipe is full", || {
-        // If the pipe is not full yet, it holds more bytes at the next check.
+        // The pipe is full once its byte count stops growing between checks.
         let before =
             std::mem::replace(&mut filled, rustix::io::ioctl_fionread(pipe).expect("size"));
         filled > 0 && filled == before && is_asleep(child.id())
@@ -152,13 +152,13 @@ fn a_second_signal_ends_a_program_that_does_not_notice_the_first() {
         "raftlog waits for the reader of its output"
     );
     send(&child, Signal::INT);
-    support::wait_until("the first signal was taken", || !is_pending(child.id(), Signal::INT));
+    support::wait_until("the first signal is delivered", || !is_pending(child.id(), Signal::INT));
     assert!(
         child.try_wait().expect("state").is_none(),
         "the first signal only asks raftlog to stop"
     );
-    // Signals that follow the first one at once are ignored. One that comes half a second later
-    // ends the program.
+    // Further signals are ignored for half a second after the first. After that, a signal
+    // terminates the program.
     support::wait_until("a later signal ends raftlog", || {
         send(&child, Signal::INT);
         child.try_wait().expect("state").is_some()
@@ -168,7 +168,7 @@ fn a_second_signal_ends_a_program_that_does_not_notice_the_first() {
 }
 
 #[test]
-fn a_limit_on_the_size_of_files_leaves_nothing_unfinished() {
+fn hitting_the_file_size_limit_leaves_no_partial_target() {
     let dir = tempfile::tempdir().expect("directory");
     let log = support::fixtures().join("dkron/raft.redb");
     let script = "ulimit -f 20 && exec \"$0\" migrate \"$1\" new.db --to boltdb";

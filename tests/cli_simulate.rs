@@ -1,9 +1,9 @@
 //! Tests `raftlog simulate` with the real binary: its output, its exit codes, and that the same
 //! seed gives the same result.
 //!
-//! A mode is a durability level with a strategy and a flush policy. A case is one simulated crash,
-//! written `SEED:POINT:IMAGE`. The point is the moment at which the power is cut. The image is one
-//! of the states in which this can leave the disk.
+//! A mode combines a durability level, a strategy and a flush policy. A case is one simulated
+//! crash, written `SEED:POINT:IMAGE`. The point is the moment of the power cut, and the image is
+//! one of the disk states that the cut can leave behind.
 
 use serde_json::Value;
 
@@ -23,12 +23,12 @@ fn json(arguments: &str, expected_code: i32) -> Value {
     serde_json::from_str(&stdout).expect("one object")
 }
 
-/// At the test level `quick`, flags that leave out device faults and jobs such as `backup`.
-fn flags_of_test_level() -> &'static str {
+/// Flags that skip device faults and jobs such as `backup` at the `quick` test level.
+fn flags_for_test_level() -> &'static str {
     quick_or_ci("--no-faults --jobs none", "")
 }
 
-/// The result without measured times, which are different in each run.
+/// Clears the measured times, which vary from run to run.
 fn without_times(mut value: Value) -> Value {
     for (part, field) in
         [("result", "elapsed_ms"), ("result", "images_per_s"), ("summary", "elapsed_ms")]
@@ -40,7 +40,7 @@ fn without_times(mut value: Value) -> Value {
 
 #[test]
 fn every_mode_is_tested_and_keeps_its_promise() {
-    let (code, stdout, stderr) = run(&format!("{SMALL} --details {}", flags_of_test_level()));
+    let (code, stdout, stderr) = run(&format!("{SMALL} --details {}", flags_for_test_level()));
     assert_eq!(code, 0, "{stdout}{stderr}");
     let first = stdout.lines().next().expect("a line");
     assert!(first.starts_with("profile strict-posix   seed 7f3a   4 groups   24 steps"), "{first}");
@@ -74,8 +74,8 @@ fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
     assert_eq!(cells(lines[3])[..4], ["0", "the last 1.0 s, up to 48 entries", "nothing", "no"]);
     assert_eq!(cells(lines[4])[..4], ["-1", "all since the last sync", "nothing", "yes"]);
     assert!(lines[6].starts_with("Take level 1, disk-first"), "{stdout}");
-    // With --strategy there is a row for each mode. The loss of mem-first is bounded by the default
-    // length of the queue.
+    // With --strategy there is a row for each mode. What mem-first can lose is bounded by the
+    // default queue length.
     let (_, stdout, _) = run(&format!("{small} --durability 1 --strategy mem-first,disk-first"));
     assert!(stdout.contains("up to 1,024 entries"), "{stdout}");
     let (code, stdout, _) = run("simulate --engine raft-fastlog --points 6 --images 4");
@@ -91,9 +91,9 @@ fn level_1_disk_first_loses_nothing_and_level_minus_1_loses_something() {
     let value = json(&small, 0);
     let modes = value["result"]["modes"].as_array().expect("modes").clone();
     let mode = |durability: i64, strategy: &str| {
-        let has_both =
+        let is_match =
             |mode: &&Value| mode["durability"] == durability && mode["strategy"] == strategy;
-        modes.iter().find(has_both).expect("tried").clone()
+        modes.iter().find(is_match).expect("tried").clone()
     };
     let strict = mode(1, "disk-first");
     assert_eq!(strict["lost"]["max"], 0);
@@ -141,7 +141,7 @@ fn device_faults_are_tried_in_every_chosen_mode() {
     let strict = count_sync_faults(16, "--durability 1 --strategy disk-first");
     let both = count_sync_faults(16, "--durability 1");
     assert!(strict > 0 && both > strict, "{strict} {both}");
-    // At this level hardly anything is synced, and only some of the calls are tried.
+    // Level -1 rarely syncs, and faults are injected into only some of the calls.
     let weak = count_sync_faults(16, "--durability -1 --strategy mem-first");
     assert!(weak > 0 && weak < strict, "{weak} {strict}");
     let more = count_sync_faults(64, "--durability -1 --strategy mem-first");
@@ -160,15 +160,15 @@ fn a_case_with_a_device_fault_can_be_replayed_and_kept_as_files() {
     ] {
         let dir = temp.path().join(case);
         let dir = dir.to_str().expect("UTF-8");
-        let again = format!("simulate --replay {case} {mode} {flags}");
-        let value = without_times(json(&format!("{again} --keep {dir}"), 0));
-        assert_eq!(value, without_times(json(&again, 0)));
+        let replay = format!("simulate --replay {case} {mode} {flags}");
+        let value = without_times(json(&format!("{replay} --keep {dir}"), 0));
+        assert_eq!(value, without_times(json(&replay, 0)));
         let replayed = &value["result"]["replayed"];
         assert_eq!((&replayed["case"], &replayed["fault"]), (&case.into(), &fault.into()));
         let fails = |call: &Value| call.as_str().is_some_and(|call| call.ends_with(" fails"));
         let calls = replayed["calls"].as_array().expect("calls");
         assert_eq!(calls.iter().any(fails), fault.contains(", call "), "{replayed}");
-        let (code, stdout, _) = run(&again);
+        let (code, stdout, _) = run(&replay);
         assert!(code == 0 && stdout.contains(&format!("fault:     {fault}\n")), "{stdout}");
         let (_, code, codes) = inspect_and_verify(dir);
         assert_eq!(code, verify_exit, "{case}: {codes:?}");
@@ -176,7 +176,7 @@ fn a_case_with_a_device_fault_can_be_replayed_and_kept_as_files() {
 }
 
 #[test]
-fn operations_flushed_to_make_room_survive_although_the_next_one_fails() {
+fn operations_flushed_to_make_room_survive_even_if_the_next_one_fails() {
     if support::skip_if_quick() {
         return;
     }
@@ -209,16 +209,16 @@ fn jobs_leave_a_complete_target_or_none_after_any_power_cut() {
 }
 
 #[test]
-fn a_case_of_a_job_can_be_replayed_and_kept_as_files() {
+fn a_crash_during_a_job_can_be_replayed_and_kept_as_files() {
     let temp = tempfile::tempdir().expect("a directory");
-    // At the last moment all calls are done, so the target is complete in every image.
+    // At the last crash point all calls have finished, so the target is complete in every image.
     let value =
         json("simulate --jobs migrate-redb --no-faults --durability 1 --points 1 --images 1", 0);
     let last = value["result"]["jobs"][0]["points"].as_u64().expect("a count") - 1;
     let dir = temp.path().join("kept");
     let dir = dir.to_str().expect("UTF-8");
-    let again = format!("simulate --replay 7f3a:{last}:0 --jobs migrate-redb --keep {dir}");
-    let value = json(&again, 0);
+    let replay = format!("simulate --replay 7f3a:{last}:0 --jobs migrate-redb --keep {dir}");
+    let value = json(&replay, 0);
     let replayed = &value["result"]["replayed"];
     assert_eq!(replayed["job"], "migrate-redb");
     assert!(replayed["verdict"].as_str().is_some_and(|text| text.ends_with("complete")), "{value}");
@@ -231,7 +231,7 @@ fn a_case_of_a_job_can_be_replayed_and_kept_as_files() {
 }
 
 #[test]
-fn the_same_seed_gives_the_same_result_and_another_seed_another() {
+fn the_seed_determines_the_result() {
     if support::skip_if_quick() {
         return;
     }
@@ -247,14 +247,14 @@ fn a_replayed_case_always_gives_the_same_result() {
     let flags = "--durability 1 --strategy disk-first --flush immediate --steps 24";
     // In the last case, the power is cut again during recovery.
     for case in ["7f3a:20", "7f3a:21:0", "51:9:0/0:0"] {
-        let again = format!("simulate --replay {case} {flags}");
-        let value = without_times(json(&again, 0));
-        assert_eq!(value, without_times(json(&again, 0)));
+        let replay = format!("simulate --replay {case} {flags}");
+        let value = without_times(json(&replay, 0));
+        assert_eq!(value, without_times(json(&replay, 0)));
         let replayed = &value["result"]["replayed"];
         assert_eq!(replayed["case"], case);
         assert!(replayed["recovered"].as_u64() >= replayed["promised"].as_u64(), "{replayed}");
         assert!(replayed["calls"].as_array().is_some_and(|calls| !calls.is_empty()));
-        let (code, stdout, _) = run(&again);
+        let (code, stdout, _) = run(&replay);
         assert_eq!(code, 0);
         assert!(stdout.contains("verdict:") && stdout.contains("what the disk did"), "{stdout}");
     }
@@ -277,20 +277,20 @@ fn files_kept_after_a_crash_get_the_same_verdict_from_verify() {
         if is_torn {
             torn += 1;
             assert_eq!((inspected, verified), (3, 3), "{verdict}: {codes:?}");
-            // An incomplete write, or a file that is not used yet.
+            // R114 is a torn write, and R117 is a file that is not in use yet.
             let is_reported = codes.contains("R114") || codes.contains("R117");
             assert!(is_reported, "{verdict}: {codes:?}");
         } else {
             assert!(verified == 0 || verified == 3, "{verified}: {codes:?}");
             assert!(!codes.contains("R114"), "{verdict}: {codes:?}");
         }
-        let is_called_damage = codes.contains("R115") || codes.contains("R116");
-        assert!(!is_called_damage, "{verdict}: {codes:?}");
+        let is_reported_as_damage = codes.contains("R115") || codes.contains("R116");
+        assert!(!is_reported_as_damage, "{verdict}: {codes:?}");
         let (code, _, _) = run(&format!("simulate --replay 7f3a:68:{image} {flags} --keep {dir}"));
         assert_eq!(code, 12, "an existing directory is not changed");
     }
     assert!(torn > 0, "no torn tail in {images} images");
-    // Damage to synced data is not reported as an incomplete write.
+    // Damage to synced data is not reported as a torn write.
     let dir = temp.path().join("0");
     let segment = dir.join("00000002.seg");
     let mut bytes = std::fs::read(&segment).expect("a segment that was full");
@@ -301,7 +301,7 @@ fn files_kept_after_a_crash_get_the_same_verdict_from_verify() {
     assert_eq!((inspected, verified), (1, 1));
 }
 
-/// The exit codes of `inspect` and `verify`, and the codes of the findings of `verify`.
+/// Returns the exit codes of `inspect` and `verify`, and the finding codes that `verify` reports.
 fn inspect_and_verify(dir: &str) -> (i32, i32, std::collections::BTreeSet<String>) {
     let (inspected, _, _) = run(&format!("inspect {dir}"));
     let (verified, stdout, stderr) = run(&format!("verify {dir} --json"));
@@ -312,7 +312,7 @@ fn inspect_and_verify(dir: &str) -> (i32, i32, std::collections::BTreeSet<String
 }
 
 #[test]
-fn a_report_is_a_self_contained_page_and_replaces_no_file() {
+fn a_report_is_a_self_contained_page_and_never_overwrites_a_file() {
     let temp = tempfile::tempdir().expect("a directory");
     let path = temp.path().join("crash.html");
     let small = format!("{SMALL} --no-faults --jobs none --report {}", path.display());
@@ -332,7 +332,7 @@ fn a_report_is_a_self_contained_page_and_replaces_no_file() {
     let (code, stdout, _) = run(&small);
     assert_eq!((code, stdout.as_str()), (12, ""), "refused before anything is tried");
     assert_eq!(std::fs::read_to_string(&path).expect("a page"), page);
-    assert_eq!(std::fs::read_dir(temp.path()).expect("listed").count(), 1, "nothing partial");
+    assert_eq!(std::fs::read_dir(temp.path()).expect("listed").count(), 1, "no partial file");
 }
 
 #[test]
@@ -355,7 +355,7 @@ fn an_invalid_case_is_a_usage_error() {
     }
 }
 
-/// A hazard is a loss that the mode allows, but that is dangerous.
+/// A hazard is a loss that is dangerous even though the mode allows it.
 #[test]
 fn hazards_are_reported_and_fail_only_with_strict() {
     let level_minus_1 =
@@ -368,16 +368,16 @@ fn hazards_are_reported_and_fail_only_with_strict() {
     json(&format!("{level_minus_1} --strict"), 1);
     // Each hazard can be replayed alone, with the same result.
     let command = finding["command"].as_str().expect("a command");
-    let again = command.strip_prefix("raftlog ").expect("a command of raftlog");
-    let found = &json(again, 0)["findings"][0];
+    let replay = command.strip_prefix("raftlog ").expect("a raftlog command");
+    let found = &json(replay, 0)["findings"][0];
     assert_eq!((&found["code"], &found["case"]), (&"S08".into(), &finding["case"]), "{command}");
-    json(&format!("{again} --strict"), 1);
+    json(&format!("{replay} --strict"), 1);
 }
 
 #[test]
 fn profiles_are_reported_separately_and_every_check_is_explained() {
     let value = json(
-        &format!("{SMALL} --durability 1 --profile kill,drop,xfs {}", flags_of_test_level()),
+        &format!("{SMALL} --durability 1 --profile kill,drop,xfs {}", flags_for_test_level()),
         0,
     );
     let modes = value["result"]["modes"].as_array().expect("modes");
@@ -442,7 +442,7 @@ fn a_cluster_loses_entries_that_no_majority_has() {
 }
 
 #[test]
-fn killed_processes_lose_nothing_that_was_promised_for_a_kill() {
+fn killed_processes_lose_nothing_that_is_promised_to_survive_a_kill() {
     let temp = tempfile::tempdir().expect("a directory");
     let dir = temp.path().join("log");
     let dir = dir.to_str().expect("UTF-8");
@@ -504,9 +504,9 @@ fn raft_fastlog_breaks_its_promises_after_power_cuts() {
     let count = |at: usize, key: &str| modes[at][key].as_u64().expect("a count");
     let [level_1, level_0, level_minus_1] =
         [0, 1, 2].map(|at: usize| modes[at]["lost"]["max"].as_u64().expect("a count"));
-    // raft-fastlog rewrites its file without a sync. This can lose data that was synced before, so
-    // even level 1 has losses. Lower levels lose more. Below the test level `deep`, the few images
-    // do not contain the largest loss of level 0, so level 1 is compared with level -1.
+    // raft-fastlog rewrites its file without a sync. This can lose previously synced data, so even
+    // level 1 has losses. Lower levels lose more. Only the `deep` test level tries enough images to
+    // hit level 0's worst loss, so the other test levels compare level 1 with level -1.
     let lower_level = ci_or_deep(level_minus_1, level_0);
     assert!(0 < level_1 && level_1 <= lower_level && level_0 <= level_minus_1, "{modes:#?}");
     for (at, mode) in modes.iter().enumerate() {
@@ -518,8 +518,8 @@ fn raft_fastlog_breaks_its_promises_after_power_cuts() {
     assert_eq!(modes[1]["promise"]["vote"], "written");
     // The rewrite can also lose votes, at any level.
     assert!((0..3).all(|at| count(at, "lost_votes") > 0), "{modes:#?}");
-    // The causes: incomplete writes that do not load, deleted entries that come back, and a rewrite
-    // without a sync.
+    // These errors come from torn writes that stop the log from loading, deleted entries that
+    // reappear, and the unsynced rewrite.
     for expected in ["S01", "S02", "S06", "S07", "S08"] {
         assert!(codes_of(&value, "1", "error").iter().any(|code| code == expected), "{expected}");
     }
@@ -562,20 +562,19 @@ fn files_kept_from_raft_fastlog_cases_get_the_same_verdict_from_verify() {
     }
     let value = json("simulate --engine raft-fastlog --profile ext4-ordered --durability 0", 1);
     let temp = tempfile::tempdir().expect("a directory");
-    // Ghosts are deleted entries that come back when raft-fastlog loads the log.
-    let (mut torn, mut ghosts) = (0, 0);
+    let (mut torn, mut resurrected) = (0, 0);
     let findings = value["findings"].as_array().expect("findings");
     for (number, finding) in findings.iter().enumerate() {
         let Some(command) = finding["command"].as_str() else { continue };
-        let again = command.strip_prefix("raftlog ").expect("a command of raftlog");
+        let replay = command.strip_prefix("raftlog ").expect("a raftlog command");
         let dir = temp.path().join(number.to_string());
         let dir = dir.to_str().expect("UTF-8");
         let exit = i32::from(finding["severity"] == "error");
-        let first = without_times(json(&format!("{again} --keep {dir}"), exit));
-        assert_eq!(first, without_times(json(again, exit)), "{again}");
+        let first = without_times(json(&format!("{replay} --keep {dir}"), exit));
+        assert_eq!(first, without_times(json(replay, exit)), "{replay}");
         let found = first["findings"].as_array().expect("findings");
         let code = finding["code"].as_str().expect("a code");
-        assert!(found.iter().any(|found| found["code"] == code), "{again}: {found:?}");
+        assert!(found.iter().any(|found| found["code"] == code), "{replay}: {found:?}");
         let kept = format!("{dir}/raft.fastlog");
         let Ok(metadata) = std::fs::metadata(&kept) else { continue };
         if metadata.len() == 0 {
@@ -583,20 +582,21 @@ fn files_kept_from_raft_fastlog_cases_get_the_same_verdict_from_verify() {
         }
         let (_, exit, codes) = inspect_and_verify(&kept);
         match code {
-            // The log does not load, because a write at its end is incomplete.
+            // The log does not load because its last write is torn.
             "S01" => {
                 assert!(codes.contains("R114") || codes.contains("R115"), "{codes:?}");
                 assert!(exit == 3 || exit == 1, "{exit}");
                 torn += 1;
             }
+            // Deleted entries reappear when raft-fastlog loads the log.
             "S06" | "S07" => {
                 assert!(codes.contains("R104"), "{codes:?}");
-                ghosts += 1;
+                resurrected += 1;
             }
             _ => {}
         }
     }
-    assert!(torn > 0 && ghosts == 2, "{torn} {ghosts}");
+    assert!(torn > 0 && resurrected == 2, "{torn} {resurrected}");
 }
 
 #[test]
@@ -619,7 +619,7 @@ fn measured_disk_latencies_reproduce_the_result_when_passed_as_numbers() {
     assert_eq!(disk["model"], "measured");
     let (write, sync) = (disk["write_us"].as_u64(), disk["sync_us"].as_u64());
     assert!(write > Some(0) && sync >= Some(1), "{disk}");
-    assert_eq!(std::fs::read_dir(dir).expect("listed").count(), 0, "something is left");
+    assert_eq!(std::fs::read_dir(dir).expect("listed").count(), 0, "files were left behind");
     let times = format!("{},{}", write.expect("a time"), sync.expect("a time"));
     let again = json(&format!("{small} --disk {times}"), 0);
     assert_eq!(without_times(again), without_times(value));
@@ -629,8 +629,8 @@ fn measured_disk_latencies_reproduce_the_result_when_passed_as_numbers() {
     assert!(code == 2 && stderr.contains("nvme, ssd, hdd, measured"), "{stderr}");
 }
 
-/// The operations on a small group can lead back to an earlier state. If a reader sees this state,
-/// the simulator must not conclude that the reader saw the later operations too.
+/// Later operations can return a small group to an earlier state. If a reader sees that state, the
+/// simulator must not conclude that the reader also saw the later operations.
 #[test]
 fn a_state_that_occurs_twice_is_not_mistaken_for_its_later_occurrence() {
     if support::skip_if_quick() {

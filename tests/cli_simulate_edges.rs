@@ -1,6 +1,6 @@
 //! Tests `raftlog simulate` in unusual situations: very small queues, replaying a case without the
-//! store that shaped its workload, a closed output pipe, and a report that cannot be written. A
-//! case is one simulated crash, which the printed commands replay.
+//! store that its workload was derived from, a closed output pipe, and a report that cannot be
+//! written. A case is one simulated crash. `simulate` prints a command that replays it.
 
 use std::io::{BufRead, BufReader, Read};
 use std::process::{Command, Stdio};
@@ -19,8 +19,8 @@ fn run(arguments: &str) -> (i32, String, String) {
     result_of(&raftlog(arguments.split_whitespace()))
 }
 
-/// A caller that arrives during a sync must find room in the queue. Otherwise the caller would wait
-/// forever, because nobody flushes the queue meanwhile.
+/// A caller that arrives during a sync must find room in the queue. Otherwise it would wait
+/// forever, because nothing flushes the queue in the meantime.
 #[test]
 fn callers_do_not_wait_forever_with_the_smallest_queues() {
     let (code, stdout, stderr) =
@@ -30,7 +30,7 @@ fn callers_do_not_wait_forever_with_the_smallest_queues() {
 }
 
 #[test]
-fn a_case_that_was_made_from_a_store_can_be_replayed_without_the_store() {
+fn a_case_derived_from_a_store_can_be_replayed_without_the_store() {
     let store = support::redb("redb-twins", "twin-golib-bolt2-novote");
     let path = store.to_str().expect("UTF-8");
     let (code, stdout, stderr) = run(&format!("{SMALL} {ONE_MODE} {path} --json --quiet"));
@@ -39,14 +39,14 @@ fn a_case_that_was_made_from_a_store_can_be_replayed_without_the_store() {
     let finding = &value["findings"][0];
     let command = finding["command"].as_str().expect("a command");
     assert!(command.contains(" --shape ") && !command.contains(path), "{command}");
-    let again = command.strip_prefix("raftlog ").expect("a command of raftlog");
-    let (code, stdout, stderr) = run(&format!("{again} --json --quiet"));
+    let replay = command.strip_prefix("raftlog ").expect("a raftlog command");
+    let (code, stdout, stderr) = run(&format!("{replay} --json --quiet"));
     assert_eq!(code, 0, "{stderr}");
     let replayed: Value = serde_json::from_str(&stdout).expect("one object");
     assert_eq!(replayed["findings"][0]["message"], finding["message"], "{command}");
 }
 
-/// After `simulate` has found a failure, it searches for a smaller case that fails too. The message
+/// When `simulate` finds a failure, it searches for a smaller case that also fails. The message
 /// must describe the smaller case.
 #[test]
 fn the_printed_command_fails_with_the_printed_message() {
@@ -63,7 +63,7 @@ fn the_printed_command_fails_with_the_printed_message() {
         let command = finding["command"].as_str().expect("a command");
         let (_, stdout, stderr) = run(&format!(
             "{} --json --quiet",
-            command.strip_prefix("raftlog ").expect("a command of raftlog")
+            command.strip_prefix("raftlog ").expect("a raftlog command")
         ));
         let value: Value = serde_json::from_str(&stdout).expect(&stderr);
         let mut findings = value["findings"].as_array().expect("a list").iter();
@@ -86,7 +86,7 @@ fn a_closed_output_pipe_ends_the_simulation_silently() {
     let mut stderr = String::new();
     child.stderr.take().expect("a pipe").read_to_string(&mut stderr).expect("text");
     assert_eq!(child.wait().expect("ended").code(), Some(0), "{stderr}");
-    assert!(!stderr.contains("raftlog explain"), "a hint is printed: {stderr}");
+    assert!(!stderr.contains("raftlog explain"), "unexpected hint: {stderr}");
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn a_crash_during_recovery_can_be_replayed() {
 }
 
 #[test]
-fn flags_that_have_no_effect_with_process_are_refused() {
+fn flags_that_have_no_effect_with_the_process_option_are_refused() {
     for flag in ["--profile drop", "--steps 5", "--payload-max 1", "--keep kept", "--jobs none"] {
         let (code, _, stderr) = run(&format!("simulate --process 1 --dir nowhere {flag}"));
         let name = flag.split(' ').next().expect("a flag");

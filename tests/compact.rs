@@ -1,4 +1,4 @@
-//! Tests `compact`, which copies a log into a smaller file if most of its file is free space.
+//! Tests `compact`, which copies a log that is mostly free space into a smaller file.
 #![allow(clippy::print_stdout)]
 
 use std::fs;
@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use crate::support::redb_builder::{openraft_json, write_redb_format_2};
 use crate::support::{bolt, fixtures, raftlog, result_of, run_json, strace, text};
 
-/// Unpacks OpenBao's data directory, whose log takes 16 MiB for 64 entries. Returns the temporary
-/// directory around it, the data directory and the log.
+/// Unpacks OpenBao's data directory, whose log uses 16 MiB for 64 entries. Returns the enclosing
+/// temporary directory, the data directory and the log.
 fn openbao() -> (tempfile::TempDir, PathBuf, PathBuf) {
     let temp = tempfile::tempdir().expect("directory");
     bolt::unpack("openbao-raft", temp.path());
@@ -17,7 +17,7 @@ fn openbao() -> (tempfile::TempDir, PathBuf, PathBuf) {
     (temp, dir, log)
 }
 
-/// Changes a byte of a meta page. `repair` finds the right value with the checksum of the page.
+/// Corrupts one byte of a meta page. `repair` can recover the byte from the page's checksum.
 fn damage_meta_page(log: &Path) {
     let mut bytes = fs::read(log).expect("log");
     bytes[4130] ^= 0xff;
@@ -35,13 +35,16 @@ fn a_small_copy_is_written_to_the_given_path() {
     let (code, out, err) = result_of(&raftlog(["compact", text(&dir), "--out", text(&new)]));
     assert_eq!(code, 0, "{out}{err}");
     assert!(out.contains("size  16.0 MiB before, 108.0 KiB now\n"), "{out}");
-    assert!(err.contains(&format!("mv {} ", text(&new))), "how to put it in its place: {err}");
+    assert!(
+        err.contains(&format!("mv {} ", text(&new))),
+        "the hint shows how to install the copy: {err}"
+    );
     assert!(fs::read(&log).expect("log") == before, "the source is only read");
     assert_eq!(result_of(&raftlog(["diff", text(&log), text(&new)])).0, 0);
 }
 
 #[test]
-fn a_log_is_replaced_by_a_small_one_and_the_old_one_kept() {
+fn in_place_replaces_the_log_and_keeps_the_old_file() {
     let (_temp, dir, log) = openbao();
     let (before, old) = (fs::read(&log).expect("log"), dir.join("raft/raft.db.old"));
     let (code, plan, _) = result_of(&raftlog(["compact", text(&dir), "--in-place", "--dry-run"]));
@@ -62,7 +65,7 @@ fn a_log_is_replaced_by_a_small_one_and_the_old_one_kept() {
     assert!(fs::read(&old).expect("kept") == before);
 }
 
-/// A server that waits for the lock of the old file would write to that file after it was renamed.
+/// A server waiting to lock the old file would write to that file even after the rename.
 #[test]
 fn compact_stops_if_a_server_has_opened_the_file() {
     let (_temp, dir, log) = openbao();
@@ -84,7 +87,7 @@ fn compact_stops_if_a_server_has_opened_the_file() {
 }
 
 #[test]
-fn the_old_file_is_moved_to_a_free_name() {
+fn the_old_file_is_moved_to_an_unused_name() {
     let (temp, dir, log) = openbao();
     let new = temp.path().join("new.db");
     fs::write(dir.join("raft/raft.db.old"), "kept").expect("written");
@@ -93,10 +96,10 @@ fn the_old_file_is_moved_to_a_free_name() {
     assert!(err.contains(&format!("mv {0} {0}.old2 && mv ", text(&log))), "{err}");
 }
 
-/// The old log lies in a directory where the server does not look. The printed commands must put
-/// the new log where the server looks for it.
+/// The old log is in a directory that the server ignores. The printed commands must put the new log
+/// where the server expects it.
 #[test]
-fn a_log_in_the_wrong_place_is_replaced_and_moved_back() {
+fn a_misplaced_log_is_replaced_at_the_path_the_server_expects() {
     for command in ["compact", "repair"] {
         let (temp, dir, log) = openbao();
         if command == "repair" {
@@ -119,9 +122,9 @@ fn a_log_in_the_wrong_place_is_replaced_and_moved_back() {
     }
 }
 
-/// `--out` names the path at which the server looks for its log, so no `mv` is needed.
+/// `--out` is already the path where the server expects its log, so no `mv` is needed.
 #[test]
-fn a_log_that_is_repaired_into_its_place_is_not_moved() {
+fn a_log_repaired_to_the_expected_path_is_not_moved() {
     let (_temp, dir, log) = openbao();
     damage_meta_page(&log);
     fs::rename(dir.join("raft"), dir.join("raft.old")).expect("renamed");
@@ -134,8 +137,8 @@ fn a_log_that_is_repaired_into_its_place_is_not_moved() {
 }
 
 /// Mounts a tmpfs of this size on `dir` in a private namespace, and runs `script` there with `dir`
-/// as `$1`. `None` if nothing can be mounted here.
-fn with_disk(dir: &Path, size: &str, script: &str) -> Option<(i32, String, String)> {
+/// as `$1`. Returns `None` if mounting is not possible.
+fn run_with_tmpfs(dir: &Path, size: &str, script: &str) -> Option<(i32, String, String)> {
     let script = format!("mount -t tmpfs -o size={size} tmpfs \"$1\" || exit 99; {script}");
     let arguments = ["--user", "--map-root-user", "--mount", "sh", "-c", &script, "sh", text(dir)];
     let output = std::process::Command::new("unshare")
@@ -146,11 +149,10 @@ fn with_disk(dir: &Path, size: &str, script: &str) -> Option<(i32, String, Strin
     done.filter(|(code, _, err)| *code != 99 && !err.contains("unshare"))
 }
 
-/// If the log is a link, the printed commands replace the file that the link points to. If that
-/// file is on another disk than the new log, the commands overwrite the file, so they must copy it
-/// first.
+/// If the log is a symlink, the printed commands replace the file that it points to. When the new
+/// log is on a different disk, that file has to be overwritten, so they must back it up first.
 #[test]
-fn a_log_behind_a_link_is_kept_before_it_is_overwritten() {
+fn a_symlinked_log_is_backed_up_before_it_is_overwritten() {
     let (temp, dir, log) = openbao();
     let [real, before, disk] = ["real.db", "before.db", "disk"].map(|name| temp.path().join(name));
     fs::copy(&log, &before).expect("copied");
@@ -158,12 +160,12 @@ fn a_log_behind_a_link_is_kept_before_it_is_overwritten() {
     std::os::unix::fs::symlink(&real, &log).expect("linked");
     fs::create_dir(&disk).expect("created");
     let script = format!(
-        "\"$RAFTLOG\" compact {} --out \"$1/x.db\" 2> \"$1/said\" &&
-         sed -n 's/^ *cp /cp /p' \"$1/said\" | sh && cmp {} \"$1/real.db.old\"",
+        "\"$RAFTLOG\" compact {} --out \"$1/x.db\" 2> \"$1/stderr\" &&
+         sed -n 's/^ *cp /cp /p' \"$1/stderr\" | sh && cmp {} \"$1/real.db.old\"",
         text(&dir),
         text(&before)
     );
-    let Some((code, out, err)) = with_disk(&disk, "64m", &script) else {
+    let Some((code, out, err)) = run_with_tmpfs(&disk, "64m", &script) else {
         return println!("skipped: nothing can be mounted here");
     };
     assert!(code == 0 && size(&real) < 200_000, "{out}{err}");
@@ -175,7 +177,7 @@ fn a_log_behind_a_link_is_kept_before_it_is_overwritten() {
         text(&log),
         text(&dir)
     );
-    let (code, out, err) = with_disk(&disk, "64m", &script).expect("mounted");
+    let (code, out, err) = run_with_tmpfs(&disk, "64m", &script).expect("mounted");
     let replaced =
         format!("mv {0}/real.db {0}/real.db.old && mv {0}/x.db {0}/real.db", text(&disk));
     assert!(code == 0 && err.contains(&replaced), "{out}{err}");
@@ -189,7 +191,7 @@ fn the_printed_commands_move_a_log_safely_between_disks() {
     // The new log is on another disk. The old log may only be overwritten after a copy of it is
     // synced.
     let script = format!("\"$RAFTLOG\" compact {} --out \"$1/x.db\"", text(&dir));
-    let Some((code, out, err)) = with_disk(&disk, "64m", &script) else {
+    let Some((code, out, err)) = run_with_tmpfs(&disk, "64m", &script) else {
         return println!("skipped: nothing can be mounted here");
     };
     let (log, disk) = (text(&log), text(&disk));
@@ -203,13 +205,13 @@ fn the_printed_commands_move_a_log_safely_between_disks() {
     fs::copy(log, &damaged).expect("copied");
     damage_meta_page(&damaged);
     let script = format!("\"$RAFTLOG\" repair {} --out \"$1/x.db\"", text(&damaged));
-    let (code, out, err) = with_disk(Path::new(disk), "64m", &script).expect("mounted");
+    let (code, out, err) = run_with_tmpfs(Path::new(disk), "64m", &script).expect("mounted");
     assert!(code == 3 && err.contains("next: cp -p ") && !err.contains("mv "), "{out}{err}");
-    // If the disk of the log is full, the new log must be written to another disk.
+    // If the log's disk is full, the new log must be written to another disk.
     for command in ["inspect", "verify"] {
         let raft = text(&dir).to_owned() + "/raft";
         let script = format!("cp -r {raft} \"$1\" && \"$RAFTLOG\" {command} \"$1/raft\"");
-        let (_, out, err) = with_disk(Path::new(disk), "17m", &script).expect("mounted");
+        let (_, out, err) = run_with_tmpfs(Path::new(disk), "17m", &script).expect("mounted");
         assert!(err.contains("--out /ANOTHER_DISK/"), "{out}{err}");
     }
 }
@@ -222,30 +224,31 @@ fn the_printed_commands_replace_a_log_that_is_a_mount_point() {
     fs::create_dir(&disk).expect("created");
     let script = format!(
         "cp {0} \"$1/real.db\" && mount --bind \"$1/real.db\" {0} &&
-         \"$RAFTLOG\" compact {1} --out \"$1/x.db\" 2> \"$1/said\" &&
-         grep -o 'cp -p .*' \"$1/said\" | sh && cmp {0} \"$1/x.db\"",
+         \"$RAFTLOG\" compact {1} --out \"$1/x.db\" 2> \"$1/stderr\" &&
+         grep -o 'cp -p .*' \"$1/stderr\" | sh && cmp {0} \"$1/x.db\"",
         text(&log),
         text(&dir)
     );
-    let Some((code, out, err)) = with_disk(&disk, "64m", &script) else {
+    let Some((code, out, err)) = run_with_tmpfs(&disk, "64m", &script) else {
         return println!("skipped: nothing can be mounted here");
     };
     assert_eq!(code, 0, "{out}{err}");
-    // The log is a directory, and a link leads to it.
+    // The log is a directory that is reached through a symlink.
     std::os::unix::fs::symlink(&disk, &link).expect("linked");
     let script = format!(
         "tar xzf {} -C \"$1\" --strip-components=1 --no-same-owner &&
-         \"$RAFTLOG\" repair {link} --out {new} 2> {new}.said &&
-         grep -o 'cp -a .*' {new}.said | sh && diff -r {new} \"$1\" && \"$RAFTLOG\" verify {link}",
+         \"$RAFTLOG\" repair {link} --out {new} 2> {new}.stderr &&
+         grep -o 'cp -a .*' {new}.stderr | sh && diff -r {new} \"$1\" &&
+         \"$RAFTLOG\" verify {link}",
         text(&fixtures().join("repair/zeros-behind-older-segment.tar.gz")),
         link = text(&link),
         new = text(&new)
     );
-    let (code, out, err) = with_disk(&disk, "64m", &script).expect("mounted");
+    let (code, out, err) = run_with_tmpfs(&disk, "64m", &script).expect("mounted");
     assert!(code == 0 && temp.path().join("disk.damaged").is_dir(), "{out}{err}");
 }
 
-/// Every redb file in format 2 has at least 3.5 MiB.
+/// A redb file in format 2 is always at least 3.5 MiB, so the copy cannot be smaller.
 #[test]
 fn a_copy_that_is_not_smaller_does_not_replace_the_log() {
     let temp = tempfile::tempdir().expect("directory");
@@ -287,9 +290,9 @@ fn compact_refuses_formats_that_do_not_need_it() {
     assert!(err.contains("etcdctl defrag"), "{err}");
 }
 
-/// Without the sync, a power cut could bring back the old file after the server wrote to the new.
+/// Without the sync, a power cut could restore the old file after the server wrote to the new one.
 #[test]
-fn the_exchange_of_the_files_is_synced() {
+fn swapping_the_old_and_new_files_is_synced() {
     let (_temp, dir, _) = openbao();
     let Some(calls) = strace::calls(&dir, &["compact", ".", "--in-place"]) else { return };
     assert!(strace::is_synced_after(&calls, "RENAME_EXCHANGE", "/raft"), "{calls:#?}");

@@ -1,5 +1,5 @@
-//! Tests of the command `compare`, which reads the logs of several nodes of a cluster and reports
-//! which of the nodes could be elected leader.
+//! Tests `compare`, which reads the logs of several nodes in a cluster and reports which nodes
+//! could be elected leader.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,13 +13,13 @@ use crate::support::etcd::{BASIC, INSTALLED, OVERWRITE};
 use crate::support::stores::write_bolt_log;
 use crate::support::{raftlog, result_of, text};
 
-/// The suffrage values of hashicorp/raft, for `support::stores::write_server`.
+/// hashicorp/raft's suffrage values, for `support::stores::write_server`.
 const VOTER: u8 = 0;
 const NONVOTER: u8 = 1;
 const THREE_VOTERS: [(&str, u8); 3] = [("n1", VOTER), ("n2", VOTER), ("n3", VOTER)];
 
-/// Runs `compare` on `nodes`. Returns the exit code, the JSON report, which must fit its schema,
-/// and the report as text.
+/// Runs `compare` on `nodes`. Returns the exit code, the JSON report and the text report. The JSON
+/// is validated against its schema.
 fn compare(nodes: &[&Path]) -> (i32, Value, String) {
     let arguments: Vec<&str> =
         std::iter::once("compare").chain(nodes.iter().map(|node| text(node))).collect();
@@ -76,8 +76,8 @@ fn three_real_nodes_agree_entry_by_entry_though_their_votes_differ() {
 fn logs_in_different_formats_are_compared_by_their_entries() {
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
-    // These three logs lie outside of any data directory. If one were in its data directory,
-    // `compare` would suspect the other two of being copies of it.
+    // Keep all three logs outside any data directory. If one stayed in its data directory,
+    // `compare` would suspect that the other two were copies of it.
     let plain = temp.path().join("plain.db");
     fs::copy(n3.join("raft/raft.db"), &plain).expect("copied");
     let mut nodes = vec![plain];
@@ -96,7 +96,7 @@ fn logs_in_different_formats_are_compared_by_their_entries() {
 }
 
 #[test]
-fn a_purged_log_agrees_with_a_whole_one_that_begins_at_0() {
+fn a_purged_log_agrees_with_a_complete_log_that_begins_at_0() {
     let [full, purged] =
         ["real-tatara-full", "real-tatara-purged"].map(|name| support::redb("redb-real", name));
     let temp = tempfile::tempdir().expect("directory");
@@ -152,8 +152,8 @@ fn different_entries_with_the_same_index_and_term_are_impossible() {
     let conflict = &report["result"]["conflict"];
     assert_eq!(conflict["kind"], "impossible", "{report:#}");
     assert!(shown.contains("Do not start both"), "{shown}");
-    // Two equal logs show that the third one was changed. With only two logs, either may be the
-    // changed one.
+    // With three logs, the two that agree identify the altered one. With only two, either could
+    // have been altered.
     assert_eq!(report["result"]["groups"][0]["may_lead"], json!([n1, n3]), "{shown}");
     let (_, report, shown) = compare(&[&n1, &n2]);
     assert_eq!(report["result"]["groups"][0]["may_lead"], json!([]), "{shown}");
@@ -164,7 +164,7 @@ fn different_entries_with_the_same_index_and_term_are_impossible() {
     assert_eq!((code, out.lines().count()), (0, 4), "a heading and three entries: {out}{err}");
 }
 
-/// Writes zeros over a page with entries in the log of `node`.
+/// Zeroes a page that holds entries in `node`'s log.
 fn erase_page_with_entries(node: &Path) {
     let log = node.join("raft/raft.db");
     let mut bytes = fs::read(&log).expect("log");
@@ -173,7 +173,7 @@ fn erase_page_with_entries(node: &Path) {
 }
 
 #[test]
-fn no_leader_sends_entries_that_are_missing_within_a_log() {
+fn the_leader_is_not_expected_to_fill_a_gap_within_a_log() {
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     erase_page_with_entries(&n1);
@@ -184,7 +184,7 @@ fn no_leader_sends_entries_that_are_missing_within_a_log() {
 }
 
 #[test]
-fn a_node_that_cannot_be_read_is_one_row_and_the_others_are_judged() {
+fn an_unreadable_node_is_listed_and_the_others_are_still_compared() {
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     let log = fs::File::options().read(true).write(true).open(n2.join("raft/raft.db"));
@@ -211,7 +211,7 @@ fn a_node_that_cannot_be_read_is_one_row_and_the_others_are_judged() {
             "{shown}"
         );
     }
-    // If no node can be read, `compare` fails with the error of the first node.
+    // If no node can be read, `compare` fails with the first node's error.
     let (code, out, err) = result_of(&raftlog(["compare", text(&nothing), text(&n2)]));
     assert_eq!((code, out.as_str()), (10, ""));
     assert!(err.contains("nothing: no such file or directory"), "{err}");
@@ -245,7 +245,7 @@ fn copies_and_members_of_other_clusters_are_left_out() {
     let made = result_of(&raftlog(["migrate", text(&one), text(&copy), "--to", "fastlog"]));
     assert_eq!(made.0, 0, "{}", made.2);
     assert_eq!(compare(&[&one, &other]).0, 0, "two members of one cluster");
-    assert_eq!(compare(&[&other, &copy]).0, 0, "one of the two logs has another format");
+    assert_eq!(compare(&[&other, &copy]).0, 0, "the two logs have different formats");
     let (code, report, shown) = compare(&[&other, &one, &copy]);
     assert_eq!((code, &report["result"]["groups"][0]["given"]), (3, &2.into()), "{shown}");
     assert_eq!(left_out(&report), [(text(&copy).to_owned(), "copy".to_owned())]);
@@ -263,7 +263,7 @@ fn left_out(report: &Value) -> Vec<(String, String)> {
 }
 
 #[test]
-fn two_of_five_voters_are_no_majority_and_elect_nobody() {
+fn two_of_five_voters_cannot_elect_a_leader() {
     let temp = tempfile::tempdir().expect("directory");
     support::etcd::unpack("etcd37-five-two-left", temp.path());
     let [m1, m2] = ["m1", "m2"].map(|name| temp.path().join("five").join(name));
@@ -332,7 +332,7 @@ fn snapshot_meta_path(node: &Path) -> PathBuf {
     snapshot.expect("one").expect("a name").path().join("meta.json")
 }
 
-/// Changes the snapshot of `node`, so that its members are `ids` since entry `index`.
+/// Edits `node`'s snapshot so that its membership is `ids` as of entry `index`.
 fn set_members(node: &Path, ids: &[&str], index: u64) {
     let path = snapshot_meta_path(node);
     let mut meta: Value = serde_json::from_slice(&fs::read(&path).expect("read")).expect("JSON");
@@ -342,7 +342,7 @@ fn set_members(node: &Path, ids: &[&str], index: u64) {
     fs::write(&path, meta.to_string()).expect("written");
 }
 
-/// Replaces the port `old` by `new` in the addresses of the members in the snapshot of `node`.
+/// Replaces port `old` with `new` in the member addresses in `node`'s snapshot.
 fn change_port(node: &Path, old: &str, new: &str) {
     let path = snapshot_meta_path(node);
     let meta = fs::read_to_string(&path).expect("read").replace(old, new);
@@ -355,7 +355,7 @@ fn a_node_that_was_recovered_with_a_peers_json_stays_in_its_cluster() {
     unpack("survivors", temp.path());
     let [n1, n2] = ["n1", "n2"].map(|name| temp.path().join("compare").join(name));
     // hashicorp/raft writes the members from a `peers.json` into a snapshot as if they were the
-    // first members of the cluster. Their addresses may be new.
+    // cluster's initial members. Their addresses may be new.
     for port in [":8300", ":9300"] {
         set_members(&n2, &["n2"], 1);
         change_port(&n2, ":8300", port);
@@ -367,8 +367,8 @@ fn a_node_that_was_recovered_with_a_peers_json_stays_in_its_cluster() {
     }
 }
 
-/// After a forced recovery `n2` went on alone, and `n1` and `n3` together. Each side may have
-/// committed entries.
+/// After a forced recovery, `n2` continued alone while `n1` and `n3` continued together. Each side
+/// may have committed entries.
 #[test]
 fn two_histories_after_a_forced_recovery_are_not_resolved_by_raft() {
     let temp = tempfile::tempdir().expect("directory");
@@ -411,7 +411,7 @@ fn a_removed_member_does_not_vote_and_gets_no_entries() {
 }
 
 #[test]
-fn two_copies_of_a_bare_log_count_once() {
+fn two_copies_of_a_log_without_a_data_directory_count_once() {
     let temp = tempfile::tempdir().expect("directory");
     unpack("survivors", temp.path());
     let [a, b] = ["a.db", "b.db"].map(|name| temp.path().join(name));
@@ -428,7 +428,7 @@ fn two_copies_of_a_bare_log_count_once() {
     fs::write(n3.join("raft/raft.db.old"), "the log before a migration").expect("written");
     let (code, report, shown) = compare(&[&temp.path().join("compare/n1"), &n3]);
     assert_eq!((code, left_out(&report)), (0, vec![]), "{shown}");
-    // Two followers can write files with the same bytes, so n3 may or may not be a copy.
+    // Two followers can write byte-identical files, so n3 may or may not be a copy.
     let other = format!("same bytes as that of {}", text(&temp.path().join("compare/n1")));
     assert!(shown.contains(&other) && shown.contains("If one is a copy, leave it out"), "{shown}");
 }
@@ -446,7 +446,7 @@ fn only_voters_elect_and_are_elected() {
     let group = &report["result"]["groups"][0];
     assert_eq!(json!([group["voters"], group["given"], group["majority"]]), json!([3, 2, 2]));
     assert_eq!(group["may_lead"], json!([dir("b")]), "{shown}");
-    // One voter and one node without a vote are no majority of three voters.
+    // One voter plus a non-voter is not a majority of three voters.
     let (code, report, shown) = compare(&[&dir("a"), &dir("d")]);
     assert_eq!((code, &report["result"]["groups"][0]["may_lead"]), (3, &json!([])), "{shown}");
 }
@@ -471,17 +471,17 @@ fn during_joint_consensus_a_majority_of_each_set_must_be_certain() {
         table.insert(160, entry.to_string().as_bytes()).expect("inserted");
         table.retain(|index, _| index <= last).expect("cut");
         drop(table);
-        // `compare` treats redb files with the same bytes as copies, so each file gets a table with
-        // its own name.
+        // `compare` treats byte-identical redb files as copies, so add a uniquely named table to
+        // each file.
         let own_table = redb::TableDefinition::<&str, u64>::new(name);
         transaction.open_table(own_table).expect("table").insert(name, last).expect("inserted");
         transaction.commit().expect("committed");
         path
     };
-    // Nothing says which members these nodes are. `lasts` has the last index of each node.
-    let verdict = |sets: [[u64; 3]; 2], lasts: &[u64]| {
+    // The logs do not record which member each node is.
+    let verdict = |sets: [[u64; 3]; 2], last_indexes: &[u64]| {
         let named = |(at, last): (usize, &u64)| node(&format!("n{at}"), *last, sets);
-        let nodes: Vec<PathBuf> = lasts.iter().enumerate().map(named).collect();
+        let nodes: Vec<PathBuf> = last_indexes.iter().enumerate().map(named).collect();
         let (_, report, shown) = compare(&nodes.iter().map(PathBuf::as_path).collect::<Vec<_>>());
         (report["result"]["groups"][0].clone(), shown)
     };
@@ -490,7 +490,7 @@ fn during_joint_consensus_a_majority_of_each_set_must_be_certain() {
     assert!(shown.contains("on a majority of both sets: up to 200   "), "{shown}");
     assert!(shown.contains("old voters (1, 2, 3) and of the new ones (1, 2, 4)"), "{shown}");
     assert!(shown.contains("lacks nothing that may be committed"), "{shown}");
-    // The two longer logs are a majority if they belong to 1 and 2, but not if to 3 and 4.
+    // The two longer logs form a majority if they belong to members 1 and 2, but not to 3 and 4.
     let (group, shown) = verdict(overlapping, &[200, 200, 190, 190]);
     let through = json!([group["majority_through"], group["may_be_committed_through"]]);
     assert_eq!(through, json!([190, 200]), "{shown}");
@@ -500,12 +500,12 @@ fn during_joint_consensus_a_majority_of_each_set_must_be_certain() {
     assert!(shown.contains("lacks nothing that another node here has"), "{shown}");
     assert!(shown.contains("NO MAJORITY: 2 of 4 voters were given, but"), "{shown}");
     assert!(shown.contains("may lead: none of these, because"), "{shown}");
-    // Two nodes are never a majority of two sets without a common member.
+    // Two nodes can never be a majority of two disjoint sets.
     let (group, shown) = verdict([[1, 2, 3], [4, 5, 6]], &[200, 200]);
     assert_eq!(json!([group["majority_through"], group["may_lead"]]), json!([null, []]), "{shown}");
 }
 
-/// Changes the log of `node`, so that n3 is a member without a vote.
+/// Edits `node`'s log so that n3 is a non-voter.
 fn make_n3_nonvoter(node: &Path) {
     let log = node.join("raft/raft.db");
     let mut bytes = fs::read(&log).expect("log");
@@ -519,10 +519,10 @@ fn make_n3_nonvoter(node: &Path) {
     fs::write(log, bytes).expect("log");
 }
 
-/// A store (node) of TiKV has a different member id in each group. The membership maps it to the
-/// store id.
+/// A TiKV store (node) has a different member id in each group. The membership maps each member id
+/// to its store id.
 #[test]
-fn a_store_of_tikv_is_the_member_with_its_store_id() {
+fn a_tikv_store_is_matched_to_its_member_by_store_id() {
     let temp = tempfile::tempdir().expect("directory");
     let store = support::raft_engine::unpacked("tikv-store", temp.path());
     for group in ["2", "10", "1000000007"] {
@@ -544,14 +544,14 @@ fn a_store_of_tikv_is_the_member_with_its_store_id() {
     assert!(err.contains(&format!("raftlog verify {}\n", text(&store))), "{err}");
 }
 
-/// For each node, the `kind` of the reason why it cannot lead; empty if it can.
+/// Returns the reason (`kind`) why each node cannot lead, or an empty string for a node that can.
 fn why_not(report: &Value) -> Vec<&str> {
     let nodes = report["result"]["nodes"].as_array().expect("nodes").iter();
     nodes.map(|node| node["why_not"]["kind"].as_str().unwrap_or_default()).collect()
 }
 
 #[test]
-fn a_directory_name_alone_does_not_say_which_member_a_node_is() {
+fn a_directory_name_alone_does_not_identify_a_member() {
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, n3] = three_nodes(temp.path());
     [&n1, &n2, &n3].into_iter().for_each(|node| make_n3_nonvoter(node));
@@ -570,7 +570,7 @@ fn a_directory_name_alone_does_not_say_which_member_a_node_is() {
     assert_eq!((code, json!([group["given"], group["may_lead"]])), (3, json!([2, []])), "{shown}");
     assert_eq!(why_not(&report), ["unknown-member"; 3], "{shown}");
     assert!(shown.contains("It may be n3, which has no vote"), "{shown}");
-    // A directory with the name of another member does not show which member the node is either.
+    // Naming a directory after a different member does not identify the node either.
     fs::rename(c, &n1).expect("renamed");
     fs::rename(a, &n2).expect("renamed");
     let (code, report, shown) = compare(&[&n1, &n2]);
@@ -578,7 +578,7 @@ fn a_directory_name_alone_does_not_say_which_member_a_node_is() {
 }
 
 #[test]
-fn errors_of_verify_also_keep_a_node_from_leading_in_compare() {
+fn a_node_that_fails_verify_cannot_lead() {
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-3node-tailcut", temp.path());
     let [s1, s2, s3] =
@@ -597,7 +597,7 @@ fn errors_of_verify_also_keep_a_node_from_leading_in_compare() {
     assert_eq!(why_not(&report)[0], "fault", "{shown}");
     assert!(!report["result"]["groups"][0]["may_lead"].to_string().contains("s1"), "{shown}");
     assert_eq!(report["findings"][0]["message"], verified["findings"][0]["message"]);
-    // A member of etcd does not start without its key-value store.
+    // An etcd member does not start without its key-value store.
     let [one, installed] = [OVERWRITE, INSTALLED].map(|name| {
         support::etcd::unpack(name, temp.path());
         temp.path().join(name)
@@ -624,7 +624,7 @@ fn a_peers_json_on_one_node_alone_would_make_two_clusters() {
     let (code, report, shown) = compare(&[&n1, &n2, &n3]);
     assert_eq!((code, why_not(&report)), (3, vec!["other-members", "", ""]), "{shown}");
     assert_eq!(report["result"]["groups"][0]["may_lead"], json!([n2, n3]), "{shown}");
-    // If all nodes that a `peers.json` names have the same file, they are the new voters.
+    // If every node listed in `peers.json` has the same file, those nodes become the voters.
     for node in [&n1, &n2] {
         write(node, json!([server("n1", 16869), server("n2", 16870)]));
     }
@@ -653,7 +653,7 @@ fn a_peers_json_on_one_node_does_not_replace_a_healthy_majority() {
     assert!(shown.contains(&warning), "{shown}");
     assert!(shown.contains("Remove this file to keep the old cluster"), "{shown}");
     assert!(!shown.contains("move the data directory away"), "{shown}");
-    // Two of three nodes need no recovery either: without the file they elect a leader.
+    // Two of the three nodes are also enough: without `peers.json`, they can elect a leader.
     let (code, report, shown) = compare(&[&s1, &s2]);
     assert_eq!((code, &report["result"]["groups"][0]["may_lead"]), (3, &json!([])), "{shown}");
     assert!(shown.contains("Remove this file to keep the old cluster"), "{shown}");
@@ -685,7 +685,7 @@ fn a_node_whose_stored_vote_is_lost_does_not_lead_while_another_can() {
     let group = &report["result"]["groups"][0];
     assert_eq!(json!([group["may_lead"], group["most_complete"]]), json!([[n2, n3], [n2, n3]]));
     assert!(shown.contains("lost its own term and vote"), "{shown}");
-    // n2 can lead, but only with the vote of n1.
+    // n2 can lead, but only with n1's vote.
     let (code, report, shown) = compare(&[&n1, &n2]);
     assert_eq!((code, &report["result"]["groups"][0]["may_lead"]), (3, &json!([n2])), "{shown}");
 }
@@ -748,7 +748,7 @@ fn copies_of_a_node_count_once_under_any_directory_name() {
     assert_eq!(report["result"]["groups"][0]["may_lead"], json!([]), "{shown}");
 }
 
-/// Two servers can write the same raft-fastlog, so only the operator knows whether one is a copy.
+/// Two servers can write identical raft-fastlog files, so only the operator knows if one is a copy.
 #[test]
 fn equal_logs_that_may_be_copies_are_mentioned() {
     let temp = tempfile::tempdir().expect("directory");
@@ -767,7 +767,7 @@ fn equal_logs_that_may_be_copies_are_mentioned() {
 }
 
 #[test]
-fn diff_says_that_it_compares_no_snapshots() {
+fn diff_reports_that_snapshots_are_not_compared() {
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-bolt", temp.path());
     let node = temp.path().join("nomad-bolt");
@@ -778,7 +778,7 @@ fn diff_says_that_it_compares_no_snapshots() {
 }
 
 #[test]
-fn an_older_copy_beside_its_node_is_no_second_voter() {
+fn an_older_copy_of_a_node_does_not_count_as_a_second_voter() {
     let temp = tempfile::tempdir().expect("directory");
     let dir = |name: &str| temp.path().join(name);
     for (name, last) in [("n1", 20), ("n2", 19), ("n3", 18), ("n1.old", 9), ("monday", 8)] {
@@ -799,8 +799,8 @@ fn an_older_copy_beside_its_node_is_no_second_voter() {
         let may_lead = json!([dir("n1"), dir("n2")]);
         assert_eq!((code, verdict(&report)), (3, json!([3, 3, may_lead])), "{shown}");
     }
-    // If the nodes cannot be matched to members, any of them may be a copy as soon as there are
-    // more logs than members.
+    // Rename the nodes so that they cannot be matched to members. With more logs than members, any
+    // of them may then be a copy.
     for (old, new) in [("n1", "a"), ("n2", "b"), ("n3", "c")] {
         fs::rename(dir(old), dir(new)).expect("renamed");
     }
@@ -812,9 +812,10 @@ fn an_older_copy_beside_its_node_is_no_second_voter() {
     assert!(shown.contains("it may be a copy of another of these nodes"), "{shown}");
 }
 
-/// A directory has two logs. The file `node-id` belongs to one, but the server may use the other.
+/// A data directory holds two logs. Its `node-id` file matches one of them, but the server may be
+/// using the other.
 #[test]
-fn nothing_is_moved_or_emptied_while_another_log_is_there() {
+fn moving_or_emptying_is_not_advised_if_a_directory_holds_two_logs() {
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-bolt", temp.path());
     unpack("nomad-wal", temp.path());
@@ -827,10 +828,10 @@ fn nothing_is_moved_or_emptied_while_another_log_is_there() {
         assert!(shown.contains("Keep both logs until you know which"), "{shown}");
         assert!(!shown.contains("away"), "{shown}");
     }
-    // `recover` plans nothing for a log that its server may not use.
+    // `recover` refuses a log that the server might not be using.
     let (code, out, err) = result_of(&raftlog(["recover", text(&wal)]));
     assert!(code == 12 && err.contains("Keep both"), "{out}{err}");
-    // Two logs of one directory are one node.
+    // Two logs in the same data directory count as one node.
     let [n1, n2, _] = three_nodes(temp.path());
     let (bolt, wal) = (n1.join("raft/raft.db"), n1.join("raft/wal"));
     let made = result_of(&raftlog(["migrate", text(&bolt), text(&wal), "--to", "raft-wal"]));
@@ -882,7 +883,7 @@ fn a_copied_node_id_and_a_server_of_another_program_are_recognised() {
 
 /// Only the copy can start, so `compare` leaves out the damaged node and not the copy.
 #[test]
-fn of_a_damaged_node_and_its_sound_copy_the_copy_is_compared() {
+fn a_sound_copy_is_preferred_over_its_damaged_original() {
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-bolt", temp.path());
     let (node, copy) = (temp.path().join("nomad-bolt"), temp.path().join("copy"));
@@ -896,9 +897,9 @@ fn of_a_damaged_node_and_its_sound_copy_the_copy_is_compared() {
     assert_eq!(report["result"]["groups"][0]["may_lead"], json!([copy]), "{shown}");
 }
 
-/// The `node-id` beside a raft-wal does not show whose log it is.
+/// The `node-id` file next to a raft-wal log does not prove which node wrote the log.
 #[test]
-fn the_raft_wal_of_another_node_is_no_second_voter() {
+fn a_raft_wal_copied_from_another_node_does_not_count_as_a_second_voter() {
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-3node-tailcut", temp.path());
     let [s1, s2, s3] =
@@ -918,7 +919,7 @@ fn the_raft_wal_of_another_node_is_no_second_voter() {
 }
 
 #[test]
-fn the_membership_of_a_forced_recovery_wins_over_a_former_members_longer_log() {
+fn membership_from_a_forced_recovery_wins_over_a_former_members_longer_log() {
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2] = ["n1", "n2"].map(|name| temp.path().join(name));
     support::stores::write_server(&n1, &THREE_VOTERS, &entries(2..=12, 1));

@@ -1,8 +1,8 @@
-//! Cuts the power of a simulated disk while a log is copied into a new FastLog store. Afterwards
-//! the copy must be missing or complete. Also cuts the power while a purge moves segments of a log
-//! into its archive. No entry may be lost then.
+//! Simulates power cuts during two operations. When a log is being copied into a new FastLog store,
+//! the copy must end up either missing or complete. When a purge is moving segments into the log's
+//! archive, no entry may be lost.
 //!
-//! An image is one of the states in which a power cut can leave the disk. `crates/simulate` tests
+//! An image is one of the disk states that a power cut can leave behind. `crates/simulate` tests
 //! power cuts while a node writes to its log.
 
 use std::path::Path;
@@ -91,11 +91,11 @@ fn an_interrupted_copy_is_missing_or_complete() {
     }
     assert!(missing > 20 && complete > 0, "{missing} missing, {complete} complete");
     for image in fs.disk().images(Tries::default()).distinct() {
-        assert!(has_copy("published", image.disk), "published, and gone after a power cut");
+        assert!(has_copy("published", image.disk), "a power cut lost the published copy");
     }
 }
 
-/// Segments that were full before the copy was sealed must be on the disk too.
+/// Segments that filled up before the copy was sealed must be durable too.
 #[test]
 fn a_sealed_copy_of_many_segments_survives_completely() {
     let fs = SimFs::new(Profile::StrictPosix);
@@ -111,11 +111,11 @@ fn a_sealed_copy_of_many_segments_survives_completely() {
     let report = writer.seal().expect("sealed");
     assert!(report.files > 5, "{report:?}");
     for image in fs.disk().images(Tries::default()).distinct() {
-        assert!(has_copy("sealed", image.disk), "sealed, and gone after a power cut");
+        assert!(has_copy("sealed", image.disk), "a power cut lost the sealed copy");
     }
 }
 
-/// The entries of the log `/log` and of its archive, as the commands of raftlog read them.
+/// Reads the entries of `/log` and its archive the way raftlog's commands do.
 fn read_with_archive(fs: &SimFs) -> Vec<Entry> {
     let fs: Arc<dyn Fs> = Arc::new(fs.clone());
     let is_live = false;
@@ -128,8 +128,8 @@ fn read_with_archive(fs: &SimFs) -> Vec<Entry> {
     all.map(|entry| entry.expect("sound").entry).collect()
 }
 
-/// Log and archive lose power together. They must have all entries after the power cut, and after
-/// the next purge.
+/// The log and its archive lose power at the same time. Between them, they must hold every entry
+/// both after the power cut and after the next purge.
 #[test]
 fn a_power_cut_while_segments_are_archived_loses_nothing() {
     for level in [Durability::High, Durability::Mid] {
@@ -158,7 +158,7 @@ fn a_power_cut_while_segments_are_archived_loses_nothing() {
                 let case = format!("level {level}, before {}, image {}", moment.before, image.no.0);
                 let fs = SimFs::on(image.disk);
                 // Until the purge removes the first segment, the 22 compacted entries are still in
-                // the log. If the archive does not have them yet, they are not shown.
+                // the log. They are hidden from readers until they reach the archive.
                 let found = read_with_archive(&fs);
                 let is_purged = fs.open(Path::new("/log/00000001.seg"), OpenMode::Read).is_err();
                 let is_complete = found == all || (!is_purged && found.as_slice() == &all[22..]);
@@ -184,8 +184,8 @@ fn a_power_cut_while_segments_are_archived_loses_nothing() {
     }
 }
 
-/// Repeats a purge. Each time, another call that changes the disk fails. The purge reports the
-/// failure or goes on without the call, and the next purge completes the work.
+/// Repeats a purge, failing a different disk-modifying call each time. The purge either reports the
+/// failure or continues without that call, and the next purge completes the work.
 #[test]
 fn a_purge_continues_after_any_failed_call() {
     let mut reported = 0;
@@ -207,7 +207,7 @@ fn a_purge_continues_after_any_failed_call() {
         let has_failed_call = fs.faults_hit() > 0;
         fs.set_faults(FaultPlan::new());
         reported += u32::from(purged.is_err());
-        // After a failed sync, a log accepts nothing until it is opened again.
+        // After a failed sync, the log rejects all writes until it is reopened.
         let log = if let Err(Error::Poisoned { .. }) = purged {
             drop(log);
             open()

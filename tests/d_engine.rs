@@ -1,5 +1,5 @@
-//! Tests on stores that d-engine, a Raft engine in Rust, wrote. The dump beside each store lists
-//! what d-engine itself reads there.
+//! Tests stores written by d-engine, a Raft engine in Rust. Each store comes with a dump of what
+//! d-engine itself reads from it.
 
 use std::fs;
 
@@ -11,13 +11,13 @@ const STORES: [(&str, i32); 5] = [
     ("file-conflict", 0),
     ("file-empty", 0),
     ("file-plain", 0),
-    // Its last write was interrupted.
+    // This store ends with a torn write.
     ("file-torn", 3),
     ("node-file", 0),
 ];
 
 #[test]
-fn every_store_and_its_copy_match_the_dumps_of_d_engine() {
+fn every_store_and_its_copy_match_the_d_engine_dump() {
     let dir = tempfile::tempdir().expect("directory");
     for (name, exit_code) in STORES {
         let path = unpacked("d-engine", name, dir.path());
@@ -37,7 +37,7 @@ fn every_store_and_its_copy_match_the_dumps_of_d_engine() {
 }
 
 #[test]
-fn a_state_that_was_never_saved_is_reported() {
+fn a_missing_hard_state_is_reported() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("d-engine", "file-plain", dir.path());
     fs::remove_file(path.join("meta/hard_state.bin")).expect("removed");
@@ -46,7 +46,7 @@ fn a_state_that_was_never_saved_is_reported() {
 }
 
 #[test]
-fn a_snapshot_beside_the_log_covers_the_earlier_entries() {
+fn a_snapshot_next_to_the_log_covers_the_earlier_entries() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("d-engine", "node-file", dir.path());
     let no_snapshot = "read no snapshot of the earlier entries";
@@ -74,7 +74,7 @@ fn commands_are_decoded_to_their_operation_and_key() {
 }
 
 #[test]
-fn the_error_for_a_file_of_a_store_names_the_directory_to_use() {
+fn the_error_for_a_file_inside_a_store_names_the_directory_to_use() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("d-engine", "file-plain", dir.path());
     let (code, _, err) = result_of(&raftlog(["inspect", text(&path.join("logs/log.data"))]));
@@ -94,7 +94,7 @@ fn the_printed_command_removes_an_incomplete_entry() {
 }
 
 #[test]
-fn a_compressed_log_is_not_called_an_empty_directory() {
+fn a_compressed_log_is_not_mistaken_for_an_empty_directory() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("d-engine", "node-file", dir.path());
     let log = path.join("storage/logs/log.data");
@@ -119,13 +119,13 @@ fn other_files_do_not_hide_a_snapshot() {
 }
 
 #[test]
-fn damage_at_the_end_does_not_get_the_advice_to_cut_it_off() {
+fn truncation_is_advised_for_a_torn_tail_but_not_for_a_damaged_one() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("d-engine", "file-plain", dir.path());
     let file = path.join("logs/log.data");
     let whole = fs::read(&file).expect("read");
     let mut flipped = whole.clone();
-    // The length of the last entry, which now seems to end after the file.
+    // Corrupt the last entry's length, so that the entry seems to extend past the end of the file.
     flipped[2_392 + 6] ^= 1;
     for damaged in [flipped, [&whole[..], &[0xaa; 1_000]].concat()] {
         fs::write(&file, damaged).expect("written");
@@ -137,24 +137,25 @@ fn damage_at_the_end_does_not_get_the_advice_to_cut_it_off() {
     assert!(code == 3 && out.contains("raftlog backup") && out.contains("truncate"), "{out}");
 }
 
-/// Such a follower has applied the last entry of the snapshot, and has purged its whole log.
+/// After installing a snapshot, a follower has an empty log and has applied exactly the entries
+/// that the snapshot covers.
 #[test]
 fn a_follower_that_has_just_installed_a_snapshot_has_lost_nothing() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("d-engine", "node-file", dir.path());
-    let verified = || result_of(&raftlog(["verify", text(&path)]));
+    let verify = || result_of(&raftlog(["verify", text(&path)]));
     let assert_lost = || {
-        let (code, out, _) = verified();
+        let (code, out, _) = verify();
         assert!(code == 1 && out.contains("R118"), "{code} {out}");
     };
     fs::write(path.join("storage/logs/log.data"), "").expect("emptied");
     assert_lost();
     let applied = [100u64, 2].map(u64::to_be_bytes).concat();
     fs::write(path.join("state_machine/metadata.bin"), applied).expect("written");
-    // The state machine has applied later entries, too.
+    // The state machine's `wal.log` still shows that later entries were applied.
     assert_lost();
     fs::write(path.join("state_machine/wal.log"), "").expect("emptied");
-    let (code, out, _) = verified();
+    let (code, out, _) = verify();
     assert_eq!(code, 0, "{out}");
     fs::remove_file(path.join("snapshots/snapshot-100-2.tar.gz")).expect("removed");
     assert_lost();

@@ -1,7 +1,7 @@
 //! Damages stores of every format: flips bits, truncates files, overwrites ranges and changes
-//! lengths. Reading must not panic, nor take more steps than the size of the file allows. No wrong
-//! entry may be called sound, and no loss may go unreported. [`formats`] has the rules for each
-//! format, and [`special`] tests damage that only one format can have.
+//! lengths. Reading must not panic, and its step count must be bounded by the file size. Every
+//! wrong entry and every loss must be reported. [`formats`] has the rules for each format, and
+//! [`targeted`] tests format-specific damage.
 
 mod formats;
 mod targeted;
@@ -33,8 +33,7 @@ const LEFTOVER: Code = Code::R117;
 const OLDER_DATABASE_COMMIT: Code = Code::R123;
 const NO_SNAPSHOT: Code = Code::R126;
 
-/// Describes for one format which files and fields the test damages, and which damage raftlog must
-/// detect.
+/// Per-format rules: which files and fields to damage, and which damage raftlog must detect.
 pub struct FormatRules {
     /// Unpacks the stores into a directory.
     stores: fn(&Path) -> Vec<PathBuf>,
@@ -52,7 +51,7 @@ pub struct FormatRules {
     may_invent: fn(&Case<'_>) -> bool,
     /// Whether this damage can remove entries or state in a way that the format cannot detect.
     may_lose: fn(&Case<'_>) -> bool,
-    /// More checks of a damaged store that still opens.
+    /// Additional checks to run on a damaged store that still opens.
     extra_check: fn(&Case<'_>),
 }
 
@@ -96,11 +95,11 @@ impl Contents {
     }
 }
 
-/// Checks, scans, reads and verifies a store. `None` if raftlog refuses to open a damaged store.
+/// Checks, scans, reads and verifies a store. Returns `None` if raftlog refuses to open it.
 pub fn read(path: &Path, options: &OpenOptions) -> Option<Contents> {
     let fs: Arc<dyn Fs> = Arc::new(OsFs);
-    // Other tests spawn processes. Between fork and exec, a child holds all open files of this
-    // process, and their locks. So wait for locks.
+    // Other tests spawn processes. Between fork and exec, a child shares this process's open files
+    // and their locks, so a lock may be held briefly.
     let options = OpenOptions { lock_timeout: Duration::from_secs(10), ..options.clone() };
     let opened = match open(&fs, &OsClock, path, &options) {
         Ok(opened) => opened,
@@ -140,7 +139,7 @@ pub fn read(path: &Path, options: &OpenOptions) -> Option<Contents> {
                 Ok(located) if located.faults.is_empty() => {
                     let key = (group.clone(), located.entry.index.0);
                     let entry = (located.entry, located.place);
-                    assert!(contents.entries.insert(key, entry).is_none(), "an index twice");
+                    assert!(contents.entries.insert(key, entry).is_none(), "duplicate index");
                 }
                 Ok(_) | Err(StoreError::Fault(_)) => contents.has_bad_entries = true,
                 Err(other) => panic!("{other}"),
@@ -168,8 +167,8 @@ pub enum Kind {
     Cut,
 }
 
-/// Damage to the file with the index `file` in [`Subject::files`]. `bytes` replace those from
-/// offset `at` on; they are empty if the file is truncated there.
+/// One change to a file: `bytes` is written at offset `at`. For [`Kind::Cut`], the file is
+/// truncated at `at` and `bytes` is empty. `file` is an index into [`Subject::files`].
 pub struct Damage {
     kind: Kind,
     file: usize,
@@ -181,13 +180,13 @@ pub struct Damage {
 pub struct Subject {
     path: PathBuf,
     options: OpenOptions,
-    /// The files that are damaged, with their bytes.
+    /// The files to damage, with their original bytes.
     files: Vec<(PathBuf, Vec<u8>)>,
     /// The contents before the damage.
     sound: Contents,
 }
 
-/// A store with some damage.
+/// A store after one [`Damage`] was applied.
 pub struct Case<'a> {
     subject: &'a Subject,
     damage: &'a Damage,
@@ -250,12 +249,12 @@ impl Case<'_> {
         format!("{kind:?} at {at} of {}, {} bytes", self.path().display(), bytes.len())
     }
 
-    /// The file that is damaged.
+    /// The path of the damaged file.
     fn path(&self) -> &Path {
         &self.subject.files[self.damage.file].0
     }
 
-    /// The bytes of the damaged file before the damage.
+    /// The file's contents before the damage.
     fn original(&self) -> &[u8] {
         &self.subject.files[self.damage.file].1
     }
@@ -269,7 +268,7 @@ impl Case<'_> {
             && (from..to).any(|byte| bytes[byte - at] != self.original()[byte])
     }
 
-    /// Whether the damaged file looks as if nothing had been written after one of the offsets
+    /// Whether the damaged file looks as if nothing had been written after one of the offsets in
     /// `ends`.
     fn ends_at(&self, ends: &[usize]) -> bool {
         let Damage { kind, at, bytes, .. } = self.damage;
@@ -281,8 +280,8 @@ impl Case<'_> {
         }
         let differs = |(new, old): (&u8, &u8)| new != old;
         let first = bytes.iter().zip(&original[*at..]).position(differs).unwrap_or(0);
-        // A record begins with its length, in 8 bytes. If everything from the first changed byte on
-        // is zero, and this byte is in the length, the record looks like unused space.
+        // A record begins with an 8-byte length. If the file is all zeros from somewhere inside
+        // that field onwards, the record looks like unused space.
         let is_in_length = ends.iter().any(|end| (*end..end + 8).contains(&(at + first)));
         is_in_length && is_empty(&bytes[first..]) && is_empty(&original[at + bytes.len()..])
     }
@@ -296,9 +295,9 @@ impl Case<'_> {
             for (key, (entry, place)) in &after.entries {
                 let is_same = sound.entries.get(key).is_some_and(|(before, _)| before == entry);
                 let is_changed = || place.as_ref().is_some_and(|place| self.changes(place));
-                // Without checksums, a changed byte gives another valid entry.
+                // Without checksums, a changed byte can produce a different but valid entry.
                 let is_right = is_same || !rules.has_checksums && is_changed();
-                assert!(is_right, "{case}: entry {key:?} is wrong and called sound");
+                assert!(is_right, "{case}: entry {key:?} is wrong but reported as sound");
             }
         }
         if is_noticed || (rules.may_lose)(self) {
@@ -307,11 +306,11 @@ impl Case<'_> {
         assert_eq!(after.entries.len(), sound.entries.len(), "{case}: lost entries, not reported");
         let is_same = after.states == sound.states
             || !rules.has_checksums && self.changes_only_keys_or_only_values();
-        assert!(is_same, "{case}: another state, not reported: {:?}", after.states);
+        assert!(is_same, "{case}: changed state, not reported: {:?}", after.states);
     }
 
-    /// Whether the damage overwrote only the names or only the values of stable keys, under which
-    /// servers keep their term and vote.
+    /// Whether the damage overwrote only the names or only the values of stable keys. Servers store
+    /// their term and vote under these keys.
     fn changes_only_keys_or_only_values(&self) -> bool {
         let keys_and_lens = |contents: &Contents| -> (Vec<Vec<u8>>, Vec<usize>) {
             let stable = contents.states.values().flat_map(|state| &state.stable);
@@ -323,7 +322,7 @@ impl Case<'_> {
     }
 }
 
-/// Chooses random damage to one file. Half of it is in the first 34 bytes of a record.
+/// Chooses random damage to one file. Half the offsets fall in the first 34 bytes of a record.
 struct RandomDamage<'a> {
     subject: &'a Subject,
     rules: &'a FormatRules,
@@ -351,12 +350,12 @@ impl RandomDamage<'_> {
     fn choose(&mut self, kind: Kind) -> (usize, Vec<u8>) {
         let whole = &self.subject.files[self.file].1;
         let record = self.random_record();
-        let near = record.start + self.below(record.len().min(34));
-        // Large files mostly consist of space that was never used.
+        let near_record_start = record.start + self.below(record.len().min(34));
+        // Large files are mostly unused space, so prefer the part that holds records.
         let used = self.records.iter().map(|record| record.end).max().unwrap_or(whole.len());
         let end = if self.below(4) == 0 { whole.len() } else { used };
         let any = self.below(end);
-        let at = if self.below(2) == 0 { near } else { any };
+        let at = if self.below(2) == 0 { near_record_start } else { any };
         match kind {
             Kind::Flip => (at, vec![whole[at] ^ 1 << self.below(8)]),
             Kind::Cut => {
@@ -387,8 +386,8 @@ impl RandomDamage<'_> {
     }
 }
 
-/// Exchanges two records. Returns the offset of the first one, and the new bytes from there to the
-/// end of the second one. Records that overlap stay as they are.
+/// Swaps two records. Returns the offset of the earlier record, and the new bytes from there to the
+/// end of the later record. Overlapping records are left unchanged.
 fn swapped(whole: &[u8], one: Range<usize>, other: Range<usize>) -> (usize, Vec<u8>) {
     let (low, high) = if one.start <= other.start { (one, other) } else { (other, one) };
     if low.end > high.start {
@@ -426,7 +425,7 @@ fn damage(rules: &FormatRules) {
             let mut random = RandomDamage { subject, rules, file, records, dice };
             for (kind, count) in attempts {
                 for number in 0..count {
-                    // For a format without `numbers`, this stays empty and is skipped below.
+                    // Without `rules.numbers`, a `WrongNumber` attempt stays empty and is skipped.
                     let (mut at, mut bytes) = (0, Vec::new());
                     if kind == Kind::Flip && whole.len() * 8 <= count {
                         // Flip every bit of a small file.
