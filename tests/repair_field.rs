@@ -19,7 +19,7 @@ struct Case {
 
 impl Case {
     /// Unpacks an archive. `name` is the path of the store in it.
-    fn of(archive: &str, name: &'static str) -> Case {
+    fn unpack(archive: &str, name: &'static str) -> Case {
         let dir = tempfile::tempdir().expect("directory");
         let path = fixtures().join(format!("repair/{archive}.tar.gz"));
         let packed = fs::File::open(path).expect("fixture");
@@ -37,20 +37,23 @@ impl Case {
         self.dir.path().join("new")
     }
 
-    /// Runs `repair`, first as a dry run, which must report the same. Returns the exit code and the
-    /// JSON.
-    fn repaired(&self) -> (i32, Value) {
+    /// Runs `repair` as a dry run and then for real, and checks that both report the same result.
+    /// Returns the exit code and the JSON report.
+    fn repair(&self) -> (i32, Value) {
         let (path, out) = (self.path(), self.out());
         let arguments = ["repair", text(&path), "--out", text(&out)];
         let (planned_code, plan) = run_json(&[&arguments[..], &["--dry-run"]].concat());
-        let (code, said) = run_json(&arguments);
-        assert_eq!((planned_code, &plan["result"]["entries"]), (code, &said["result"]["entries"]));
-        assert_eq!(plan["result"]["holes"], said["result"]["holes"]);
-        (code, said)
+        let (code, report) = run_json(&arguments);
+        assert_eq!(
+            (planned_code, &plan["result"]["entries"]),
+            (code, &report["result"]["entries"])
+        );
+        assert_eq!(plan["result"]["holes"], report["result"]["holes"]);
+        (code, report)
     }
 
-    /// Repairs the store again, and runs the commands that `repair` suggests. The last one is
-    /// `verify`. Returns its exit code.
+    /// Repairs the store again and runs the commands that `repair` suggests, ending with `verify`.
+    /// Stops at the first failure, and returns the last exit code.
     fn run_suggested_commands(&self) -> i32 {
         let out = self.out();
         let removed = if out.is_dir() { fs::remove_dir_all(&out) } else { fs::remove_file(&out) };
@@ -75,7 +78,7 @@ fn extent(result: &Value) -> (u64, u64, u64) {
 
 #[test]
 fn one_wrong_byte_is_corrected() {
-    // The archive, the path of the store in it, and its number of entries.
+    // Each row: archive, store path within it, entry count.
     for (archive, name, expected) in [
         ("raftwal-sealtime", "1-raftwal-sealtime", 60),
         ("redb-type", "2-redb-type/store", 50),
@@ -83,23 +86,26 @@ fn one_wrong_byte_is_corrected() {
         ("redb-root", "4-redb-root/store", 70),
         ("boltdb-last-key", "5-boltdb-last-key/store", 20),
     ] {
-        let case = Case::of(archive, name);
-        let (code, said) = case.repaired();
-        assert_eq!((code, &said["result"]["entries"]), (3, &json!(expected)), "{archive}: {said}");
-        assert_eq!(said["result"]["holes"], json!([]), "{archive}");
+        let case = Case::unpack(archive, name);
+        let (code, report) = case.repair();
+        assert_eq!(
+            (code, &report["result"]["entries"]),
+            (3, &json!(expected)),
+            "{archive}: {report}"
+        );
+        assert_eq!(report["result"]["holes"], json!([]), "{archive}");
         let (code, out, err) = result_of(&raftlog(["verify", text(&case.out())]));
-        // The original log of one fixture already had a gap between its snapshot and its first
-        // entry.
-        let is_old_fault = archive == "redb-root" && out.contains(GAP_AFTER_SNAPSHOT);
-        assert!([0, 3].contains(&code) || is_old_fault, "{archive}: {code} {out}{err}");
+        // This fixture had a gap between its snapshot and its first entry before it was damaged.
+        let is_known_gap = archive == "redb-root" && out.contains(GAP_AFTER_SNAPSHOT);
+        assert!([0, 3].contains(&code) || is_known_gap, "{archive}: {code} {out}{err}");
     }
 }
 
 #[test]
 fn a_wrong_checksum_before_other_records_is_not_a_torn_write() {
-    let case = Case::of("etcd-crc", "3-etcd-crc");
-    let (code, said) = run_json(&["verify", text(&case.path())]);
-    assert_eq!((code, &said["findings"][0]["code"]), (1, &json!(DAMAGE)), "{said}");
+    let case = Case::unpack("etcd-crc", "3-etcd-crc");
+    let (code, report) = run_json(&["verify", text(&case.path())]);
+    assert_eq!((code, &report["findings"][0]["code"]), (1, &json!(DAMAGE)), "{report}");
     let target = case.dir.path().join("fast");
     let migrated = raftlog(["migrate", text(&case.path()), text(&target), "--to", "fastlog"]);
     assert_eq!(result_of(&migrated).0, 1);
@@ -108,9 +114,9 @@ fn a_wrong_checksum_before_other_records_is_not_a_torn_write() {
 
 #[test]
 fn repair_and_verify_report_two_votes_in_one_term() {
-    let case = Case::of("etcd-two-votes", "6-etcd-two-votes");
-    let (code, said) = case.repaired();
-    assert_eq!((code, &said["result"]["broken_rules"]), (1, &json!(1)), "{said}");
+    let case = Case::unpack("etcd-two-votes", "6-etcd-two-votes");
+    let (code, report) = case.repair();
+    assert_eq!((code, &report["result"]["broken_rules"]), (1, &json!(1)), "{report}");
     assert_eq!(case.run_suggested_commands(), 1);
 }
 
@@ -130,13 +136,13 @@ fn logs_with_unusual_stable_keys_can_be_converted() {
 
 const SEGMENT: &str = "server/raft/wal/00000000000000000001-0000000000000000.wal";
 
-/// A Nomad server whose log has 57 entries. Its snapshot ends with entry 37, and entry 20 has two
-/// wrong bytes. A single one would be corrected.
+/// A Nomad data directory with 57 entries and a snapshot that ends at entry 37. Entry 20 has two
+/// wrong bytes, because `repair` would correct a single one.
 fn with_damage_before_end_of_snapshot() -> Case {
-    // The archive has the first wrong byte.
-    let case = Case::of("repair-wal", "repair-wal");
-    let (code, said) = case.repaired();
-    assert_eq!((code, extent(&said["result"])), (3, (1, 57, 57)), "{said}");
+    // The fixture already contains one of the two wrong bytes.
+    let case = Case::unpack("repair-wal", "repair-wal");
+    let (code, report) = case.repair();
+    assert_eq!((code, extent(&report["result"])), (3, (1, 57, 57)), "{report}");
     fs::remove_dir_all(case.out()).expect("removed");
     let segment = case.path().join(SEGMENT);
     let mut bytes = fs::read(&segment).expect("segment");
@@ -148,70 +154,71 @@ fn with_damage_before_end_of_snapshot() -> Case {
 #[test]
 fn repair_keeps_the_entries_that_follow_the_snapshot() {
     let case = with_damage_before_end_of_snapshot();
-    let (code, said) = case.repaired();
-    let result = &said["result"];
-    assert_eq!((code, extent(result)), (4, (21, 57, 37)), "{said}");
+    let (code, report) = case.repair();
+    let result = &report["result"];
+    assert_eq!((code, extent(result)), (4, (21, 57, 37)), "{report}");
     assert_eq!(result["covered_by_snapshot"], true);
     assert_eq!(result["holes"], json!([{"first": 1, "last": 20}]));
-    assert_eq!(case.run_suggested_commands(), 0, "{said}");
+    assert_eq!(case.run_suggested_commands(), 0, "{report}");
 }
 
-/// The lost sector contains the length of entry 21. Without it, `repair` has to search for the next
+/// The lost sector contains the length field of entry 21, so `repair` has to search for the next
 /// entry.
 #[test]
-fn repair_finds_the_entries_after_a_lost_sector_of_raft_wal() {
+fn repair_finds_the_entries_after_a_lost_raft_wal_sector() {
     let case = with_damage_before_end_of_snapshot();
     let file = fs::OpenOptions::new().write(true).open(case.path().join(SEGMENT));
     file.expect("segment").write_all_at(&[0; 512], 7_168).expect("written");
-    let (code, said) = case.repaired();
-    let result = &said["result"];
-    assert_eq!((code, extent(result)), (4, (22, 57, 36)), "{said}");
+    let (code, report) = case.repair();
+    let result = &report["result"];
+    assert_eq!((code, extent(result)), (4, (22, 57, 36)), "{report}");
     assert_eq!(result["covered_by_snapshot"], true);
     assert_eq!(result["holes"], json!([{"first": 1, "last": 21}]));
-    assert_eq!(case.run_suggested_commands(), 0, "{said}");
+    assert_eq!(case.run_suggested_commands(), 0, "{report}");
 }
 
 #[test]
 fn a_log_that_ends_before_its_snapshot_is_not_sound() {
     let case = with_damage_before_end_of_snapshot();
     let log = case.path().join("server/raft/wal");
-    // Without the snapshots beside it, the repaired log has the entries before the damage.
+    // Once the log is moved away from its snapshots, `repair` keeps only the entries before the
+    // damage.
     let alone = case.dir.path().join("alone");
     fs::rename(&log, &alone).expect("moved");
-    let (_, said) = run_json(&["repair", text(&alone), "--out", text(&log)]);
-    assert_eq!(extent(&said["result"]), (1, 19, 19), "{said}");
-    let (code, said) = run_json(&["verify", text(&case.path())]);
-    assert_eq!((code, &said["findings"][0]["code"]), (1, &json!(GAP_AFTER_SNAPSHOT)), "{said}");
-    // The log ends before the snapshot, so the server could not continue with it. Another repair
-    // leaves out all its entries.
-    let (code, said) = case.repaired();
-    assert_eq!((code, extent(&said["result"])), (4, (0, 0, 0)), "{said}");
-    assert_eq!(case.run_suggested_commands(), 0, "{said}");
+    let (_, report) = run_json(&["repair", text(&alone), "--out", text(&log)]);
+    assert_eq!(extent(&report["result"]), (1, 19, 19), "{report}");
+    let (code, report) = run_json(&["verify", text(&case.path())]);
+    assert_eq!((code, &report["findings"][0]["code"]), (1, &json!(GAP_AFTER_SNAPSHOT)), "{report}");
+    // The server cannot use a log that ends before the snapshot, so a second repair drops every
+    // entry.
+    let (code, report) = case.repair();
+    assert_eq!((code, extent(&report["result"])), (4, (0, 0, 0)), "{report}");
+    assert_eq!(case.run_suggested_commands(), 0, "{report}");
 }
 
 #[test]
 fn a_hole_that_the_snapshot_covers_does_not_stop_the_server() {
-    let case = Case::of("hole-below-snapshot", "hole-below-snapshot");
-    let (code, said) = case.repaired();
-    let result = &said["result"];
+    let case = Case::unpack("hole-below-snapshot", "hole-below-snapshot");
+    let (code, report) = case.repair();
+    let result = &report["result"];
     assert_eq!(
         (code, &result["covered_by_snapshot"], &result["rejoin"]),
         (4, &json!(true), &json!(false))
     );
-    assert_eq!(case.run_suggested_commands(), 0, "{said}");
+    assert_eq!(case.run_suggested_commands(), 0, "{report}");
     assert!(case.dir.path().join("raft.db.damaged").is_file());
 }
 
 #[test]
 fn a_node_with_a_hole_and_no_snapshot_is_told_to_join_again() {
-    let case = Case::of("hole-below-snapshot", "hole-below-snapshot");
+    let case = Case::unpack("hole-below-snapshot", "hole-below-snapshot");
     let snapshots = case.path().join("raft/snapshots");
     for snapshot in fs::read_dir(&snapshots).expect("snapshots") {
         fs::remove_dir_all(snapshot.expect("a name").path()).expect("removed");
     }
-    let (code, said) = case.repaired();
-    assert_eq!((code, &said["result"]["rejoin"]), (4, &json!(true)), "{said}");
-    assert_eq!(said["result"]["holes"], json!([{"first": 72, "last": 76}]));
+    let (code, report) = case.repair();
+    assert_eq!((code, &report["result"]["rejoin"]), (4, &json!(true)), "{report}");
+    assert_eq!(report["result"]["holes"], json!([{"first": 72, "last": 76}]));
     fs::remove_file(case.out()).expect("removed");
     let again = raftlog(["repair", text(&case.path()), "--out", text(&case.out()), "--dry-run"]);
     let (_, out, _) = result_of(&again);
@@ -220,23 +227,23 @@ fn a_node_with_a_hole_and_no_snapshot_is_told_to_join_again() {
 
 #[test]
 fn a_boltdb_file_without_its_first_two_pages_is_recognised() {
-    let case = Case::of("no-metas", "no-metas");
+    let case = Case::unpack("no-metas", "no-metas");
     let log = case.path().join("server/raft/raft.db");
-    let (code, said) = run_json(&["repair", text(&log), "--out", text(&case.out())]);
-    assert_eq!((code, &said["result"]["entries"]), (4, &json!(20)), "{said}");
+    let (code, report) = run_json(&["repair", text(&log), "--out", text(&case.out())]);
+    assert_eq!((code, &report["result"]["entries"]), (4, &json!(20)), "{report}");
     let again = case.dir.path().join("again");
     let arguments = ["repair", text(&log), "--out", text(&again), "--from", "boltdb"];
     assert_eq!(run_json(&arguments).1["result"]["entries"], 20);
 }
 
 #[test]
-fn a_wrong_letter_in_the_name_of_a_bucket_is_corrected() {
+fn a_wrong_letter_in_a_bucket_name_is_corrected() {
     let dir = tempfile::tempdir().expect("directory");
     let file = bolt::file(&bolt::DUMPED[0], dir.path());
     let sound = fs::read(&file).expect("file");
     for name in [&b"logs"[..], b"conf"] {
         let mut bytes = sound.clone();
-        // Old pages have the name too.
+        // Stale pages contain the name too, so damage every occurrence.
         for at in (0..sound.len() - 4).filter(|at| sound[*at..].starts_with(name)) {
             bytes[at + 2] ^= 8;
         }
@@ -244,46 +251,46 @@ fn a_wrong_letter_in_the_name_of_a_bucket_is_corrected() {
         let (code, shown, err) = result_of(&raftlog(["verify", text(&file)]));
         assert!(code == 1 && shown.contains("names of the buckets"), "{shown}{err}");
         let out = dir.path().join(String::from_utf8_lossy(name).as_ref());
-        let (code, said) = run_json(&["repair", text(&file), "--out", text(&out)]);
-        assert_eq!((code, &said["result"]["mended"][0]["len_bytes"]), (3, &json!(4)), "{said}");
-        assert_eq!(said["result"]["holes"], json!([]), "{said}");
+        let (code, report) = run_json(&["repair", text(&file), "--out", text(&out)]);
+        assert_eq!((code, &report["result"]["mended"][0]["len_bytes"]), (3, &json!(4)), "{report}");
+        assert_eq!(report["result"]["holes"], json!([]), "{report}");
     }
 }
 
 #[test]
 fn lost_committed_entries_are_listed() {
-    let case = Case::of("commit-beyond", "commit-beyond");
-    let (code, said) = case.repaired();
+    let case = Case::unpack("commit-beyond", "commit-beyond");
+    let (code, report) = case.repair();
     assert_eq!(
-        (code, &said["result"]["holes"]),
+        (code, &report["result"]["holes"]),
         (4, &json!([{"first": 21, "last": 25}])),
-        "{said}"
+        "{report}"
     );
-    assert_eq!(said["result"]["open_end"], false);
+    assert_eq!(report["result"]["open_end"], false);
 }
 
 #[test]
-fn zeros_after_an_old_segment_of_etcd_lose_no_entries() {
-    let case = Case::of("zeros-behind-older-segment", "w35z");
-    let (code, said) = run_json(&["verify", text(&case.path())]);
-    assert_eq!((code, &said["result"]["stores"][0]["entries"]), (3, &json!(199)), "{said}");
-    let (_, said) = case.repaired();
-    assert_eq!(said["result"]["entries"], 199, "{said}");
+fn zeros_after_an_old_etcd_segment_lose_no_entries() {
+    let case = Case::unpack("zeros-behind-older-segment", "w35z");
+    let (code, report) = run_json(&["verify", text(&case.path())]);
+    assert_eq!((code, &report["result"]["stores"][0]["entries"]), (3, &json!(199)), "{report}");
+    let (_, report) = case.repair();
+    assert_eq!(report["result"]["entries"], 199, "{report}");
 }
 
 #[test]
-fn a_wrong_bit_in_a_segment_of_etcd_before_the_snapshot_is_corrected() {
-    let case = Case::of("damage-before-snapshot", "d37old.before");
-    let (code, said) = case.repaired();
-    assert_eq!((code, &said["result"]["holes"]), (3, &json!([])), "{said}");
+fn a_wrong_bit_in_an_etcd_segment_before_the_snapshot_is_corrected() {
+    let case = Case::unpack("damage-before-snapshot", "d37old.before");
+    let (code, report) = case.repair();
+    assert_eq!((code, &report["result"]["holes"]), (3, &json!([])), "{report}");
     let (code, out, err) = result_of(&raftlog(["verify", text(&case.out())]));
     assert!([0, 3].contains(&code), "{out}{err}");
 }
 
-/// The exit code and the output of `repair`.
+/// Runs `repair`. Returns its exit code, and stdout followed by stderr.
 fn repair_as_text(source: &Path, out: &Path) -> (i32, String) {
-    let (code, said, err) = result_of(&raftlog(["repair", text(source), "--out", text(out)]));
-    (code, said + &err)
+    let (code, report, err) = result_of(&raftlog(["repair", text(source), "--out", text(out)]));
+    (code, report + &err)
 }
 
 #[test]
@@ -295,18 +302,18 @@ fn an_etcd_member_that_lost_the_end_of_its_log_is_restored_from_its_key_value_st
     let bytes = fs::read(&segment).expect("segment");
     // The log ends with entry 279, but the key-value store has applied 354.
     etcd::write_sparse(&segment, &[&bytes[..31_368], &vec![0; bytes.len() - 31_368]].concat());
-    let (code, said) = repair_as_text(&root, &out);
-    assert_eq!(code, 4, "{said}");
-    assert!(said.contains("280 … 354") && said.contains("this is the only member"), "{said}");
+    let (code, report) = repair_as_text(&root, &out);
+    assert_eq!(code, 4, "{report}");
+    assert!(report.contains("280 … 354") && report.contains("this is the only member"), "{report}");
     let restore = format!(
         "next: ETCDCTL_API=3 etcdctl snapshot restore {}/member/snap/db --skip-hash-check \
          --data-dir {0}.restored --initial-cluster default=http://127.0.0.1:",
         text(&root)
     );
-    assert!(said.contains(&restore), "{said}");
-    assert!(!said.contains("mv ") && !said.contains("peer "), "{said}");
-    let (code, said, err) = result_of(&raftlog(["verify", text(&root)]));
-    assert!(code == 1 && err.contains("raftlog repair"), "{said}{err}");
+    assert!(report.contains(&restore), "{report}");
+    assert!(!report.contains("mv ") && !report.contains("peer "), "{report}");
+    let (code, report, err) = result_of(&raftlog(["verify", text(&root)]));
+    assert!(code == 1 && err.contains("raftlog repair"), "{report}{err}");
 }
 
 #[test]
@@ -315,23 +322,23 @@ fn entries_after_damage_are_reported_with_the_command_that_shows_them() {
     let log = raft_wal::unpacked(raft_wal::named("nomad-wal"), dir.path());
     let segment = log.join("00000000000000000001-0000000000000000.wal");
     let segment = fs::OpenOptions::new().write(true).open(segment).expect("segment");
-    // Two wrong bytes in entry 26. A single one would be corrected.
+    // Damage two bytes of entry 26, because `repair` would correct a single one.
     [15_156, 16_156].into_iter().for_each(|at| segment.write_all_at(&[0xff], at).expect("written"));
     let (source, out) = (dir.path().join("nomad-wal"), dir.path().join("new"));
-    let (code, said) = repair_as_text(&source, &out);
-    assert_eq!(code, 4, "{said}");
-    assert!(said.contains("27 … 76   50 entries after the damage"), "{said}");
-    assert!(said.contains("this node is the only voter") && !said.contains("peer"), "{said}");
+    let (code, report) = repair_as_text(&source, &out);
+    assert_eq!(code, 4, "{report}");
+    assert!(report.contains("27 … 76   50 entries after the damage"), "{report}");
+    assert!(report.contains("this node is the only voter") && !report.contains("peer"), "{report}");
     let command = ["inspect", text(&source), "--entries", "--index", "27..76"];
     let suggested = format!("next: raftlog {} --payload auto\n", command.join(" "));
-    assert!(said.contains(&suggested), "{said}");
+    assert!(report.contains(&suggested), "{report}");
     let (_, shown, _) = result_of(&raftlog(command));
     assert!(shown.contains("\n     27  ") && shown.contains("\n     76  "), "{shown}");
     // The new log has only the entries before the damage.
     succeed(&["verify", text(&out)]);
 }
 
-/// The lost sector contains the length of entry 28. Without it, raftlog has to search for the next
+/// The lost sector contains the length field of entry 28, so raftlog has to search for the next
 /// entry.
 #[test]
 fn verify_and_repair_say_which_entries_follow_a_lost_sector() {
@@ -341,20 +348,20 @@ fn verify_and_repair_say_which_entries_follow_a_lost_sector() {
     let segment = fs::OpenOptions::new().write(true).open(segment).expect("segment");
     segment.write_all_at(&[0; 512], 19_456).expect("written");
     let (source, out) = (dir.path().join("nomad-wal"), dir.path().join("new"));
-    let (code, said) = run_json(&["verify", text(&source)]);
-    let finding = &said["findings"][0];
+    let (code, report) = run_json(&["verify", text(&source)]);
+    let finding = &report["findings"][0];
     assert_eq!((code, &finding["code"], &finding["index"]), (1, &json!(DAMAGE), &json!(27)));
     assert_eq!(finding["expected"], "entries 27 to 28", "{finding:#}");
     let message = finding["message"].as_str().expect("a message");
     assert!(message.contains("entries 29 to 76 can be read"), "{message}");
-    assert_eq!(said["result"]["stores"][0]["entries"], 26 + 48, "{said:#}");
-    let (code, said) = repair_as_text(&source, &out);
-    assert_eq!(code, 4, "{said}");
-    assert!(said.contains("1 … 26   26 entries") && said.contains("27 … 76"), "{said}");
-    assert!(said.contains("29 … 76   48 entries after the damage"), "{said}");
+    assert_eq!(report["result"]["stores"][0]["entries"], 26 + 48, "{report:#}");
+    let (code, report) = repair_as_text(&source, &out);
+    assert_eq!(code, 4, "{report}");
+    assert!(report.contains("1 … 26   26 entries") && report.contains("27 … 76"), "{report}");
+    assert!(report.contains("29 … 76   48 entries after the damage"), "{report}");
     let command = ["inspect", text(&source), "--entries", "--index", "29..76"];
     let suggested = format!("next: raftlog {} --payload auto\n", command.join(" "));
-    assert!(said.contains(&suggested), "{said}");
+    assert!(report.contains(&suggested), "{report}");
     let (_, shown, _) = result_of(&raftlog(command));
     assert!(shown.contains("\n     29  ") && shown.contains("\n     76  "), "{shown}");
 }
@@ -379,8 +386,8 @@ fn a_sound_log_is_not_replaced() {
     let temp = tempfile::tempdir().expect("directory");
     bolt::unpack("nomad-bolt", temp.path());
     let (dir, new) = (temp.path().join("nomad-bolt"), temp.path().join("new"));
-    for more in [&["--dry-run"][..], &[]] {
-        let arguments = [&["repair", text(&dir), "--out", text(&new)], more].concat();
+    for flags in [&["--dry-run"][..], &[]] {
+        let arguments = [&["repair", text(&dir), "--out", text(&new)], flags].concat();
         let (code, out, err) = result_of(&raftlog(arguments));
         assert!(code == 0 && out.contains("the log needs no repair"), "{out}{err}");
         assert!(!err.contains(text(&new)), "no command may name the new log: {err}");
@@ -388,13 +395,13 @@ fn a_sound_log_is_not_replaced() {
 }
 
 #[test]
-fn a_symlinked_log_is_replaced_at_the_target_of_the_link() {
-    let case = Case::of("zeros-behind-older-segment", "w35z");
+fn a_symlinked_log_is_replaced_at_the_link_target() {
+    let case = Case::unpack("zeros-behind-older-segment", "w35z");
     let [disk, kept] = ["disk", "real.damaged"].map(|name| case.dir.path().join(name));
     fs::create_dir(&disk).expect("created");
     fs::rename(case.path(), disk.join("real")).expect("moved");
     std::os::unix::fs::symlink("disk/real", case.path()).expect("linked");
-    case.repaired();
+    case.repair();
     assert_eq!(case.run_suggested_commands(), 0);
     let is_dir = |path: &Path| fs::symlink_metadata(path).is_ok_and(|found| found.is_dir());
     assert!(case.path().is_symlink() && is_dir(&disk.join("real")) && is_dir(&kept));

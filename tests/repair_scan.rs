@@ -1,6 +1,6 @@
-//! Changes single bytes of bundled stores, the same bytes in each run. After each change, `repair`
-//! must save every entry or report it as missing. `verify` may call the changed store sound only if
-//! it still has all entries. For raft-fastlog, this holds only in part: see [`Store::first_lost`].
+//! Corrupts the bundled stores one byte at a time, choosing the same bytes in every run. After each
+//! change, `repair` must save every entry or report it as missing, and `verify` may call the store
+//! sound only if no entry is lost. The rule is weaker for raft-fastlog: see [`Store::first_lost`].
 //!
 //! `.ci/deep damage` changes thousands of bytes in each store, `cargo test` only a few.
 
@@ -30,7 +30,7 @@ use crate::support::{
 /// The indexes of each group.
 type Log = BTreeMap<GroupId, BTreeSet<LogIndex>>;
 
-/// Bytes of a block. Blocks that have only zeros are not changed.
+/// Block size in bytes. All-zero blocks are never corrupted.
 const BLOCK: usize = 256;
 
 /// A bundled store.
@@ -43,7 +43,7 @@ struct Store {
     blocks: Vec<(PathBuf, u64)>,
 }
 
-/// The indexes that can be read, and whether `verify` finds neither errors nor warnings.
+/// Returns the readable indexes, and whether `verify` finds the store free of errors and warnings.
 fn read(fs: &Arc<dyn Fs>, path: &Path) -> Option<(Log, bool)> {
     let opened = open(fs, &OsClock, path, &OpenOptions::default()).ok()?;
     let found = verify::verify((&opened).into(), &verify::Options::default(), &mut Unobserved);
@@ -79,11 +79,11 @@ impl Store {
         has_entries.then(|| Store { path: path.to_owned(), format, original, blocks })
     }
 
-    /// The first entry of the original that `log` lacks and `is_excused` does not accept.
+    /// The first original entry that is missing from `log`, ignoring those that `is_excused`
+    /// accepts.
     ///
-    /// In raft-fastlog, only entries between the first and the last one of `log` count. The format
-    /// has no checksums, so a wrong index or a wrong range of a deletion can make the log shorter
-    /// without a trace.
+    /// In raft-fastlog, only gaps inside `log` count. The format has no checksums, so a corrupt
+    /// index or deletion range can shorten the log without a trace.
     fn first_lost(
         &self,
         log: &Log,
@@ -102,22 +102,22 @@ impl Store {
         })
     }
 
-    /// Changes one byte in a copy in memory. Returns a description if an entry is lost and not
-    /// reported.
-    fn change_byte(&self, dice: &mut Dice) -> Option<String> {
-        let (file, block) = &self.blocks[dice.below(self.blocks.len())];
+    /// Changes one byte in an in-memory copy of the store. Describes any entry loss that goes
+    /// unreported.
+    fn change_byte(&self, rng: &mut Rng) -> Option<String> {
+        let (file, block) = &self.blocks[rng.below(self.blocks.len())];
         let overlay = Overlay::new(Arc::new(OsFs));
         let opened = overlay.open(file, OpenMode::ReadWrite).expect("a file");
-        let at = block + dice.below(BLOCK) as u64;
+        let at = block + rng.below(BLOCK) as u64;
         let mut byte = [0];
         if opened.read_at(at, &mut byte).expect("a byte") == 0 {
             return None;
         }
         let original = byte[0];
         // Half of the changes flip a single bit.
-        let bits = match dice.below(2) {
-            0 => 1 << dice.below(8),
-            _ => 1 + u8::try_from(dice.below(255)).expect("a byte"),
+        let bits = match rng.below(2) {
+            0 => 1 << rng.below(8),
+            _ => 1 + u8::try_from(rng.below(255)).expect("a byte"),
         };
         opened.write_at(at, &[original ^ bits]).expect("changed");
         let fs: Arc<dyn Fs> = Arc::new(overlay);
@@ -136,7 +136,7 @@ impl Store {
 
     /// Describes a loss that `repair` does not report, or another failure of `repair`.
     fn loss_in_repair(&self, fs: &Arc<dyn Fs>) -> Option<String> {
-        // raft-fastlog has no magic number, so a wrong byte at its beginning can hide the format.
+        // raft-fastlog has no magic number, so a wrong byte near the start can defeat detection.
         let format = Some(self.format).filter(|format| *format == Format::RaftFastlog);
         let options = OpenOptions { format, ..OpenOptions::default() };
         let damaged = match open_damaged(fs, &OsClock, &self.path, &options, &mut unwatched) {
@@ -180,58 +180,57 @@ impl Store {
         Some(format!("{index} of {group:?} is missing and not reported"))
     }
 
-    /// Whether `repair` reports what happened to an entry that its group lacks in `repaired`.
+    /// Whether `repair` accounts for an entry that is missing from its group in `repaired`.
     fn is_reported(
         &self,
         repair: &Repair,
         repaired: &Log,
         (group, index): (&GroupId, LogIndex),
     ) -> bool {
-        // In raft-fastlog, an entry with a wrong index is saved like any other. The gap that it
-        // leaves is reported as a broken rule of Raft.
+        // In raft-fastlog, an entry with a wrong index is saved like any other. The resulting gap
+        // is reported as a Raft rule violation.
         if self.format == Format::RaftFastlog && repair.broken_rules > 0 {
             return true;
         }
-        // In raft-engine, damage to the last write looks like an incomplete write, and is reported
-        // as one.
+        // In raft-engine, damage to the last write looks like a torn write and is reported as one.
         let is_tail = |piece: &Dropped| piece.reason.starts_with(TORN_TAIL);
         let is_torn = self.format == Format::RaftEngine && repair.dropped.iter().any(is_tail);
         if repair.wholeness() != Wholeness::Holes {
             return is_torn;
         }
-        if let Some(part) = repair.groups.iter().find(|part| id_of(part) == *group) {
-            return accounts_for(part, index) || is_torn && part.last_index < Some(index);
+        if let Some(report) = repair.groups.iter().find(|report| id_of(report) == *group) {
+            return accounts_for(report, index) || is_torn && report.last_index < Some(index);
         }
         // The report cannot name a group that was only in a lost file.
         if !repair.lost_files.is_empty() {
             return true;
         }
-        // If the name of a group was lost, its entries are in a group with a new name.
+        // If a group's name was lost, its entries were saved under a new name.
         let mut renamed =
-            repair.groups.iter().filter(|part| !self.original.contains_key(&id_of(part)));
-        renamed.any(|part| {
-            let is_saved = repaired.get(&id_of(part)).is_some_and(|found| found.contains(&index));
-            is_saved || accounts_for(part, index)
+            repair.groups.iter().filter(|report| !self.original.contains_key(&id_of(report)));
+        renamed.any(|report| {
+            let is_saved = repaired.get(&id_of(report)).is_some_and(|found| found.contains(&index));
+            is_saved || accounts_for(report, index)
         })
     }
 }
 
-fn id_of(part: &GroupRepair) -> GroupId {
-    part.group.as_deref().map_or(GroupId::Unnamed, GroupId::named)
+fn id_of(report: &GroupRepair) -> GroupId {
+    report.group.as_deref().map_or(GroupId::Unnamed, GroupId::named)
 }
 
-/// Whether the report about a group says that this entry is missing, or may be.
-fn accounts_for(part: &GroupRepair, index: LogIndex) -> bool {
-    let is_before = part.open_begin && part.first_index.is_none_or(|first| index < first);
-    let is_after = part.open_end && part.last_index.is_none_or(|last| last < index);
-    is_before || is_after || part.holes.iter().any(|hole| hole.contains(index))
+/// Whether the group's report lists `index` as missing or possibly missing.
+fn accounts_for(report: &GroupRepair, index: LogIndex) -> bool {
+    let is_before = report.open_begin && report.first_index.is_none_or(|first| index < first);
+    let is_after = report.open_end && report.last_index.is_none_or(|last| last < index);
+    is_before || is_after || report.holes.iter().any(|hole| hole.contains(index))
 }
 
-/// A generator that gives the same numbers in every run. It is a linear congruential generator with
-/// the constants of Donald Knuth's MMIX.
-struct Dice(u64);
+/// A linear congruential generator with the constants of Donald Knuth's MMIX. It produces the same
+/// numbers in every run.
+struct Rng(u64);
 
-impl Dice {
+impl Rng {
     /// Returns a number below `end`.
     fn below(&mut self, end: usize) -> usize {
         self.0 =
@@ -244,14 +243,14 @@ impl Dice {
 /// reported.
 fn scan(paths: Vec<PathBuf>, changes: usize) {
     const SEED: u64 = 11;
-    let mut dice = Dice(SEED);
+    let mut rng = Rng(SEED);
     let mut lost = Vec::new();
     let stores: Vec<Store> = paths.iter().filter_map(|path| Store::of(path)).collect();
     assert!(!stores.is_empty(), "no store in {paths:?}");
-    // Changes one byte of each store in turn, and prints losses at once. So a long run that is
-    // stopped early has results for every store.
+    // Take the stores in turn and print losses immediately, so that an interrupted run still has
+    // results for every store.
     for store in (0..changes).flat_map(|_| &stores) {
-        lost.extend(store.change_byte(&mut dice).inspect(|found| eprintln!("{found}")));
+        lost.extend(store.change_byte(&mut rng).inspect(|found| eprintln!("{found}")));
     }
     assert!(lost.is_empty(), "{} unreported losses:\n{}", lost.len(), lost.join("\n"));
 }
@@ -275,15 +274,15 @@ fn losses_after_a_wrong_byte_in_raft_wal_are_reported() {
         .enumerate()
         .step_by(quick_or_ci(3, 1));
     let short = all.map(|(n, bundled)| {
-        let whole = raft_wal::unpacked(bundled, dir.path());
-        raft_wal::shortened_copy(&whole, &dir.path().join(format!("short-{n}")))
+        let full = raft_wal::unpacked(bundled, dir.path());
+        raft_wal::shortened_copy(&full, &dir.path().join(format!("short-{n}")))
     });
     scan(short.collect(), ci_or_deep(quick_or_ci(1, 2), 5_000));
 }
 
 #[test]
 fn losses_after_a_wrong_byte_in_etcd_are_reported() {
-    // A server reserves 64 MB for a segment, which takes long to read.
+    // An etcd server preallocates 64 MB per segment, which is slow to read.
     let archives = ci_or_deep(&[etcd::PACKAGE][..], &etcd::ALL[..]);
     scan(
         archives.iter().map(|archive| etcd::wal(archive)).collect(),

@@ -1,8 +1,9 @@
-//! Tests Raft logs that programs keep in RocksDB databases. Each bundled store is compared with a
-//! dump of what its program reads in it, directly and after a conversion to FastLog.
+//! Tests Raft logs stored in RocksDB databases. Each bundled store comes with a dump of what the
+//! owning program reads from it. The store must match that dump, both as it is and after conversion
+//! to FastLog.
 //!
-//! Nacos keeps a database for each of its groups, written by the Raft library SOFAJRaft. Old
-//! releases of TiKV keep the logs of all regions in one database. openraft has only one log.
+//! Nacos keeps one database per group, written by the Raft library SOFAJRaft. Old TiKV releases
+//! keep the logs of all regions in one database. openraft has only one log.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -26,9 +27,9 @@ use crate::support::{expect_exit, fixtures, migrate, raftlog, result_of, run_jso
 /// The name of an archive, and the path of the store in it.
 type Bundled = (&'static str, &'static str);
 
-/// A group of Nacos with entries 1 to 70.
+/// A Nacos group with entries 1 to 70.
 const JRAFT: Bundled = ("jraft-full", "rocksdb-jraft-full/log");
-/// A group of Nacos whose first entries were deleted after a snapshot.
+/// A Nacos group whose first entries were deleted after a snapshot.
 const JRAFT_CUT: Bundled = ("jraft-cut", "rocksdb-jraft-cut/log");
 const OPENRAFT: Bundled = ("openraft", "rocksdb-openraft");
 pub const TIKV: Bundled = ("tikv-raftdb", "rocksdb-tikv-raftdb");
@@ -80,8 +81,8 @@ fn contents(format: &str, entry: &Entry) -> Vec<u8> {
     value
 }
 
-/// The words that dumps have for the kind of an entry.
-fn kind_words(entry: &Entry) -> &'static [&'static str] {
+/// The names that dumps use for this entry's kind.
+fn kind_names(entry: &Entry) -> &'static [&'static str] {
     match entry.kind.as_str() {
         "command" => &["normal", "data", "command"],
         "noop" => &["blank", "noop"],
@@ -140,7 +141,7 @@ fn assert_equals_dump(path: &Path, archive: &str) {
             assert_eq!(Some(entry.term.0), expected["term"].as_u64(), "{what}: term");
             let word = expected["kind"].as_str().expect("a kind");
             assert!(
-                kind_words(entry).contains(&word),
+                kind_names(entry).contains(&word),
                 "{what}: {} for {word}",
                 entry.kind.as_str()
             );
@@ -168,17 +169,17 @@ fn every_store_matches_its_dump_directly_and_after_a_conversion_to_fastlog() {
 }
 
 /// Runs `verify`, which must exit with `code`. Returns stdout followed by stderr.
-fn verified(path: &Path, code: i32) -> String {
+fn verify_output(path: &Path, code: i32) -> String {
     let (out, err) = expect_exit(code, &["verify", text(path)]);
     out + &err
 }
 
-/// Nacos does not start with such a log. raftlog says why, and still shows the entries that it can
-/// read.
+/// Nacos does not start with a damaged database. raftlog explains why, and still shows the readable
+/// entries.
 #[test]
-fn damage_to_the_files_of_a_database_is_explained() {
+fn damage_to_database_files_is_explained() {
     type Change = fn(&Path);
-    // A name, the change, the exit code of `verify`, and words that it must print.
+    // Each row: name, damage, expected exit code of `verify`, text that it must print.
     let damages: [(&str, Change, i32, &str); 5] = [
         ("current", |log| fs::remove_file(log.join("CURRENT")).expect("removed"), 1, "CURRENT"),
         (
@@ -220,8 +221,8 @@ fn damage_to_the_files_of_a_database_is_explained() {
         let dir = tempfile::tempdir().expect("a directory");
         let log = unpack(JRAFT, dir.path());
         damage(&log);
-        let said = verified(&log, code);
-        assert!(said.contains(words), "{name}: {said}");
+        let report = verify_output(&log, code);
+        assert!(report.contains(words), "{name}: {report}");
         let opened = opened(&log);
         let entries = opened.store.entries(&GroupId::Unnamed, IndexRange::ALL);
         let entries = entries.expect("entries").filter(Result::is_ok).count();
@@ -238,7 +239,7 @@ fn a_database_with_a_truncated_manifest_still_shows_its_entries() {
         let log = unpack(JRAFT, dir.path());
         let manifest = fs::OpenOptions::new().write(true).open(log.join("MANIFEST-000005"));
         manifest.expect("MANIFEST").set_len(len).expect("cut");
-        verified(&log, 1);
+        verify_output(&log, 1);
         let opened = opened(&log);
         let entries = opened.store.entries(&GroupId::Unnamed, IndexRange::ALL);
         assert_eq!(entries.expect("entries").flatten().count(), 70, "MANIFEST of {len} bytes");
@@ -246,7 +247,7 @@ fn a_database_with_a_truncated_manifest_still_shows_its_entries() {
 }
 
 #[test]
-fn the_groups_of_a_nacos_are_read_together() {
+fn all_groups_of_a_nacos_server_are_read_together() {
     let dir = tempfile::tempdir().expect("a directory");
     let raft = dir.path().join("nacos/data/protocol/raft");
     for (store, group) in [(JRAFT, "naming_a"), (JRAFT_CUT, "naming_b")] {
@@ -255,18 +256,17 @@ fn the_groups_of_a_nacos_are_read_together() {
         fs::rename(unpacked.parent().expect("a group"), raft.join(group)).expect("moved");
     }
     for path in [dir.path().join("nacos"), raft] {
-        let (_, said) = run_json(&["inspect", text(&path)]);
-        let groups = said["result"]["groups"].as_array().expect("groups");
+        let (_, report) = run_json(&["inspect", text(&path)]);
+        let groups = report["result"]["groups"].as_array().expect("groups");
         let names: Vec<&str> = groups.iter().filter_map(|group| group["group"].as_str()).collect();
-        assert_eq!(names, ["naming_a", "naming_b"], "{said:#}");
-        assert!(said.to_string().contains("nacos"), "{said:#}");
+        assert_eq!(names, ["naming_a", "naming_b"], "{report:#}");
+        assert!(report.to_string().contains("nacos"), "{report:#}");
     }
 }
 
-/// If a Nacos does not start, operators often delete the contents of `log`, or the directory
-/// itself.
+/// When Nacos does not start, operators often empty or delete the `log` directory.
 #[test]
-fn verify_says_what_a_nacos_without_its_log_has_lost_and_what_is_left() {
+fn verify_reports_what_is_lost_and_what_remains_after_a_nacos_log_is_deleted() {
     for is_removed in [false, true] {
         let dir = tempfile::tempdir().expect("a directory");
         let nacos = dir.path().join("nacos");
@@ -285,25 +285,25 @@ fn verify_says_what_a_nacos_without_its_log_has_lost_and_what_is_left() {
             fs::create_dir(lost.join("log")).expect("a directory");
         }
         for path in [&nacos, &raft, &lost] {
-            let said = verified(path, 1);
+            let report = verify_output(path, 1);
             for words in ["all entries are missing", "the snapshot up to 40", "may vote twice"] {
-                assert!(said.contains(words), "{}: {words}: {said}", path.display());
+                assert!(report.contains(words), "{}: {words}: {report}", path.display());
             }
-            let (_, said) = run_json(&["inspect", text(path)]);
-            let hard = &said["result"]["groups"][0]["hard_state"];
-            assert_eq!(hard["term"], 2, "{said:#}");
+            let (_, report) = run_json(&["inspect", text(path)]);
+            let hard = &report["result"]["groups"][0]["hard_state"];
+            assert_eq!(hard["term"], 2, "{report:#}");
         }
         // The other groups are still read.
         add_group(JRAFT_CUT, "naming_b");
-        let said = verified(&nacos, 1);
-        assert!(said.contains("the snapshot up to 40"), "{said}");
-        let (_, said) = run_json(&["inspect", text(&nacos)]);
-        assert_eq!(said["result"]["groups"][1]["last_index"], 75, "{said:#}");
+        let report = verify_output(&nacos, 1);
+        assert!(report.contains("the snapshot up to 40"), "{report}");
+        let (_, report) = run_json(&["inspect", text(&nacos)]);
+        assert_eq!(report["result"]["groups"][1]["last_index"], 75, "{report:#}");
     }
 }
 
 #[test]
-fn a_group_of_a_nacos_that_lost_files_is_not_left_out() {
+fn a_nacos_group_that_lost_files_is_not_skipped() {
     let dir = tempfile::tempdir().expect("a directory");
     let nacos = dir.path().join("nacos");
     let raft = nacos.join("data/protocol/raft");
@@ -314,28 +314,28 @@ fn a_group_of_a_nacos_that_lost_files_is_not_left_out() {
     }
     let (lost, copy) = (raft.join("naming_c"), dir.path().join("copy"));
     fs::remove_dir_all(lost.join("meta-data")).expect("removed");
-    assert!(verified(&nacos, 1).contains("may vote twice"));
-    // In a copy with another path, the groups beside it show that this directory is a group.
+    assert!(verify_output(&nacos, 1).contains("may vote twice"));
+    // Outside the usual path, the sibling groups identify this directory as a group.
     fs::rename(&raft, &copy).expect("moved");
-    let (_, said) = run_json(&["inspect", text(&copy)]);
-    assert_eq!(said["result"]["groups"][2]["last_index"], 70, "{said:#}");
+    let (_, report) = run_json(&["inspect", text(&copy)]);
+    assert_eq!(report["result"]["groups"][2]["last_index"], 70, "{report:#}");
     fs::rename(&copy, &raft).expect("moved");
     fs::remove_dir_all(lost.join("log")).expect("removed");
     fs::create_dir(lost.join("log")).expect("a directory");
-    assert!(verified(&nacos, 1).contains("all entries are missing"));
+    assert!(verify_output(&nacos, 1).contains("all entries are missing"));
 }
 
 #[test]
-fn verify_reports_a_missing_snapshot_before_the_first_entry_of_a_nacos() {
+fn verify_reports_a_compacted_nacos_log_without_its_snapshot() {
     let dir = tempfile::tempdir().expect("a directory");
     let raft = dir.path().join("nacos/data/protocol/raft");
     fs::create_dir_all(&raft).expect("a directory");
     let (unpacked, group) = (unpack(JRAFT_CUT, dir.path()), raft.join("naming_a"));
     fs::rename(unpacked.parent().expect("a group"), &group).expect("moved");
-    assert!(verified(&group, 1).contains("its snapshot is missing: SOFAJRaft does not start"));
+    assert!(verify_output(&group, 1).contains("its snapshot is missing: SOFAJRaft does not start"));
     for (index, code) in [(19, 1), (20, 0)] {
         fs::create_dir_all(group.join(format!("snapshot/snapshot_{index}"))).expect("a directory");
-        assert_eq!(verified(&group, code).contains("only reaches 19"), code == 1);
+        assert_eq!(verify_output(&group, code).contains("only reaches 19"), code == 1);
     }
 }
 
@@ -344,11 +344,11 @@ fn a_group_without_its_vote_is_not_called_sound() {
     let dir = tempfile::tempdir().expect("a directory");
     let log = unpack(JRAFT, dir.path());
     fs::remove_file(log.with_file_name("meta-data").join("raft_meta")).expect("removed");
-    assert!(verified(&log, 1).contains("may vote twice"));
+    assert!(verify_output(&log, 1).contains("may vote twice"));
 }
 
 #[test]
-fn zeros_in_the_address_of_a_vote_are_damage() {
+fn zeros_in_the_voted_for_address_are_reported_as_damage() {
     let dir = tempfile::tempdir().expect("a directory");
     let log = unpack(JRAFT, dir.path());
     let path = log.with_file_name("meta-data").join("raft_meta");
@@ -356,12 +356,12 @@ fn zeros_in_the_address_of_a_vote_are_damage() {
     let end = bytes.len();
     bytes[end - 9..].fill(0);
     fs::write(&path, bytes).expect("damaged");
-    assert!(verified(&log, 1).contains(IMPOSSIBLE_VALUE));
+    assert!(verify_output(&log, 1).contains(IMPOSSIBLE_VALUE));
 }
 
 /// logrotate may compress RocksDB's write-ahead logs, because their names end in `.log` too.
 #[test]
-fn a_compressed_write_ahead_log_leads_to_the_command_that_unpacks_it() {
+fn verify_suggests_gunzip_for_a_compressed_write_ahead_log() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = unpack(JRAFT, dir.path());
     let files = fs::read_dir(&path).expect("files").map(|file| file.expect("a file").path());
@@ -369,12 +369,12 @@ fn a_compressed_write_ahead_log_leads_to_the_command_that_unpacks_it() {
         files.filter(|file| file.extension().is_some_and(|end| end == "log")).collect();
     let packed = logs[0].with_extension("log.gz");
     fs::rename(&logs[0], &packed).expect("renamed");
-    let said = verified(&path, 1);
-    assert!(said.contains(&format!("unpack it first: gunzip {}", text(&packed))), "{said}");
-    // A compressed copy beside the file is no problem.
+    let report = verify_output(&path, 1);
+    assert!(report.contains(&format!("unpack it first: gunzip {}", text(&packed))), "{report}");
+    // A compressed copy next to the original is harmless.
     fs::copy(&packed, &logs[0]).expect("copied");
-    let (_, said, _) = result_of(&raftlog(["verify", text(&path)]));
-    assert!(!said.contains("gunzip"), "{said}");
+    let (_, report, _) = result_of(&raftlog(["verify", text(&path)]));
+    assert!(!report.contains("gunzip"), "{report}");
 }
 
 #[test]
@@ -382,7 +382,7 @@ fn a_missing_table_is_reported_once() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = unpack(TIKV, dir.path());
     fs::remove_file(path.join("000009.sst")).expect("removed");
-    assert_eq!(verified(&path, 1).matches("000009.sst is missing").count(), 1);
+    assert_eq!(verify_output(&path, 1).matches("000009.sst is missing").count(), 1);
 }
 
 #[test]
@@ -400,7 +400,7 @@ fn a_log_is_read_without_current_and_manifest() {
         }
         let (code, after) = run_json(&["inspect", text(&path)]);
         assert_eq!(code, 1, "{after:#}");
-        let [before, after] = [&before, &after].map(|said| &said["result"]["groups"][0]);
+        let [before, after] = [&before, &after].map(|report| &report["result"]["groups"][0]);
         assert_eq!(after["last_index"], before["last_index"], "{after:#}");
     }
 }
@@ -425,39 +425,38 @@ fn the_lock_of_a_running_server_is_respected() {
     assert_eq!(code, 11, "{err}");
 }
 
-/// Earlier releases of raftlog showed the stable key `hard_state`, and copies that they made have
-/// it.
+/// Earlier raftlog releases exposed the stable key `hard_state` and wrote it to their copies.
 #[test]
-fn regions_of_tikv_keep_their_hard_state_as_a_stable_key() {
+fn tikv_regions_keep_their_hard_state_as_a_stable_key() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = unpack(TIKV, dir.path());
     let copy = migrate(&path, dir.path().join("copy"), "fastlog", &[]);
     for store in [&path, &copy] {
-        let (_, said) = run_json(&["inspect", text(store)]);
-        let groups = said["result"]["groups"].as_array().expect("groups");
+        let (_, report) = run_json(&["inspect", text(store)]);
+        let groups = report["result"]["groups"].as_array().expect("groups");
         let values = groups.iter().map(|group| &group["stable"]["hard_state"]["hex"]);
         let expected = ["08091004181d", "080810031821", "080810031821", "080810031821"];
-        assert_eq!(values.collect::<Vec<_>>(), expected, "{said:#}");
+        assert_eq!(values.collect::<Vec<_>>(), expected, "{report:#}");
     }
     succeed(&["diff", text(&path), text(&copy)]);
 }
 
 #[test]
-fn a_log_of_openraft_keeps_its_term_and_vote_in_redb() {
+fn an_openraft_log_keeps_its_term_and_vote_in_redb() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = unpack(OPENRAFT, dir.path());
     let fastlog = migrate(&path, dir.path().join("fastlog"), "fastlog", &[]);
     for (source, name) in [(&path, "a.redb"), (&fastlog, "b.redb")] {
         let target = migrate(source, dir.path().join(name), "redb", &[]);
-        let (code, said) = run_json(&["inspect", text(&target)]);
-        let group = &said["result"]["groups"][0];
-        assert_eq!((code, &group["hard_state"]["term"]), (0, &Value::from(3)), "{said:#}");
-        assert_eq!(group["hard_state"]["vote"]["candidate"], "1", "{said:#}");
+        let (code, report) = run_json(&["inspect", text(&target)]);
+        let group = &report["result"]["groups"][0];
+        assert_eq!((code, &group["hard_state"]["term"]), (0, &Value::from(3)), "{report:#}");
+        assert_eq!(group["hard_state"]["vote"]["candidate"], "1", "{report:#}");
         succeed(&["diff", text(&path), text(&target)]);
     }
 }
 
-/// The first index of openraft is 0. Programs that read BoltDB or raft-engine begin at 1.
+/// openraft logs start at index 0. Programs that read BoltDB or raft-engine start at 1.
 #[test]
 fn if_a_format_cannot_hold_entry_0_the_error_names_one_that_can() {
     let dir = tempfile::tempdir().expect("a directory");
@@ -496,19 +495,22 @@ fn rows_stay_in_their_column_family_if_another_one_was_dropped_and_the_manifest_
     fs::write(path.join("LOG.old.1766340704526297"), messages).expect("written");
     let (code, after) = run_json(&["inspect", text(&path)]);
     assert_eq!(code, 1, "{after:#}");
-    let [before, after] = [&before, &after].map(|said| &said["result"]["groups"][0]);
+    let [before, after] = [&before, &after].map(|report| &report["result"]["groups"][0]);
     assert_eq!(after["last_index"], before["last_index"], "{after:#}");
     assert_eq!(after["hard_state"], before["hard_state"], "{after:#}");
-    assert!(!verified(&path, 1).contains("guessed"));
+    assert!(!verify_output(&path, 1).contains("guessed"));
 }
 
 #[test]
-fn verify_says_that_the_number_of_a_column_family_is_guessed() {
+fn verify_reports_guessed_column_family_numbers() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = unpack(JRAFT, dir.path());
     fs::remove_file(path.join("MANIFEST-000005")).expect("removed");
-    let said = verified(&path, 1);
-    assert!(said.contains("guessed the numbers of these column families: Configuration"), "{said}");
+    let report = verify_output(&path, 1);
+    assert!(
+        report.contains("guessed the numbers of these column families: Configuration"),
+        "{report}"
+    );
 }
 
 /// One damaged block holds entries of four regions.
@@ -532,14 +534,14 @@ fn every_region_with_entries_in_a_damaged_block_is_named() {
     }
 }
 
-/// The bundled log has rows in the column families 1 (`meta`) and 4 (`logs`). RocksDB's info log
-/// does not mention number 4, but may have an older number of `logs`.
+/// The bundled log has rows in column families 1 (`meta`) and 4 (`logs`). RocksDB's info log does
+/// not mention number 4, but may list an outdated number for `logs`.
 #[test]
-fn a_guessed_number_of_a_column_family_is_not_used_by_another_family() {
+fn a_guessed_column_family_number_does_not_collide_with_another_family() {
     let old_logs = "[default] (ID 0) [meta] (ID 1) [logs] (ID 2) [sm_data] (ID 3)";
     let other_family = "[default] (ID 0) [meta] (ID 1) [sm_meta] (ID 2)";
-    // The families that OPTIONS does not list, the contents of the info log, and the families whose
-    // numbers raftlog guesses.
+    // Each row: families removed from OPTIONS, info log contents, families whose numbers raftlog
+    // must guess.
     for (dropped, messages, guessed) in [
         (&["sm_meta"][..], old_logs, "logs"),
         (&["sm_meta"][..], other_family, "sm_data, logs"),
@@ -558,12 +560,12 @@ fn a_guessed_number_of_a_column_family_is_not_used_by_another_family() {
         let messages = messages.replace(") ", ")\n").replace('[', "Created column family [");
         fs::write(path.join("LOG"), messages).expect("written");
         let (_, after) = run_json(&["inspect", text(&path)]);
-        let [before, after] = [&before, &after].map(|said| &said["result"]["groups"][0]);
+        let [before, after] = [&before, &after].map(|report| &report["result"]["groups"][0]);
         assert_eq!(after["last_index"], before["last_index"], "{guessed}: {after:#}");
         assert_eq!(after["hard_state"], before["hard_state"], "{guessed}: {after:#}");
-        let said = verified(&path, 1);
+        let report = verify_output(&path, 1);
         let guessed = format!("guessed the numbers of these column families: {guessed}. If");
-        assert!(said.contains(&guessed), "{said}");
+        assert!(report.contains(&guessed), "{report}");
     }
 }
 
@@ -571,8 +573,8 @@ fn a_guessed_number_of_a_column_family_is_not_used_by_another_family() {
 #[test]
 fn a_database_with_blob_files_is_unsupported_and_not_damaged() {
     let dir = tempfile::tempdir().expect("directory");
-    let said = verified(&unpack(("blobs", "blobs"), dir.path()), 15);
-    assert!(said.contains("blob files") && !said.contains("R119"), "{said}");
+    let report = verify_output(&unpack(("blobs", "blobs"), dir.path()), 15);
+    assert!(report.contains("blob files") && !report.contains("R119"), "{report}");
 }
 
 /// A CRC-32C as RocksDB stores it.
@@ -597,14 +599,14 @@ fn append_batch(dir: &Path, operation: &[u8]) {
 
 #[test]
 fn an_unknown_operation_with_a_valid_checksum_is_unsupported_and_not_damage() {
-    // A wide column with its key and value, and the mark that begins a two-phase commit.
+    // A wide column with its key and value, and the marker that begins a two-phase commit.
     for operation in [&[22, 1, b'k', 1, b'v'][..], &[9]] {
         let dir = tempfile::tempdir().expect("directory");
         let log = unpack(JRAFT, dir.path());
         append_batch(&log, operation);
-        let said = verified(&log, 15);
-        assert!(said.contains(&format!("type {}", operation[0])), "{said}");
-        assert!(said.contains("000004.log") && said.contains("byte 7373"), "{said}");
+        let report = verify_output(&log, 15);
+        assert!(report.contains(&format!("type {}", operation[0])), "{report}");
+        assert!(report.contains("000004.log") && report.contains("byte 7373"), "{report}");
     }
 }
 
@@ -614,15 +616,15 @@ fn an_entry_whose_value_is_in_a_blob_file_is_unsupported_and_not_damage() {
     let log = unpack(JRAFT, dir.path());
     // Operation 17 is a reference to a blob file. Its key is the index of an entry.
     append_batch(&log, &[&[17, 8][..], &1000u64.to_be_bytes(), &[1, b'v']].concat());
-    let said = verified(&log, 15);
-    assert!(said.contains("a value in a blob file"), "{said}");
+    let report = verify_output(&log, 15);
+    assert!(report.contains("a value in a blob file"), "{report}");
 }
 
-/// Size of the footer of a table.
+/// Size of an SST file's footer.
 const FOOTER_BYTES: usize = 53;
 
-/// Rewrites the footer of a table, and returns its offset. Its first byte (the checksum type)
-/// stays. `start` is written after it, then zeros and the format `version`.
+/// Rewrites a table's footer and returns its offset. Keeps the first byte (the checksum type), and
+/// follows it with `start`, zero padding and the format `version`.
 fn replace_footer(table: &mut [u8], start: &[u8], version: u8) -> usize {
     let at = table.len() - FOOTER_BYTES;
     table[at + 1..at + 41].fill(0);
@@ -645,7 +647,7 @@ fn a_table_with_an_unknown_feature_is_damaged_only_if_its_checksum_is_wrong() {
             end
         }),
         ("found a dictionary", |table| {
-            // A meta index with one row and one restart point, and its type of compression.
+            // A meta index block with one row and one restart point, then its compression type.
             let restarts = [0, 0, 0, 0, 1, 0, 0, 0];
             let block = [&[0, 24, 2], &b"rocksdb.compression_dict"[..], &[0, 0], &restarts, &[0]];
             let block = block.concat();
@@ -667,24 +669,24 @@ fn a_table_with_an_unknown_feature_is_damaged_only_if_its_checksum_is_wrong() {
         let mut table = fs::read(&file).expect("read");
         let checksum_at = change(&mut table);
         fs::write(&file, &table).expect("written");
-        let said = verified(&path, 15);
-        assert!(said.contains(words) && said.contains("000009.sst"), "{said}");
-        // After a flush, no readable row shows whose database this is.
+        let report = verify_output(&path, 15);
+        assert!(report.contains(words) && report.contains("000009.sst"), "{report}");
+        // After a flush, no readable row identifies the program that owns the database.
         let log = path.join("000008.log");
         let logged = fs::read(&log).expect("read");
         fs::write(&log, b"").expect("written");
-        assert!(verified(&path, 15).contains(words), "{words}");
+        assert!(verify_output(&path, 15).contains(words), "{words}");
         fs::write(&log, logged).expect("written");
         let archive = dir.path().join("backup.tar.gz");
         let (_, out, err) = result_of(&raftlog(["backup", text(&path), text(&archive)]));
         assert!(archive.exists(), "{words}: {out}{err}");
         table[checksum_at] ^= 1;
         fs::write(&file, &table).expect("written");
-        assert!(verified(&path, 1).contains("R119"), "{words}");
+        assert!(verify_output(&path, 1).contains("R119"), "{words}");
     }
 }
 
-/// The OPTIONS file of a copy still names the directory in which the original has its logs.
+/// In a copied database, the OPTIONS file still names the original's write-ahead log directory.
 #[test]
 fn a_copy_without_its_write_ahead_log_is_not_called_sound() {
     let dir = tempfile::tempdir().expect("directory");
@@ -696,21 +698,21 @@ fn a_copy_without_its_write_ahead_log_is_not_called_sound() {
         fs::write(&options, written.replace("[DBOptions]", &changed)).expect("written");
     };
     set_log_dir(&original);
-    verified(&copy, 0);
+    verify_output(&copy, 0);
     let log_dir = dir.path().join("wal");
     fs::create_dir(&log_dir).expect("directory");
     fs::rename(copy.join("000004.log"), log_dir.join("000004.log")).expect("moved");
-    let said = verified(&copy, 1);
-    assert!(said.contains("R116") && said.contains(text(&original)), "{said}");
-    // A directory of their own may be where the server keeps its logs.
+    let report = verify_output(&copy, 1);
+    assert!(report.contains("R116") && report.contains(text(&original)), "{report}");
+    // The server may really keep its write-ahead logs in a separate directory.
     set_log_dir(&log_dir);
-    let said = verified(&copy, 3);
-    assert!(said.contains("70 entries") && said.contains(text(&log_dir)), "{said}");
+    let report = verify_output(&copy, 3);
+    assert!(report.contains("70 entries") && report.contains(text(&log_dir)), "{report}");
 }
 
-/// SOFAJRaft saves the first index at once, and deletes the rows below it later.
+/// SOFAJRaft saves a new first index immediately, and deletes the rows below it later.
 #[test]
-fn rows_below_the_first_index_are_no_entries_even_if_no_other_row_is_left() {
+fn rows_below_the_first_index_are_ignored_even_if_no_other_row_is_left() {
     let dir = tempfile::tempdir().expect("directory");
     let log = unpack(JRAFT, dir.path());
     // A put in column family 1.
@@ -722,20 +724,21 @@ fn rows_below_the_first_index_are_no_entries_even_if_no_other_row_is_left() {
 }
 
 #[test]
-fn a_lost_table_does_not_hide_newer_entries_of_d_engine() {
+fn a_lost_table_does_not_hide_newer_d_engine_entries() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpack(("d-engine-plain", "rocksdb-plain"), dir.path());
-    // A key with its length, and with the type and sequence number of an old put.
+    // A length-prefixed key, with the type and sequence number of an old put.
     let key = |index: u64| [&[16][..], &index.to_be_bytes(), &[1, 0, 0, 0, 0, 0, 0, 0]].concat();
-    // Column family 1 gets table 99 in level 0, with the indexes 30 to 50. There is no such file.
+    // Add table 99 (indexes 30 to 50) to level 0 of column family 1. The file does not exist.
     let edit = [&[0xc8, 1, 1, 100, 0, 99, 100][..], &key(30), &key(50), &[0, 0]].concat();
     append_record(&path.join("MANIFEST-000005"), &edit);
-    let (code, said) = run_json(&["inspect", text(&path)]);
-    assert_eq!((code, &said["result"]["groups"][0]["last_index"]), (1, &40.into()), "{said:#}");
-    assert!(verified(&path, 1).contains("000099.sst is missing"));
+    let (code, report) = run_json(&["inspect", text(&path)]);
+    assert_eq!((code, &report["result"]["groups"][0]["last_index"]), (1, &40.into()), "{report:#}");
+    assert!(verify_output(&path, 1).contains("000099.sst is missing"));
 }
 
-/// Unpacks a TiKV that does not start with region 14, and logs `operation` in its `db`.
+/// Unpacks a TiKV data directory and appends `operation` to the write-ahead log of its `db`. TiKV
+/// would refuse to start in this directory because of region 14.
 fn tikv_with_operation(dir: &Path, operation: &[u8]) -> PathBuf {
     let store = crate::support::raft_engine::unpacked("tikv-store", dir);
     let batch = [&1u64.to_le_bytes()[..], &1u32.to_le_bytes(), operation].concat();
@@ -744,42 +747,42 @@ fn tikv_with_operation(dir: &Path, operation: &[u8]) -> PathBuf {
 }
 
 #[test]
-fn an_unsupported_db_of_tikv_is_a_warning_and_hides_no_damage() {
+fn an_unsupported_tikv_db_is_a_warning_and_hides_no_damage() {
     let dir = tempfile::tempdir().expect("directory");
     // A wide column.
     let store = tikv_with_operation(dir.path(), &[22, 1, b'k', 1, b'v']);
-    let said = verified(&store, 3);
-    assert!(said.contains("R128") && said.contains("type 22"), "{said}");
+    let report = verify_output(&store, 3);
+    assert!(report.contains("R128") && report.contains("type 22"), "{report}");
     for number in 15..=17 {
         fs::remove_file(store.join(format!("db/0000{number}.sst"))).expect("removed");
     }
-    let said = verified(&store, 1);
-    assert!(said.contains("R128") && said.contains(".sst is missing"), "{said}");
+    let report = verify_output(&store, 1);
+    assert!(report.contains("R128") && report.contains(".sst is missing"), "{report}");
 }
 
 #[test]
-fn regions_of_tikv_are_checked_even_if_its_data_cannot_be_read() {
-    // References to blob files, without and with the number of the column family.
+fn tikv_regions_are_checked_even_if_the_user_data_cannot_be_read() {
+    // Blob file references, without and with a column family number.
     for operation in [&[17, 1, b'z', 1, b'v'][..], &[16, 0, 1, b'z', 1, b'v']] {
         let dir = tempfile::tempdir().expect("directory");
         let store = tikv_with_operation(dir.path(), operation);
-        let said = verified(&store, 1);
-        assert!(said.contains("R118") && !said.contains("R128"), "{said}");
-        // The column family `default` gets another comparator.
+        let report = verify_output(&store, 1);
+        assert!(report.contains("R118") && !report.contains("R128"), "{report}");
+        // Change the comparator of the `default` column family.
         append_record(&store.join("db/MANIFEST-000005"), &[1, 1, b'x']);
-        let said = verified(&store, 1);
-        assert!(said.contains("R118") && said.contains("R128"), "{said}");
+        let report = verify_output(&store, 1);
+        assert!(report.contains("R118") && report.contains("R128"), "{report}");
     }
 }
 
 #[test]
-fn a_raftdb_of_tikv_with_only_unknown_operations_is_unsupported() {
+fn a_tikv_raftdb_with_only_unknown_operations_is_unsupported() {
     let dir = tempfile::tempdir().expect("directory");
     let log = dir.path().join("raft");
     fs::rename(unpack(TIKV, dir.path()), &log).expect("renamed");
-    // Column family 0 loses table 9 in level 0.
+    // Remove table 9 from level 0 of column family 0.
     append_record(&log.join("MANIFEST-000005"), &[6, 0, 9]);
     fs::write(log.join("000008.log"), b"").expect("written");
     append_record(&log.join("000008.log"), &[&[0; 12][..], &[9]].concat());
-    assert!(verified(&log, 15).contains("type 9"));
+    assert!(verify_output(&log, 15).contains("type 9"));
 }

@@ -14,8 +14,8 @@ use crate::support::{
     migrate_with_warnings, quick_or_ci, redb, redb_names, succeed, text,
 };
 
-/// Files that `migrate --to fastlog` must refuse, and its exit code. They are damaged, or have
-/// holes, which FastLog cannot hold.
+/// Files that `migrate --to fastlog` must refuse, each with the expected exit code. These files are
+/// damaged or have holes, which FastLog cannot store.
 const REFUSED: [(&str, i32); 7] = [
     ("holes", 12),
     ("bad-entry", 1),
@@ -30,11 +30,11 @@ const REFUSED: [(&str, i32); 7] = [
 const ACCEPTED: [(&str, &str); 2] =
     [("term-down", FALLING_TERM), ("term-future", WRONG_HARD_STATE)];
 
-/// The exit codes of `inspect` if it can read a log: without findings, with errors, with warnings.
-const READ: [i32; 3] = [0, 1, 3];
+/// The exit codes of `inspect` for a readable log: no findings, errors, warnings.
+const READABLE: [i32; 3] = [0, 1, 3];
 
-/// The archive and the name of each file to test: all readable files with a dump and with the
-/// tables of hashicorp/raft.
+/// The archive and name of each file to test: every readable file that has a dump and uses the
+/// hashicorp/raft table layout.
 fn files() -> Vec<(&'static str, String)> {
     REDB_ARCHIVES
         .iter()
@@ -44,11 +44,11 @@ fn files() -> Vec<(&'static str, String)> {
         .collect()
 }
 
-/// Seconds from the year 1, where Go's times begin, to 1970.
+/// Seconds from Go's zero time (year 1) to the Unix epoch.
 const YEAR_1_TO_1970: i128 = 62_135_596_800;
 
-/// Converts the append time of an entry from the bytes in a dump to the text that `inspect` prints.
-/// Go's own encoding has 15 or 16 bytes, and a timestamp of MessagePack has 4, 8 or 12.
+/// Converts an entry's append time from the bytes in a dump to the text that `inspect` prints. Go's
+/// own encoding has 15 or 16 bytes, and a MessagePack timestamp has 4, 8 or 12.
 fn append_time(hex: &str) -> Value {
     let bytes = HEXLOWER_PERMISSIVE.decode(hex.as_bytes()).expect("hex");
     let big_endian = |range: std::ops::Range<usize>| {
@@ -85,8 +85,8 @@ fn expected_entries(dump: &[Value]) -> Vec<Value> {
             let appended_at = line["appended_at_hex"].as_str().map_or(Value::Null, append_time);
             json!({
                 "group": line.get("group").cloned().unwrap_or_default(),
-                // The key of an entry in its table must be its index. If the two differ, the key
-                // wins, because the server looks entries up by key.
+                // An entry's table key should equal its index. If they differ, the key wins,
+                // because the server looks entries up by key.
                 "index": line["key"],
                 "term": line["term"],
                 "kind_code": line["type"],
@@ -106,7 +106,7 @@ fn size_of(base64: &Value) -> usize {
 
 /// The fields of [`expected_entries`], as `inspect` prints them.
 fn shown_entries(path: &Path) -> Vec<Value> {
-    inspect_entries(path, &["--payload", "base64"], &READ)
+    inspect_entries(path, &["--payload", "base64"], &READABLE)
         .iter()
         .map(|line| {
             json!({
@@ -124,7 +124,7 @@ fn shown_entries(path: &Path) -> Vec<Value> {
         .collect()
 }
 
-/// Stable keys such as `CurrentTerm`, each with its group and its value as hexadecimal digits.
+/// Maps a group and a stable key, such as `CurrentTerm`, to the key's value in hexadecimal.
 type Stable = BTreeMap<(Option<String>, String), String>;
 
 fn expected_stable(dump: &[Value]) -> Stable {
@@ -138,7 +138,7 @@ fn expected_stable(dump: &[Value]) -> Stable {
 }
 
 fn shown_stable(path: &Path) -> Stable {
-    inspect_states(path, &[], &READ)
+    inspect_states(path, &[], &READABLE)
         .iter()
         .flat_map(|group| {
             let name = group["group"].as_str().map(str::to_owned);
@@ -201,7 +201,7 @@ fn every_file_survives_a_conversion_to_fastlog_and_back() {
 }
 
 #[test]
-fn what_cannot_be_converted_is_refused_and_leaves_nothing() {
+fn an_unconvertible_log_is_refused_and_leaves_no_files() {
     let temp = tempfile::tempdir().expect("temporary directory");
     let target = temp.path().join("target");
     for (name, code) in REFUSED {

@@ -1,7 +1,7 @@
-//! Tests `runbook`, which prints a script that converts the logs of all nodes of a cluster. Another
-//! script converts them back. The tests run both with `sh -eu`, unchanged, on data directories of
-//! three nodes. They also run a script twice, roll back after every step, and let commands of a
-//! script fail.
+//! Tests `runbook`, which prints one script to convert the logs of a whole cluster and another to
+//! convert them back. The tests run these scripts unmodified, with `sh -eu`, on three data
+//! directories. They also run a script twice, roll back after every step, and inject command
+//! failures.
 #![allow(clippy::print_stderr)]
 
 mod ansible;
@@ -24,16 +24,16 @@ use crate::support::{
     run_json, succeed, text,
 };
 
-/// The steps of a script. Without other arguments, a script runs all of them.
+/// The steps that a script runs when it is given no arguments.
 const STEPS: [&str; 8] =
     ["plan", "freeze", "compare", "backup", "convert", "switch", "start", "health"];
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
 
-/// Three stopped nodes. Simple commands replace the service manager, and any command of a script
-/// can be made to fail.
+/// Three stopped nodes. The file `up` in a data directory stands in for a running server, and any
+/// command in a script can be made to fail.
 struct Cluster {
     temp: tempfile::TempDir,
-    /// The path of the directory with the log, inside a data directory.
+    /// The log directory, relative to a node's data directory.
     raft: &'static str,
     /// The bytes of the original logs.
     logs: Vec<Vec<u8>>,
@@ -42,12 +42,12 @@ struct Cluster {
 /// Creates a cluster for a test.
 type Create = fn() -> Cluster;
 
-/// Which command of a script fails.
+/// Selects the script command that fails.
 #[derive(Clone, Copy, Default)]
 struct Failing {
-    /// The number of the command, counted from 1. 0 lets no command fail.
+    /// The 1-based position of the command in the run, or 0 for no failure.
     at: usize,
-    /// Whether the command fails after it did its work, and not before.
+    /// Whether the command does its work before it fails.
     after: bool,
 }
 
@@ -57,7 +57,7 @@ impl Cluster {
         Cluster::with_dir("raft", logs)
     }
 
-    /// As [`Cluster::new`], with another directory for the logs.
+    /// Like [`Cluster::new`], with a different log directory.
     fn with_dir(raft: &'static str, logs: Vec<Vec<u8>>) -> Cluster {
         // Put a space into every path that the scripts use, to test their quoting.
         let temp = tempfile::Builder::new().prefix("a cluster").tempdir().expect("directory");
@@ -112,7 +112,7 @@ impl Cluster {
         Cluster::with_dir("server/raft", vec![log; 3])
     }
 
-    /// Vault keeps its state in a database beside the log. Here it has applied entry 64.
+    /// Vault keeps its state in a database next to the log. This one has applied entry 64.
     fn vault() -> Cluster {
         let temp = tempfile::tempdir().expect("directory");
         let path = temp.path().join("raft.db");
@@ -123,7 +123,7 @@ impl Cluster {
         Cluster::vault_with(&fs::read(path).expect("log"))
     }
 
-    /// As [`Cluster::vault`], with another log.
+    /// Like [`Cluster::vault`], with the given log.
     fn vault_with(log: &[u8]) -> Cluster {
         let temp = tempfile::tempdir().expect("directory");
         unpack("openbao-raft", temp.path());
@@ -145,13 +145,13 @@ impl Cluster {
         self.data(node).join(self.raft).join("raft.db")
     }
 
-    /// Runs steps of the script `name` with more environment variables. Returns its exit code,
+    /// Runs `steps` of the script `name` with extra environment variables. Returns the exit code,
     /// stdout and stderr.
     fn run(&self, name: &str, steps: &[&str], variables: &[(&str, &str)]) -> (i32, String, String) {
         self.run_failing(name, steps, Failing::default(), variables)
     }
 
-    /// As [`Cluster::run`], with a command that fails.
+    /// Like [`Cluster::run`], but makes one command fail.
     fn run_failing(
         &self,
         name: &str,
@@ -206,8 +206,8 @@ impl Cluster {
         text.trim().parse().expect("a number")
     }
 
-    /// The names in the directory of a node's log, including the log.
-    fn names_beside_log(&self, node: &str) -> Vec<String> {
+    /// The sorted names in a node's log directory.
+    fn log_dir_names(&self, node: &str) -> Vec<String> {
         support::names_in(&self.data(node).join(self.raft))
     }
 
@@ -218,9 +218,9 @@ impl Cluster {
             let data = self.data(node);
             let (code, out, err) = result_of(&raftlog(["verify", text(&data)]));
             assert!(matches!(code, 0 | 3), "{out}{err}");
-            let (_, said) = run_json(&["inspect", text(&data)]);
-            let format = said["source"]["format"].as_str().expect("a format").to_owned();
-            (format, said["result"]["groups"][0]["last_index"].as_u64().expect("an index"))
+            let (_, report) = run_json(&["inspect", text(&data)]);
+            let format = report["source"]["format"].as_str().expect("a format").to_owned();
+            (format, report["result"]["groups"][0]["last_index"].as_u64().expect("an index"))
         };
         NODES.iter().map(log_end).collect()
     }
@@ -230,20 +230,20 @@ impl Cluster {
         assert_eq!(self.log_ends(), vec![(format.to_owned(), last); 3]);
     }
 
-    /// Checks that every log has its original bytes, that no other file is beside it, and that
-    /// every server runs.
+    /// Checks that every log has its original bytes, no extra files are left next to it, and every
+    /// server is running.
     fn assert_as_before(&self, what: &str) {
         for (node, log) in NODES.iter().zip(&self.logs) {
             assert!(fs::read(self.log(node)).expect("log") == *log, "{what}: {node}");
-            assert_eq!(self.names_beside_log(node), ["raft.db", "snapshots"], "{what}: {node}");
+            assert_eq!(self.log_dir_names(node), ["raft.db", "snapshots"], "{what}: {node}");
             assert!(self.data(node).join("up").exists(), "{what}: {node} runs");
         }
     }
 
-    /// Changes logs in raft-fastlog as a new leader does after a conflict: deletes the entries
-    /// `first` to `last`, and writes a new one at `first`. When raft-fastlog loads such a log, it
-    /// brings back the entry `last`, which is a ghost.
-    fn replace_ends_of_fastlogs(&self, first: u64, last: u64) {
+    /// Changes each raft-fastlog log as a new leader does after a conflict: deletes entries `first`
+    /// to `last` and writes a new one at `first`. When raft-fastlog loads such a log, it resurrects
+    /// the deleted entry `last`. raftlog calls such an entry a ghost.
+    fn replace_fastlog_tails(&self, first: u64, last: u64) {
         for node in NODES {
             let mut file = fs::File::options().append(true).open(self.log(node)).expect("log");
             let mut bytes = vec![b']'];
@@ -254,8 +254,9 @@ impl Cluster {
         self.append_to_fastlogs(first);
     }
 
-    /// Appends to logs in raft-fastlog what a new leader writes first: its term, and a no-op at
-    /// `index`. In this format, `(` begins a stable key, `[` entries, and `]` a deletion.
+    /// Appends a new leader's first writes to each raft-fastlog log: its term, and a no-op at
+    /// `index`. In this format, `(` starts a stable key, `[` a batch of entries, and `]` a
+    /// deletion.
     fn append_to_fastlogs(&self, index: u64) {
         for node in NODES {
             let mut file = fs::File::options().append(true).open(self.log(node)).expect("log");
@@ -263,12 +264,12 @@ impl Cluster {
             let mut bytes = vec![b'('];
             bytes.extend((key.len() as u64).to_le_bytes());
             bytes.extend(key);
-            // The length of the value, and the value: term 5.
+            // The value's length, then the value: term 5.
             for number in [8u64, 5] {
                 bytes.extend(number.to_le_bytes());
             }
             bytes.push(b'[');
-            // One entry, its index, and its term. It is a no-op (1) without data.
+            // The entry count (1), index and term. The entry is a no-op (type 1) without data.
             for number in [1u64, index, 5] {
                 bytes.extend(number.to_le_bytes());
             }
@@ -278,8 +279,8 @@ impl Cluster {
         }
     }
 
-    /// Changes a command in the log of n2, so that the nodes do not agree.
-    fn change_command_of_n2(&self) {
+    /// Changes a command in n2's log, so that the nodes disagree.
+    fn make_n2_diverge(&self) {
         let log = self.log("n2");
         let mut bytes = fs::read(&log).expect("log");
         let job = b"tick-02";
@@ -358,7 +359,7 @@ fn three_nodes_are_converted_and_a_second_run_changes_nothing() {
     cluster.assert_logs("raft-fastlog", 474);
     assert_eq!(cluster.compare().0, 0);
     for (node, log) in NODES.iter().zip(&cluster.logs) {
-        assert_eq!(cluster.names_beside_log(node), ["raft.db", "raft.db.boltdb", "snapshots"]);
+        assert_eq!(cluster.log_dir_names(node), ["raft.db", "raft.db.boltdb", "snapshots"]);
         let old = cluster.data(node).join("raft/raft.db.boltdb");
         assert!(fs::read(&old).expect("old log") == *log, "{node}");
         succeed(&["diff", text(&old), text(&cluster.log(node))]);
@@ -376,12 +377,12 @@ fn three_nodes_are_converted_and_a_second_run_changes_nothing() {
     assert!(err.contains("n3: switched already"), "{err}");
     assert!(cluster.files() == before, "a second run changes nothing");
     cluster.succeed("dkron-fastlog", &["clean"]);
-    assert_eq!(cluster.names_beside_log("n2"), ["raft.db", "snapshots"]);
+    assert_eq!(cluster.log_dir_names("n2"), ["raft.db", "snapshots"]);
     cluster.assert_logs("raft-fastlog", 474);
 }
 
-/// The step `clean` moves the old logs to `BACKUPS`. If that is on another disk, `mv` copies the
-/// file and deletes the original without a sync.
+/// The `clean` step moves the old logs to `BACKUPS`. If that is on another disk, a plain `mv` would
+/// copy the file and delete the original without a sync.
 #[test]
 fn an_old_log_is_synced_on_another_disk_before_it_is_removed() {
     let cluster = Cluster::dkron();
@@ -406,7 +407,7 @@ fn an_old_log_is_synced_on_another_disk_before_it_is_removed() {
     assert_eq!(code, 0, "{err}");
     assert_eq!(fs::read_to_string(temp.join("synced")).unwrap_or_default(), "n1\nn2\nn3\n");
     assert_eq!(fs::read_dir(disk.path()).expect("backups").count(), 3);
-    assert_eq!(cluster.names_beside_log("n2"), ["raft.db", "snapshots"]);
+    assert_eq!(cluster.log_dir_names("n2"), ["raft.db", "snapshots"]);
 }
 
 fn device(path: &Path) -> u64 {
@@ -414,7 +415,7 @@ fn device(path: &Path) -> u64 {
 }
 
 #[test]
-fn converting_there_and_back_loses_only_append_times() {
+fn a_round_trip_loses_only_append_times() {
     if support::skip_if_quick() {
         return;
     }
@@ -429,7 +430,7 @@ fn converting_there_and_back_loses_only_append_times() {
     let new = cluster.log("n1");
     let filters = ["--index", "..474", "--ignore", "appended-at,state"];
     succeed(&[&["diff", text(&old), text(&new)], &filters[..]].concat());
-    // A rollback of the second conversion keeps the entry that was written in between.
+    // Rolling back the second conversion keeps the entry written between the two conversions.
     cluster.succeed("dkron-boltdb", &["rollback"]);
     cluster.assert_logs("raft-fastlog", 475);
 }
@@ -458,18 +459,18 @@ fn a_rollback_keeps_what_was_written_to_the_new_logs() {
     let (_, err) = cluster.succeed("dkron-fastlog", &["rollback"]);
     assert!(err.contains("n1: the new log was written to; it is converted back"), "{err}");
     cluster.assert_logs("boltdb", 475);
-    assert_eq!(cluster.names_beside_log("n1"), ["raft.db", "snapshots"]);
+    assert_eq!(cluster.log_dir_names("n1"), ["raft.db", "snapshots"]);
     assert_eq!(cluster.compare().0, 0);
 }
 
 #[test]
-fn ghosts_that_would_stop_a_server_are_left_out_when_converting_back() {
+fn resurrected_entries_that_would_stop_a_server_are_dropped_when_converting_back() {
     if support::skip_if_quick() {
         return;
     }
     let cluster = Cluster::dkron();
     cluster.succeed("dkron-fastlog", &[]);
-    cluster.replace_ends_of_fastlogs(470, 474);
+    cluster.replace_fastlog_tails(470, 474);
     for node in NODES {
         expect_exit(1, &["verify", text(&cluster.data(node))]);
     }
@@ -487,19 +488,19 @@ fn ghosts_that_would_stop_a_server_are_left_out_when_converting_back() {
     // If the archive is damaged, the backup has failed, whatever `verify` says about the log in it.
     let cluster = Cluster::dkron();
     cluster.succeed("dkron-fastlog", &[]);
-    cluster.replace_ends_of_fastlogs(470, 474);
+    cluster.replace_fastlog_tails(470, 474);
     let real = cluster.temp.path().join("shims/raftlog");
     let shim = fs::read_to_string(&real).expect("shim");
-    let spoil = "ended=$?\nfor last; do :; done\n\
+    let corrupt = "ended=$?\nfor last; do :; done\n\
                  [ \"$1\" != backup ] || printf x | dd of=\"$last\" bs=1 seek=600 conv=notrunc\n\
                  exit $ended\n";
-    fs::write(&real, format!("{shim}{spoil}")).expect("shim");
+    fs::write(&real, format!("{shim}{corrupt}")).expect("shim");
     let (code, _, err) = cluster.run("dkron-boltdb", &[], &[]);
     assert_eq!(code, 1, "{err}");
     assert!(err.contains("FAILED in step backup (exit 1): n1: checking the backup"), "{err}");
 }
 
-/// Writes a snapshot that ends with entry 23 into the directory of the snapshots.
+/// Writes a snapshot that ends at entry 23 into the snapshot directory `dir`.
 fn write_snapshot(dir: &Path) {
     let snapshot = dir.join("2-23-1");
     fs::create_dir(&snapshot).expect("snapshot");
@@ -545,11 +546,12 @@ fn a_log_with_a_hole_that_a_snapshot_covers_is_converted() {
     cluster.assert_logs("boltdb", 30);
 }
 
-/// Runs the script again and again, each time with a different failing command. After each failure,
-/// a second run must succeed, and a rollback must restore everything. At the level `deep`, each
-/// command fails once before and once after its work. Otherwise, the command `first` fails before
-/// its work, and the command `stride` later fails after it. Most commands only read, so choose two
-/// that change something.
+/// Runs the script repeatedly, each time with a different failing command. After each failure, a
+/// second run must succeed, and a rollback must restore everything.
+///
+/// At the `deep` level, every command fails twice: before its work and after it. At other levels,
+/// command number `first` fails before its work, and command `first + stride` after it. Most
+/// commands only read, so choose two that change something.
 fn assert_recovers_from_failures(
     create: Create,
     name: &str,
@@ -562,25 +564,24 @@ fn assert_recovers_from_failures(
     let last = create().log_ends()[0].1;
     loop {
         // One cluster is converted by a second run. The other one is rolled back.
-        let (again, back) = (create(), create());
-        let (code, out, err) = again.run_failing(name, &[], failing, &[]);
+        let (rerun, rolled_back) = (create(), create());
+        let (code, out, err) = rerun.run_failing(name, &[], failing, &[]);
         let at = failing.at;
-        if again.commands_run() < at {
+        if rerun.commands_run() < at {
             assert_eq!(code, 0, "nothing failed: {err}");
             break;
         }
-        // The script ignores a failure of the commands that check whether a log is in use, or
-        // repeats them.
+        // The script ignores or retries a failed check of whether a log is in use.
         if code != 0 {
             failures += 1;
             assert_eq!(code, 14, "command {at}\n{out}\n{err}");
             assert!(err.contains("FAILED in step ") && err.contains("to go on: "), "{at}: {err}");
         }
-        again.succeed(name, &[]);
-        again.assert_logs(format, last);
-        back.run_failing(name, &[], failing, &[]);
-        back.succeed(name, &["rollback"]);
-        back.assert_as_before(&format!("command {at}"));
+        rerun.succeed(name, &[]);
+        rerun.assert_logs(format, last);
+        rolled_back.run_failing(name, &[], failing, &[]);
+        rolled_back.succeed(name, &["rollback"]);
+        rolled_back.assert_as_before(&format!("command {at}"));
         failing.at += if failing.after { ci_or_deep(stride, 1) } else { ci_or_deep(stride, 0) };
         failing.after = !failing.after;
     }
@@ -592,7 +593,7 @@ fn a_script_recovers_if_a_command_fails() {
     if support::skip_if_quick() {
         return;
     }
-    // Command 35 converts the log of n1, and command 66 puts the new log of n2 in its place.
+    // Command 35 converts the log of n1, and command 66 moves the new log of n2 into place.
     assert_recovers_from_failures(Cluster::dkron, "dkron-fastlog", "raft-fastlog", 35, 31);
 }
 
@@ -601,7 +602,7 @@ fn a_conversion_from_a_file_to_a_directory_recovers_from_failures() {
     if support::skip_if_quick() {
         return;
     }
-    // Command 35 converts the log of n1, and command 66 puts the new log of n2 in its place.
+    // Command 35 converts the log of n1, and command 66 moves the new log of n2 into place.
     assert_recovers_from_failures(Cluster::redb, "redb-to-fastlog", "fastlog", 35, 31);
 }
 
@@ -610,7 +611,7 @@ fn a_failed_rollback_can_be_repeated() {
     if support::skip_if_quick() {
         return;
     }
-    // The rollback ends if one of these commands fails.
+    // A failure of any of these commands aborts the rollback.
     for at in [1, 6, 8, 9, 11, 13, 16, 20].into_iter().step_by(ci_or_deep(3, 1)) {
         let cluster = Cluster::dkron();
         cluster.succeed("dkron-fastlog", &["freeze", "convert", "switch"]);
@@ -623,7 +624,7 @@ fn a_failed_rollback_can_be_repeated() {
 }
 
 #[test]
-fn logs_in_redb_are_converted_and_rolled_back() {
+fn redb_logs_are_converted_and_rolled_back() {
     if support::skip_if_quick() {
         return;
     }
@@ -671,7 +672,7 @@ fn the_script_rolls_back_after_a_failure_if_on_failure_says_so() {
 }
 
 #[test]
-fn an_interrupted_script_says_which_servers_run_and_how_to_go_on() {
+fn an_interrupted_script_reports_running_servers_and_how_to_resume() {
     if support::skip_if_quick() {
         return;
     }
@@ -705,12 +706,12 @@ fn an_interrupted_script_says_which_servers_run_and_how_to_go_on() {
 #[test]
 fn nodes_that_do_not_agree_are_not_converted() {
     let cluster = Cluster::dkron();
-    cluster.change_command_of_n2();
+    cluster.make_n2_diverge();
     let (code, out, err) = cluster.run("dkron-fastlog", &[], &[]);
     assert_eq!(code, 1, "{err}");
     assert!(out.contains("Do not start both"), "{out}");
     assert!(err.contains("FAILED in step compare (exit 1): the nodes do not agree"), "{err}");
-    assert_eq!(cluster.names_beside_log("n1"), ["raft.db", "snapshots"]);
+    assert_eq!(cluster.log_dir_names("n1"), ["raft.db", "snapshots"]);
 }
 
 #[test]
@@ -731,7 +732,7 @@ fn without_an_api_a_server_is_healthy_if_it_locks_its_log() {
     });
     let (code, _, err) = run(&["health"]);
     assert_eq!(code, 0, "{err}");
-    // `freeze` refuses a node that runs.
+    // `freeze` refuses a running node.
     let (code, _, err) = run(&["freeze"]);
     assert_eq!(code, 11, "{err}");
     assert!(err.contains("  n1 runs on "), "{err}");
@@ -759,7 +760,7 @@ fn a_server_that_does_not_lock_its_log_is_noticed_because_it_has_the_log_open() 
     assert!(refused.contains("in use by sleep"), "{refused}");
 }
 
-/// An HTTP server that gives the same answer to every request.
+/// Starts an HTTP server that answers every request with `answer`. Returns its URL.
 fn api(answer: &'static str) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = format!("http://{}", listener.local_addr().expect("an address"));
@@ -788,7 +789,7 @@ fn a_server_is_healthy_if_its_api_names_a_leader_and_it_has_applied_its_log() {
         )
     };
     let vault = r#"{"leader_address":"http://127.0.0.1:1","raft_applied_index":64}"#;
-    // The cluster, the script, the answer of the API, and whether the server is healthy.
+    // Each row: cluster, script, API response, whether the server is healthy.
     let cases: [(Create, &str, String, bool); 6] = [
         (Cluster::nomad, "nomad-wal", nomad("127.0.0.1:1", 76), true),
         // The server has an empty log, or the cluster has no leader.
@@ -800,7 +801,7 @@ fn a_server_is_healthy_if_its_api_names_a_leader_and_it_has_applied_its_log() {
     ];
     let mut converted: Option<(&str, Cluster)> = None;
     for (create, name, answer, is_healthy) in cases.into_iter().take(quick_or_ci(3, 6)) {
-        // All answers of one API use the same cluster.
+        // Cases for the same script share one converted cluster.
         if converted.as_ref().is_none_or(|(previous, _)| *previous != name) {
             let cluster = create();
             cluster.succeed(name, &["convert", "switch"]);
@@ -824,7 +825,7 @@ fn the_script_says_what_to_do_if_dkron_lists_no_jobs() {
         let variables = ["ADDRESS_1", "ADDRESS_2", "ADDRESS_3"].map(|name| (name, address));
         cluster.run("dkron-fastlog", &[step], &[&variables[..], &[("HEALTH", health)]].concat())
     };
-    // With this lock, n1 seems to run, so `plan` checks its health.
+    // The lock makes n1 appear to be running, so `plan` checks its health.
     let log = fs::File::options().write(true).open(cluster.log("n1")).expect("log");
     rustix::fs::flock(&log, rustix::fs::FlockOperation::LockExclusive).expect("locked");
     let advice = "If the cluster has no jobs, set HEALTH";
@@ -867,7 +868,7 @@ fn plan_checks_settings_and_running_servers() {
 }
 
 #[test]
-fn a_start_command_that_does_not_return_is_ended_and_reported() {
+fn a_hanging_start_command_is_killed_and_reported() {
     if support::skip_if_quick() {
         return;
     }
@@ -879,8 +880,8 @@ fn a_start_command_that_does_not_return_is_ended_and_reported() {
     assert!(err.contains("dkron-fastlog.sh' start health\n"), "{err}");
 }
 
-/// Servers that can keep their log in raft-wal, in the directory `wal` beside `raft.db`. The logs
-/// of Dkron stand in for those of Consul.
+/// Servers that support raft-wal, which they keep in a `wal` directory next to `raft.db`. Dkron's
+/// logs stand in for Consul's.
 const ON_RAFT_WAL: [(Create, &str); 3] =
     [(Cluster::dkron, "consul"), (Cluster::nomad, "nomad"), (Cluster::vault, "vault")];
 
@@ -898,13 +899,13 @@ fn logs_are_converted_to_raft_wal_and_rolled_back() {
         assert_eq!(before[0].is_some(), server == "vault");
         cluster.succeed(&name, &[]);
         cluster.assert_logs("raft-wal", last);
-        // `compare` warns that the nodes of Vault may be copies of one node.
+        // `compare` warns that the Vault nodes may be copies of one node.
         let code = if server == "vault" { 3 } else { 0 };
         let compared = cluster.compare();
         assert_eq!(compared.0, code, "{server}: {compared:?}");
         for (node, log) in NODES.iter().zip(&cluster.logs) {
             assert_eq!(
-                cluster.names_beside_log(node),
+                cluster.log_dir_names(node),
                 ["raft.db.boltdb", "snapshots", "wal"],
                 "{server}"
             );
@@ -916,7 +917,7 @@ fn logs_are_converted_to_raft_wal_and_rolled_back() {
         assert!(cluster.files() == tree, "{server}: a second run changes nothing");
         cluster.succeed(&name, &["rollback"]);
         cluster.assert_as_before("rollback");
-        // A rollback after the step `switch`, or after every step at the level `deep`.
+        // Roll back after the `switch` step. At the `deep` level, roll back after every step.
         for count in ci_or_deep(vec![6], (1..=STEPS.len()).collect()) {
             cluster.succeed(&name, &STEPS[..count]);
             cluster.succeed(&name, &["rollback"]);
@@ -932,17 +933,17 @@ fn a_conversion_to_raft_wal_recovers_from_failures() {
         return;
     }
     for (create, server) in ON_RAFT_WAL.into_iter().skip(ci_or_deep(2, 0)) {
-        // Command 31 converts the log of n1, and command 65 puts the new log of n3 in its place.
+        // Command 31 converts the log of n1, and command 65 moves the new log of n3 into place.
         assert_recovers_from_failures(create, &format!("{server}-wal"), "raft-wal", 31, 34);
     }
 }
 
 #[test]
-fn the_step_switch_resumes_if_it_was_interrupted_between_its_two_renames() {
+fn switch_resumes_if_it_was_interrupted_between_its_two_renames() {
     if support::skip_if_quick() {
         return;
     }
-    // Renames the old log of n2, as the step does first, and then runs the steps that are left.
+    // Performs the first rename of `switch` on n2's old log, then runs the remaining steps.
     let interrupt = |cluster: &Cluster, name: &str, [log, kept]: [&str; 2]| {
         cluster.succeed(name, &["convert"]);
         let dir = cluster.data("n2").join(cluster.raft);
@@ -962,13 +963,13 @@ fn the_step_switch_resumes_if_it_was_interrupted_between_its_two_renames() {
 }
 
 #[test]
-fn the_step_switch_asks_which_log_to_keep_if_a_server_was_started_between_its_two_renames() {
+fn switch_asks_which_log_to_keep_if_a_server_was_started_between_its_two_renames() {
     if support::skip_if_quick() {
         return;
     }
-    let left = ["switch", "start", "health"];
+    let remaining = ["switch", "start", "health"];
     for (steps, keep) in [
-        (&left[..], "raft.db.boltdb"),
+        (&remaining[..], "raft.db.boltdb"),
         (&[], "raft.db.boltdb"),
         (&["rollback"], "raft.db.boltdb"),
         (&["switch"], "wal"),
@@ -981,21 +982,21 @@ fn the_step_switch_asks_which_log_to_keep_if_a_server_was_started_between_its_tw
         let empty = cluster.temp.path().join("empty.db");
         support::stores::write_bolt_log(&empty, &[]);
         migrate(&empty, dir.join("wal"), "raft-wal", &[]);
-        let all_left = "freeze compare switch start health";
+        let all_remaining = "freeze compare switch start health";
         let server = fs::File::options().write(true).open(dir.join("wal/wal-meta.db"));
         let server = server.expect("a file of the log");
         rustix::fs::flock(&server, rustix::fs::FlockOperation::LockExclusive).expect("locked");
-        let (code, _, err) = cluster.run("consul-wal", &left, &[]);
+        let (code, _, err) = cluster.run("consul-wal", &remaining, &[]);
         assert_eq!(code, 11, "the server still runs: {err}");
-        assert!(err.contains(&format!(" {all_left}\n")), "{err}");
+        assert!(err.contains(&format!(" {all_remaining}\n")), "{err}");
         drop(server);
-        let (code, _, err) = cluster.run("consul-wal", &left, &[]);
+        let (code, _, err) = cluster.run("consul-wal", &remaining, &[]);
         assert_eq!(code, 12, "{err}");
         assert!(err.contains("KEEP=raft.db.boltdb or KEEP=wal"), "{err}");
-        assert!(err.contains(&format!(" {all_left}\n")), "{err}");
+        assert!(err.contains(&format!(" {all_remaining}\n")), "{err}");
         assert!(err.contains("n2 does not run. Do not start it before you chose a log"), "{err}");
         if keep == "wal" {
-            let steps: Vec<&str> = all_left.split(' ').collect();
+            let steps: Vec<&str> = all_remaining.split(' ').collect();
             let (code, _, err) = cluster.run("consul-wal", &steps, &[("KEEP", keep)]);
             assert_eq!(code, 1, "{err}");
             assert!(err.contains("FAILED in step compare (exit 1): the nodes do not"), "{err}");
@@ -1004,16 +1005,17 @@ fn the_step_switch_asks_which_log_to_keep_if_a_server_was_started_between_its_tw
         assert_eq!(code, 0, "{steps:?}: {err}");
         match steps {
             ["rollback"] => cluster.assert_as_before("rollback"),
-            // The operator chose the empty log, so the converted log is no longer beside it.
+            // The operator chose the empty log, so the converted log has left the log directory.
             ["switch"] => {
-                assert_eq!(cluster.names_beside_log("n2"), ["raft.db.boltdb", "snapshots", "wal"]);
+                assert_eq!(cluster.log_dir_names("n2"), ["raft.db.boltdb", "snapshots", "wal"]);
             }
             _ => cluster.assert_logs("raft-wal", 474),
         }
     }
 }
 
-/// A server that was started between the two renames may end before it writes to its new log.
+/// `switch` renames the old log and then the new one. A server started in between may exit before
+/// it writes to the log that it created.
 #[test]
 fn an_empty_file_or_directory_between_the_two_renames_is_moved_away() {
     if support::skip_if_quick() {
@@ -1041,8 +1043,8 @@ fn an_empty_file_or_directory_between_the_two_renames_is_moved_away() {
             _ => cluster.assert_logs(format, 474),
         }
     }
-    // A log that is empty after the step `switch` has lost its entries. The script must not put the
-    // old log back, because it may lack newer entries.
+    // A log that is empty after `switch` has lost its entries. The script must not restore the old
+    // log, which may lack newer entries.
     let cluster = Cluster::dkron();
     cluster.succeed("dkron-fastlog", &["convert", "switch"]);
     fs::write(cluster.log("n2"), []).expect("emptied");
@@ -1050,9 +1052,9 @@ fn an_empty_file_or_directory_between_the_two_renames_is_moved_away() {
     assert!(fs::read(cluster.log("n2")).expect("log").is_empty(), "the old log was put back");
 }
 
-/// The old log of a group may have entries, but no commands.
+/// A group's old log may contain only no-ops or other non-command entries.
 #[test]
-fn the_step_switch_refuses_an_empty_log_even_if_the_old_one_has_no_commands() {
+fn switch_refuses_an_empty_log_even_if_the_old_one_has_no_commands() {
     if support::skip_if_quick() {
         return;
     }
@@ -1107,11 +1109,11 @@ fn logs_are_converted_from_raft_wal_with_append_times_that_the_server_can_read()
         cluster.succeed(&to_wal, &[]);
         cluster.assert_logs("raft-wal", before[0].1);
         cluster.succeed(&to_wal, &["clean"]);
-        assert_eq!(cluster.names_beside_log("n1"), ["snapshots", "wal"], "{server}");
+        assert_eq!(cluster.log_dir_names("n1"), ["snapshots", "wal"], "{server}");
         cluster.succeed(&to_boltdb, &[]);
         assert_eq!(cluster.log_ends(), before, "{server}");
         assert_eq!(
-            cluster.names_beside_log("n1"),
+            cluster.log_dir_names("n1"),
             ["raft.db", "snapshots", "wal.raft-wal"],
             "{server}"
         );
@@ -1125,13 +1127,13 @@ fn logs_are_converted_from_raft_wal_with_append_times_that_the_server_can_read()
 }
 
 #[test]
-fn a_log_of_vault_without_its_first_entries_is_converted_and_rolled_back() {
+fn a_compacted_vault_log_is_converted_and_rolled_back() {
     if support::skip_if_quick() {
         return;
     }
     let temp = tempfile::tempdir().expect("directory");
     let path = temp.path().join("raft.db");
-    // The first 39 entries are only in the database of Vault, which has applied entry 64.
+    // The first 39 entries exist only in Vault's database, which has applied entry 64.
     support::stores::write_bolt_log(&path, &(40..=70).map(|index| (index, 3)).collect::<Vec<_>>());
     let cluster = Cluster::vault_with(&fs::read(&path).expect("log"));
     cluster.succeed("vault-wal", &[]);
@@ -1174,21 +1176,21 @@ fn a_rollback_does_not_replace_a_log_with_a_shorter_one() {
         return;
     }
     let temp = tempfile::tempdir().expect("directory");
-    let made = |name: &str, last: u64, term: u64| {
+    let write_log = |name: &str, last: u64, term: u64| {
         let path = temp.path().join(name);
-        let one = |index| (index, if index == last { term } else { 1 });
-        support::stores::write_bolt_log(&path, &(1..=last).map(one).collect::<Vec<_>>());
+        let entry = |index| (index, if index == last { term } else { 1 });
+        support::stores::write_bolt_log(&path, &(1..=last).map(entry).collect::<Vec<_>>());
         path
     };
-    let old = fs::read(made("old", 20, 1)).expect("log");
-    // The shorter log may end with a higher term. That does not help: a leader can only replace
-    // entries that no majority had.
+    let old = fs::read(write_log("old", 20, 1)).expect("log");
+    // A higher last term does not excuse the shorter log: a leader can only replace entries that
+    // never reached a majority.
     for term in [1, 2] {
         let cluster = Cluster::new(vec![old.clone(); 3]);
         cluster.succeed("consul-wal", &[]);
         let wal = cluster.data("n2").join("raft/wal");
         fs::remove_dir_all(&wal).expect("removed");
-        let short = made(&format!("short{term}"), 12, term);
+        let short = write_log(&format!("short{term}"), 12, term);
         migrate_with_warnings(&short, wal, "raft-wal", &[]);
         let run = |variables: &[(&str, &str)]| cluster.run("consul-wal", &["rollback"], variables);
         let (code, _, err) = run(&[]);
@@ -1201,13 +1203,13 @@ fn a_rollback_does_not_replace_a_log_with_a_shorter_one() {
     }
 }
 
-/// Simulates the start of a server whose configuration lacks the setting for raft-wal. The server
-/// opens `raft.db`, and creates an empty one if there is none.
+/// Simulates starting a server that is not configured for raft-wal. The server opens `raft.db`, and
+/// creates an empty one if there is none.
 const START_WITHOUT_SETTING: &str = "db=$(find \"$DATA\" -type d -name snapshots)/../raft.db\n\
     [ -e \"$db\" ] || cp \"$EMPTY\" \"$db\"\n\
     touch \"$DATA/up\"";
 
-/// The setting with which each server opens its raft-wal.
+/// The setting that enables raft-wal in each server.
 const SETTINGS: [(&str, &str); 3] = [
     ("consul", "raft_logstore { backend = \"wal\" }"),
     ("nomad", "server { raft_logstore { backend = \"wal\" } }"),
@@ -1215,7 +1217,7 @@ const SETTINGS: [(&str, &str); 3] = [
 ];
 
 #[test]
-fn an_empty_log_of_a_server_without_its_setting_is_noticed_and_never_used() {
+fn an_empty_log_created_by_a_misconfigured_server_is_noticed_and_never_used() {
     if support::skip_if_quick() {
         return;
     }
@@ -1244,11 +1246,7 @@ fn an_empty_log_of_a_server_without_its_setting_is_noticed_and_never_used() {
         assert_eq!(code, 12, "{server}: {err}");
         cluster.succeed(&name, &[]);
         cluster.assert_logs("raft-wal", last);
-        assert_eq!(
-            cluster.names_beside_log("n2"),
-            ["raft.db.boltdb", "snapshots", "wal"],
-            "{server}"
-        );
+        assert_eq!(cluster.log_dir_names("n2"), ["raft.db.boltdb", "snapshots", "wal"], "{server}");
         for node in NODES {
             fs::copy(&empty, cluster.log(node)).expect("a new log");
         }
@@ -1296,19 +1294,19 @@ fn a_rollback_keeps_the_log_with_all_commands_or_asks_which_log_to_keep() {
         return;
     }
     let temp = tempfile::tempdir().expect("directory");
-    let made = |name: &str, entries: &[(u64, u64)]| {
+    let write_log = |name: &str, entries: &[(u64, u64)]| {
         let path = temp.path().join(name);
         support::stores::write_bolt_log(&path, entries);
         path
     };
     let terms = |last: u64, term: u64| (1..=last).map(|index| (index, term)).collect::<Vec<_>>();
-    let old = made("old", &terms(20, 3));
-    let longer = made("longer", &[terms(20, 3), vec![(21, 4)]].concat());
+    let old = write_log("old", &terms(20, 3));
+    let longer = write_log("longer", &[terms(20, 3), vec![(21, 4)]].concat());
     // These logs do not continue the old one: the nodes elected a leader with empty logs.
-    let lower_terms = made("lower", &terms(30, 1));
-    let higher_terms = made("higher", &terms(30, 5));
-    // The log that the server wrote after the conversion, the answer in `KEEP`, the exit code of
-    // the rollback, and the last index after it.
+    let lower_terms = write_log("lower", &terms(30, 1));
+    let higher_terms = write_log("higher", &terms(30, 5));
+    // Each row: the log that the server wrote after the conversion, the value of `KEEP`, the
+    // rollback's exit code, and the last index afterwards.
     for (log, keep, code, last) in [
         (&longer, "", 0, 21),
         (&lower_terms, "", 12, 0),
@@ -1393,7 +1391,7 @@ fn writes_to_new_empty_logs_are_only_discarded_if_keep_is_set() {
 }
 
 #[test]
-fn logs_of_openbao_are_not_converted_to_raft_wal_which_it_cannot_open() {
+fn openbao_logs_are_not_converted_to_raft_wal() {
     let temp = tempfile::tempdir().expect("directory");
     unpack("openbao-raft", temp.path());
     let log = fs::read(temp.path().join("openbao-raft/raft/raft.db")).expect("log");
@@ -1450,7 +1448,7 @@ fn an_empty_log_is_not_mistaken_for_the_log_before_the_conversion() {
 }
 
 #[test]
-fn the_scripts_say_what_the_configuration_of_a_server_needs() {
+fn the_scripts_name_the_required_server_setting() {
     for (server, line) in SETTINGS {
         let (_, script, _) = result_of(&raftlog(["runbook", &format!("{server}-wal")]));
         assert!(script.contains(&format!("NEEDS='{line}'")), "{script}");

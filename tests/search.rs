@@ -1,5 +1,5 @@
-//! Tests the search of `inspect --entries`: `--grep` finds a text in entries, `--key` the entries
-//! that write a key, and `--since` and `--until` the entries of a period.
+//! Tests searching with `inspect --entries`: by text (`--grep`), by written key (`--key`) and by
+//! time (`--since`, `--until`).
 
 use std::path::{Path, PathBuf};
 
@@ -32,7 +32,7 @@ fn indexes(entries: &[Value]) -> Vec<u64> {
 }
 
 #[test]
-fn a_job_of_nomad_is_found_with_its_fields() {
+fn a_nomad_job_is_found_with_its_fields() {
     let (_temp, dir) = server("nomad-bolt");
     let (web, err) = found(&dir, &["--key", "web-0"]);
     assert_eq!(err, "");
@@ -47,8 +47,8 @@ fn a_job_of_nomad_is_found_with_its_fields() {
     assert_eq!(messages, ["JobRegister", "JobDeregister"]);
     let (variable, _) = found(&dir, &["--key", "app/cfg/11"]);
     assert_eq!(variable.len(), 2, "a variable is set and deleted: {variable:?}");
-    // `--grep` finds text anywhere in an entry, also with accents. Here it is in the description of
-    // a namespace.
+    // `--grep` finds text anywhere in an entry, including non-ASCII text. This match is in a
+    // namespace description.
     let (namespaces, _) = found(&dir, &["--grep", "\u{fc}n\u{ef}code"]);
     assert_eq!(namespaces[0]["data"]["body"]["Namespaces"][0]["Name"], "billing");
     let (_, shown, _) = inspect(&dir, &["--key", "web-0"]);
@@ -83,7 +83,7 @@ fn every_output_format_shows_the_same_entries() {
 }
 
 #[test]
-fn keys_of_etcd_and_openbao_are_found() {
+fn etcd_and_openbao_keys_are_found() {
     let dir = etcd::unpacked("etcd34-basic");
     let (all, _) = found(&dir, &["--payload", "utf8"]);
     let put = all.iter().find(|entry| entry["data"]["request"] == "put").expect("a put");
@@ -154,9 +154,9 @@ fn a_log_without_times_cannot_be_searched_by_time() {
     assert!(err.contains("this log does not record when entries were appended"), "{err}");
 }
 
-/// Unpacks the data directory of a Nomad server, and replaces the request in entry 59. The new
-/// request has the same size. It consists of its type, a map in MessagePack, and the bytes `after`.
-/// The map has this `field`, and another one that fills the space.
+/// Unpacks a Nomad data directory and replaces the request in entry 59 with one of the same size.
+/// The new request consists of a type byte, a MessagePack map and the bytes `after`. The map
+/// contains `field` and a padding field.
 fn nomad_with_request(field: &[u8], after: &[u8]) -> (tempfile::TempDir, PathBuf) {
     let (temp, dir) = server("nomad-bolt");
     let (entries, _) = found(&dir, &["--index", "59", "--payload", "base64"]);
@@ -169,11 +169,11 @@ fn nomad_with_request(field: &[u8], after: &[u8]) -> (tempfile::TempDir, PathBuf
     request.extend(after);
     let log = dir.join("server/raft/raft.db");
     let mut bytes = std::fs::read(&log).expect("log");
-    let places: Vec<usize> = (0..bytes.len() - original.len())
+    let offsets: Vec<usize> = (0..bytes.len() - original.len())
         .filter(|at| bytes[*at..].starts_with(&original))
         .collect();
-    assert!(!places.is_empty());
-    for at in places {
+    assert!(!offsets.is_empty());
+    for at in offsets {
         bytes[at..at + original.len()].copy_from_slice(&request);
     }
     std::fs::write(&log, bytes).expect("changed");
@@ -182,7 +182,7 @@ fn nomad_with_request(field: &[u8], after: &[u8]) -> (tempfile::TempDir, PathBuf
 
 #[test]
 fn a_small_entry_with_nested_maps_gives_a_small_output() {
-    // The value of the field is a nest of maps, each of which is the key of the map around it.
+    // The field's value consists of nested maps, each used as the key of the enclosing map.
     const LEVELS: usize = 16;
     let field = [&b"\xa1a"[..], &[0x81; LEVELS], b"\x81\xa1a\xc0", &[0xc0; LEVELS]].concat();
     let (_temp, dir) = nomad_with_request(&field, b"");
@@ -196,7 +196,7 @@ fn a_small_entry_with_nested_maps_gives_a_small_output() {
 #[test]
 fn tokens_are_never_shown_or_found() {
     const TOKEN: &[u8] = b"\xa9AuthToken\xb0s.hunter2hunter2";
-    // The second request cannot be decoded, because another byte follows it.
+    // In the second case, a trailing byte makes the request undecodable.
     for after in [&b""[..], b"\xc0"] {
         let (temp, dir) = nomad_with_request(TOKEN, after);
         let alone = temp.path().join("alone.db");
@@ -211,7 +211,7 @@ fn tokens_are_never_shown_or_found() {
 }
 
 #[test]
-fn a_secret_of_openbao_is_found_by_its_path_without_its_mount() {
+fn an_openbao_secret_is_found_by_its_path_without_its_mount() {
     let (_temp, dir) = server("openbao-raft");
     let (secret, _) = found(&dir, &["--key", "app/05"]);
     assert_eq!(indexes(&secret), [37], "{secret:?}");

@@ -17,7 +17,7 @@ fn unpack_dir(temp: &Path, fixture: &str, dir: &str) -> PathBuf {
 }
 
 #[test]
-fn inspect_names_the_server_of_a_directory_its_node_and_what_it_opens() {
+fn inspect_names_the_product_the_node_and_who_opens_the_log() {
     let temp = tempfile::tempdir().expect("directory");
     for (fixture, dir, product, node, opened) in [
         ("dkron-single", "dkron-single", "dkron", Some("alpha"), "Dkron (default BoltDB backend)"),
@@ -113,10 +113,10 @@ fn a_relative_path_to_a_log_finds_its_data_directory() {
 }
 
 #[test]
-fn append_times_that_the_server_of_a_directory_cannot_read_are_found() {
+fn append_times_that_the_server_cannot_read_are_reported() {
     let temp = tempfile::tempdir().expect("directory");
-    // The last two fields are the number of entries with an append time, and the index of the first
-    // of them.
+    // The last two fields are the number of entries with an append time, and the first such entry's
+    // index.
     for (fixture, form, count, first) in
         [("dkron-single", "new", 612, 2), ("openbao-raft", "old", 64, 1)]
     {
@@ -141,7 +141,7 @@ fn append_times_that_the_server_of_a_directory_cannot_read_are_found() {
 }
 
 #[test]
-fn a_server_on_raft_wal_is_recognised_with_its_directory_and_backed_up() {
+fn a_raft_wal_data_directory_is_recognised_and_backed_up() {
     let temp = tempfile::tempdir().expect("directory");
     let dir = unpack_dir(temp.path(), "nomad-wal", "nomad-wal");
     let (code, report) = run_json(&["inspect", text(&dir)]);
@@ -166,7 +166,7 @@ fn a_server_on_raft_wal_is_recognised_with_its_directory_and_backed_up() {
 }
 
 #[test]
-fn layouts_of_consul_and_vault_are_told_apart_from_nomads() {
+fn consul_and_vault_layouts_are_not_mistaken_for_nomad() {
     let temp = tempfile::tempdir().expect("directory");
     let log = unpack_dir(temp.path(), "nomad-bolt", "nomad-bolt").join("server/raft/raft.db");
     let consul = temp.path().join("consul");
@@ -177,8 +177,7 @@ fn layouts_of_consul_and_vault_are_told_apart_from_nomads() {
     fs::write(consul.join("serf/local.snapshot"), "text").expect("file");
     fs::write(consul.join("node-id"), "1c6e2a3e-0000-4000-8000-000000000001\n").expect("file");
     let (code, report) = run_json(&["inspect", text(&consul)]);
-    // Consul cannot read the append times in this log of Nomad, and no member in it has this node
-    // id.
+    // Consul cannot read the append times in this Nomad log, and the node id matches no member.
     assert_eq!((code, problem_codes(&report)), (3, vec![SERVER_REFUSES, UNKNOWN_MEMBERS]));
     let layout = &report["source"]["layout"];
     assert_eq!(layout["product"], "consul");
@@ -224,7 +223,7 @@ fn inspect_shows_what_the_next_start_does_with_peers_json() {
 }
 
 #[test]
-fn two_backends_are_refused_and_each_servers_choice_is_named() {
+fn a_directory_with_two_logs_is_refused_and_the_error_says_which_one_the_server_opens() {
     let temp = tempfile::tempdir().expect("directory");
     let dir = unpack_dir(temp.path(), "nomad-bolt", "nomad-bolt");
     let other = unpack_dir(temp.path(), "nomad-wal", "nomad-wal");
@@ -253,7 +252,7 @@ fn two_backends_are_refused_and_each_servers_choice_is_named() {
 }
 
 #[test]
-fn a_migrated_log_beside_the_old_one_is_a_leftover_to_every_command() {
+fn every_command_treats_a_migrated_log_next_to_the_old_one_as_a_leftover() {
     let temp = tempfile::tempdir().expect("directory");
     let dir = temp.path().join("data");
     fs::create_dir_all(dir.join("raft/snapshots")).expect("directories");
@@ -261,7 +260,7 @@ fn a_migrated_log_beside_the_old_one_is_a_leftover_to_every_command() {
     fs::copy(redb("redb-twins", "twin-dkron-3node-n1"), &log).expect("log");
     let new = dir.join("raft/raft.db.fastlog");
     let (code, _) = run_json(&["migrate", text(&dir), text(&new), "--to", "fastlog"]);
-    assert_eq!(code, 0, "a data directory can be the source, and the target can lie in it");
+    assert_eq!(code, 0, "a data directory can be the source, and the target can be inside it");
     for source in [&dir, &log] {
         let (code, report) = run_json(&["verify", text(source)]);
         assert_eq!((code, problem_codes(&report)), (3, vec![LEFTOVER]), "{report:#}");
@@ -280,7 +279,7 @@ fn a_migrated_log_beside_the_old_one_is_a_leftover_to_every_command() {
     assert!(report["result"]["files"].as_u64() > Some(2), "both logs are packed: {report:#}");
     let (code, report) = run_json(&["verify", text(&archive)]);
     assert_eq!((code, problem_codes(&report)), (3, vec![LEFTOVER]));
-    // After the operator exchanges the files, the new log is used, and the old one is the leftover.
+    // After the operator swaps the files, the new log is used and the old one is the leftover.
     let old = dir.join("raft/raft.db.redb");
     fs::rename(&log, &old).expect("renamed");
     fs::rename(&new, &log).expect("renamed");
@@ -314,7 +313,7 @@ fn the_log_of_a_data_directory_is_migrated_and_its_snapshots_stay() {
     assert!(notes.contains("1 snapshot stays"), "{notes}");
     let after = fs::metadata(snapshot.join("state.bin")).expect("state").modified().expect("time");
     assert_eq!(before, after);
-    // The new log is verified together with the snapshots beside it.
+    // The new log is verified together with the snapshots next to it.
     let (code, report) = run_json(&["verify", text(&new)]);
     assert_eq!(code, 0, "{report:#}");
     assert_eq!(report["result"]["stores"][0]["containers"]["snapshots"], 1);

@@ -1,6 +1,6 @@
-//! Tests logs with snapshots beside them. A snapshot contains the effects of all entries up to its
-//! last index, so the log may lack these entries. raftlog reports if the log lacks later
-//! entries, and if a snapshot is damaged or contradicts the log.
+//! Tests logs that have snapshots. A snapshot contains the effects of all entries up to its last
+//! index, so those entries may be missing from the log. raftlog reports missing entries after that
+//! index, and snapshots that are damaged or contradict the log.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,8 +15,8 @@ use crate::support::codes::{
 use crate::support::stores::{write_bolt_log, write_snapshot};
 use crate::support::{etcd, findings, pairs, raftlog, result_of, run_json, text};
 
-/// Writes a data directory with the layout of hashicorp/raft. Each entry is given as its index and
-/// its term, and the snapshot as the term and the index of its last entry.
+/// Writes a hashicorp/raft data directory. `entries` are (index, term) pairs, and `snapshot` is the
+/// (term, index) of the snapshot's last entry.
 fn data_dir(dir: &Path, entries: &[(u64, u64)], snapshot: Option<(u64, u64)>) -> PathBuf {
     let raft = dir.join("raft");
     fs::create_dir_all(raft.join("snapshots")).expect("directories");
@@ -27,25 +27,28 @@ fn data_dir(dir: &Path, entries: &[(u64, u64)], snapshot: Option<(u64, u64)>) ->
     dir.to_owned()
 }
 
-/// Index and term of entries of one term.
+/// The (index, term) pairs for a run of entries in one term.
 fn range(indexes: std::ops::RangeInclusive<u64>, term: u64) -> Vec<(u64, u64)> {
     indexes.map(|index| (index, term)).collect()
 }
 
 #[test]
-fn a_hole_that_the_snapshot_covers_is_no_error() {
+fn a_hole_that_the_snapshot_covers_is_not_an_error() {
     let temp = tempfile::tempdir().expect("directory");
     let entries = [range(1..=12, 2), range(78..=84, 2)].concat();
     let dir = data_dir(&temp.path().join("data"), &entries, Some((2, 77)));
-    let (code, said) = run_json(&["verify", text(&dir)]);
-    assert_eq!((code, findings(&said)), (0, pairs(&[(HOLE, "info")])));
-    let store = &said["result"]["stores"][0];
+    let (code, report) = run_json(&["verify", text(&dir)]);
+    assert_eq!((code, findings(&report)), (0, pairs(&[(HOLE, "info")])));
+    let store = &report["result"]["stores"][0];
     assert_eq!((&store["sound"], &store["containers"]["snapshots"]), (&true.into(), &1.into()));
-    // `--alone` ignores the snapshot beside the file. Without `--alone`, the path of the file is
-    // enough to find the snapshot.
+    // `--alone` ignores the snapshot. Without that flag, raftlog finds the snapshot from the log
+    // file's path.
     let file = dir.join("raft/raft.db");
-    let (code, said) = run_json(&["verify", text(&file), "--alone"]);
-    assert_eq!((code, findings(&said)), (1, pairs(&[(HOLE, "error"), (UNKNOWN_MEMBERS, "info")])));
+    let (code, report) = run_json(&["verify", text(&file), "--alone"]);
+    assert_eq!(
+        (code, findings(&report)),
+        (1, pairs(&[(HOLE, "error"), (UNKNOWN_MEMBERS, "info")]))
+    );
     let (code, _) = run_json(&["verify", text(&file)]);
     assert_eq!(code, 0);
     // FastLog cannot hold the hole. The target gets only the entries after the hole, because the
@@ -54,25 +57,25 @@ fn a_hole_that_the_snapshot_covers_is_no_error() {
     let arguments = ["migrate", text(&dir), text(&target), "--to", "fastlog"];
     let (code, _) = run_json(&arguments);
     assert_eq!(code, 12, "the loss of the entries before the hole must be accepted");
-    let (code, said) = run_json(&[&arguments[..], &["--allow-loss", "hole"]].concat());
-    assert_eq!(code, 0, "{said}");
-    let notes = said["result"]["plan"]["notes"].to_string();
+    let (code, report) = run_json(&[&arguments[..], &["--allow-loss", "hole"]].concat());
+    assert_eq!(code, 0, "{report}");
+    let notes = report["result"]["plan"]["notes"].to_string();
     assert!(notes.contains("1 snapshot stays"), "{notes}");
-    let (_, said) = run_json(&["inspect", text(&target)]);
-    assert_eq!(said["result"]["groups"][0]["first_index"], 78);
+    let (_, report) = run_json(&["inspect", text(&target)]);
+    assert_eq!(report["result"]["groups"][0]["first_index"], 78);
     // Without the snapshot, the loss cannot be accepted.
     fs::remove_dir_all(dir.join("raft/snapshots/2-77-1795250426362")).expect("removed");
     let other = temp.path().join("other");
-    let (code, said) =
+    let (code, report) =
         run_json(&["migrate", text(&dir), text(&other), "--to", "fastlog", "--allow-loss", "hole"]);
     assert_eq!(code, 12);
-    let message = said["error"]["message"].as_str().expect("words");
+    let message = report["error"]["message"].as_str().expect("words");
     assert!(message.contains("indexes 13 to 77 are missing"), "{message}");
 }
 
 #[test]
 fn verify_reports_an_error_if_hashicorp_raft_would_not_start() {
-    // The entries, the snapshot, and the findings of `verify`.
+    // Each row: entries, snapshot, expected findings of `verify`.
     for (entries, snapshot, expected) in [
         (range(1..=9, 1), None, vec![(UNKNOWN_MEMBERS, "warning")]),
         (range(5..=9, 1), None, vec![(GAP_AFTER_SNAPSHOT, "error"), (UNKNOWN_MEMBERS, "warning")]),
@@ -91,39 +94,39 @@ fn verify_reports_an_error_if_hashicorp_raft_would_not_start() {
     ] {
         let temp = tempfile::tempdir().expect("directory");
         let dir = data_dir(&temp.path().join("data"), &entries, snapshot);
-        let (_, said) = run_json(&["verify", text(&dir)]);
-        let mut found = findings(&said);
+        let (_, report) = run_json(&["verify", text(&dir)]);
+        let mut found = findings(&report);
         found.sort();
-        assert_eq!(found, pairs(&expected), "{snapshot:?} {said}");
+        assert_eq!(found, pairs(&expected), "{snapshot:?} {report}");
     }
 }
 
 #[test]
-fn directories_of_hashicorp_raft_are_checked_with_their_snapshots() {
+fn hashicorp_raft_directories_are_checked_with_their_snapshots() {
     let temp = tempfile::tempdir().expect("directory");
     unpack("filesnapshots", temp.path());
-    let (code, said) = run_json(&["verify", text(&temp.path().join("snap/snap10_log11"))]);
-    assert_eq!((code, findings(&said)), (0, vec![]), "{said}");
-    assert_eq!(said["source"]["layout"]["product"], "hashicorp");
+    let (code, report) = run_json(&["verify", text(&temp.path().join("snap/snap10_log11"))]);
+    assert_eq!((code, findings(&report)), (0, vec![]), "{report}");
+    assert_eq!(report["source"]["layout"]["product"], "hashicorp");
     let bad = temp.path().join("snap/badcrc_newest_older_ok");
-    let (code, said) = run_json(&["verify", text(&bad)]);
+    let (code, report) = run_json(&["verify", text(&bad)]);
     assert_eq!(code, 1);
-    let found = &said["findings"][0];
+    let found = &report["findings"][0];
     assert_eq!((&found["code"], &found["severity"]), (&DAMAGED_SNAPSHOT.into(), &"error".into()));
     let place = found["place"]["file"].as_str().expect("a place");
     assert!(place.ends_with("snapshots/2-10-1795234626863/state.bin"), "{place}");
-    assert_eq!(findings(&said).len(), 1, "the older snapshot is sound: {said}");
+    assert_eq!(findings(&report).len(), 1, "the older snapshot is sound: {report}");
     // An error in the source stops a migration until the operator accepts the error by its code.
     let target = temp.path().join("target");
     let arguments = ["migrate", text(&bad), text(&target), "--to", "fastlog"];
-    let (code, said) = run_json(&arguments);
-    assert_eq!((code, findings(&said)), (1, pairs(&[(DAMAGED_SNAPSHOT, "error")])));
-    let (code, said) = run_json(&[&arguments[..], &["--accept", DAMAGED_SNAPSHOT]].concat());
-    assert_eq!(code, 0, "{said}");
+    let (code, report) = run_json(&arguments);
+    assert_eq!((code, findings(&report)), (1, pairs(&[(DAMAGED_SNAPSHOT, "error")])));
+    let (code, report) = run_json(&[&arguments[..], &["--accept", DAMAGED_SNAPSHOT]].concat());
+    assert_eq!(code, 0, "{report}");
 }
 
-/// A copy of a snapshot has the `meta.json` of the original, which names the directory of the
-/// original. hashicorp/raft opens the directory that `meta.json` names.
+/// hashicorp/raft opens the directory that a snapshot's `meta.json` names. In a copied snapshot,
+/// that is still the original directory.
 #[test]
 fn a_copy_of_a_snapshot_is_useless_without_the_original() {
     let temp = tempfile::tempdir().expect("directory");
@@ -135,12 +138,14 @@ fn a_copy_of_a_snapshot_is_useless_without_the_original() {
     for file in ["meta.json", "state.bin"] {
         fs::copy(original.join(file), copy.join(file)).expect("copied");
     }
-    let (code, said) = run_json(&["verify", text(&dir)]);
-    assert_eq!((code, findings(&said)), (3, pairs(&[(LEFTOVER, "warning")])), "{said}");
-    assert!(said["findings"][0]["message"].as_str().expect("words").contains("move the copy away"));
+    let (code, report) = run_json(&["verify", text(&dir)]);
+    assert_eq!((code, findings(&report)), (3, pairs(&[(LEFTOVER, "warning")])), "{report}");
+    assert!(
+        report["findings"][0]["message"].as_str().expect("words").contains("move the copy away")
+    );
     fs::remove_dir_all(&original).expect("removed");
-    let (code, said) = run_json(&["verify", text(&dir)]);
-    assert_eq!((code, findings(&said)), (1, pairs(&[(DAMAGED_SNAPSHOT, "error")])), "{said}");
+    let (code, report) = run_json(&["verify", text(&dir)]);
+    assert_eq!((code, findings(&report)), (1, pairs(&[(DAMAGED_SNAPSHOT, "error")])), "{report}");
 }
 
 #[test]
@@ -161,19 +166,19 @@ fn the_printed_command_puts_renamed_snapshots_back() {
             assert!(ran.expect("a shell").success(), "{command}");
         };
         run(&hide);
-        let (code, said) = run_json(&["verify", text(&dir)]);
-        let found = said["findings"].as_array().expect("findings");
+        let (code, report) = run_json(&["verify", text(&dir)]);
+        let found = report["findings"].as_array().expect("findings");
         let put_back =
             found.iter().find_map(|one| one["message"].as_str()?.split_once("Put it back: "));
-        assert_eq!(code, 1, "{hide}: {said}");
-        run(put_back.unwrap_or_else(|| panic!("{hide}: {said}")).1);
+        assert_eq!(code, 1, "{hide}: {report}");
+        run(put_back.unwrap_or_else(|| panic!("{hide}: {report}")).1);
         assert_eq!(run_json(&["verify", text(&dir)]).0, 0, "{hide}");
     }
 }
 
-/// Without a sound snapshot, a server on hashicorp/raft does not start. etcd does.
+/// A hashicorp/raft server does not start if all its snapshots are damaged, but etcd does.
 #[test]
-fn damaged_snapshots_of_etcd_do_not_get_the_advice_for_hashicorp_raft() {
+fn damaged_etcd_snapshots_do_not_get_the_advice_for_hashicorp_raft() {
     let temp = tempfile::tempdir().expect("directory");
     etcd::unpack(etcd::SNAP, temp.path());
     let dir = temp.path().join(etcd::SNAP);
@@ -183,22 +188,25 @@ fn damaged_snapshots_of_etcd_do_not_get_the_advice_for_hashicorp_raft() {
             fs::write(path, "noise").expect("damaged");
         }
     }
-    let (code, said) = run_json(&["verify", text(&dir)]);
-    assert_eq!((code, findings(&said)), (1, pairs(&[(DAMAGED_SNAPSHOT, "error"); 3])), "{said}");
-    assert!(!said.to_string().contains("existing snapshots"), "{said}");
+    let (code, report) = run_json(&["verify", text(&dir)]);
+    assert_eq!(
+        (code, findings(&report)),
+        (1, pairs(&[(DAMAGED_SNAPSHOT, "error"); 3])),
+        "{report}"
+    );
+    assert!(!report.to_string().contains("existing snapshots"), "{report}");
 }
 
-/// All data of OpenBao is in the database `vault.db`. The server builds it again if the log has
-/// every entry.
+/// OpenBao keeps all its data in `vault.db`, and rebuilds that database if the log has every entry.
 #[test]
-fn damage_to_the_database_of_openbao_is_an_error() {
+fn damage_to_the_openbao_database_is_an_error() {
     let temp = tempfile::tempdir().expect("directory");
     unpack("openbao-raft", temp.path());
     let dir = temp.path().join("openbao-raft");
     let state = dir.join("vault.db");
-    let whole = fs::read(&state).expect("state");
+    let intact = fs::read(&state).expect("state");
     let zeroed = |pages: std::ops::Range<usize>| {
-        let mut bytes = whole.clone();
+        let mut bytes = intact.clone();
         bytes[pages.start * 4096..pages.end * 4096].fill(0);
         bytes
     };
@@ -206,24 +214,24 @@ fn damage_to_the_database_of_openbao_is_an_error() {
     let random_bytes: Vec<u8> =
         (0..70_000u32).map(|at| (at.wrapping_mul(at) >> 7) as u8 | 1).collect();
     for (what, bytes) in [
-        ("cut", whole[..100_000].to_vec()),
-        ("cut before the buckets", whole[..40_000].to_vec()),
+        ("cut", intact[..100_000].to_vec()),
+        ("cut before the buckets", intact[..40_000].to_vec()),
         ("one page of zeros", zeroed(27..28)),
         ("many pages of zeros", zeroed(5..35)),
         ("noise", random_bytes),
     ] {
         fs::write(&state, bytes).expect("damaged");
-        let (code, said) = run_json(&["verify", text(&dir)]);
+        let (code, report) = run_json(&["verify", text(&dir)]);
         assert_eq!(
-            (code, findings(&said)),
+            (code, findings(&report)),
             (1, pairs(&[(DAMAGED_SNAPSHOT, "error")])),
-            "{what}: {said}"
+            "{what}: {report}"
         );
-        assert_eq!(said["source"]["layout"]["product"], "openbao", "{what}");
-        let message = said["findings"][0]["message"].as_str().expect("words");
+        assert_eq!(report["source"]["layout"]["product"], "openbao", "{what}");
+        let message = report["findings"][0]["message"].as_str().expect("words");
         assert!(message.contains("the server builds it again from the log"), "{what}: {message}");
     }
-    fs::write(&state, &whole).expect("whole");
+    fs::write(&state, &intact).expect("restored");
     assert_eq!(run_json(&["verify", text(&dir)]).0, 0);
 }
 
@@ -237,9 +245,9 @@ fn inspect_shows_the_newest_snapshot_of_a_real_server() {
     ] {
         unpack(fixture, temp.path());
         let dir = temp.path().join(fixture);
-        let (code, said) = run_json(&["inspect", text(&dir)]);
-        assert_eq!(code, 0, "{said}");
-        let group = &said["result"]["groups"][0];
+        let (code, report) = run_json(&["inspect", text(&dir)]);
+        assert_eq!(code, 0, "{report}");
+        let group = &report["result"]["groups"][0];
         match snapshot {
             Some((index, term, id, size)) => {
                 assert_eq!(
@@ -256,16 +264,16 @@ fn inspect_shows_the_newest_snapshot_of_a_real_server() {
                 assert!(out.contains("none: the log is the only copy of the data"), "{out}");
             }
         }
-        let (code, said) = run_json(&["verify", "--strict", text(&dir)]);
-        assert_eq!((code, findings(&said)), (0, vec![]), "{fixture}: {said}");
+        let (code, report) = run_json(&["verify", "--strict", text(&dir)]);
+        assert_eq!((code, findings(&report)), (0, vec![]), "{fixture}: {report}");
     }
     // A damaged snapshot is an error. It is not treated like a missing one.
     let state = temp.path().join("nomad-bolt/server/raft/snapshots/2-76-1795250426362/state.bin");
     let mut bytes = fs::read(&state).expect("state");
     bytes[100_000] ^= 0x40;
     fs::write(&state, bytes).expect("state");
-    let (code, said) = run_json(&["verify", text(&temp.path().join("nomad-bolt"))]);
-    assert_eq!((code, findings(&said)), (1, pairs(&[(DAMAGED_SNAPSHOT, "error")])));
+    let (code, report) = run_json(&["verify", text(&temp.path().join("nomad-bolt"))]);
+    assert_eq!((code, findings(&report)), (1, pairs(&[(DAMAGED_SNAPSHOT, "error")])));
 }
 
 #[test]
@@ -274,13 +282,13 @@ fn a_backup_includes_the_snapshots_and_their_findings() {
     unpack("filesnapshots", temp.path());
     let bad = temp.path().join("snap/badcrc_newest_older_ok");
     let archive = temp.path().join("bad.tar.gz");
-    let (_, said) = run_json(&["backup", text(&bad), text(&archive)]);
-    assert!(archive.is_file(), "{said}");
-    let (code, said) = run_json(&["verify", text(&archive)]);
-    assert_eq!((code, findings(&said)), (1, pairs(&[(DAMAGED_SNAPSHOT, "error")])));
+    let (_, report) = run_json(&["backup", text(&bad), text(&archive)]);
+    assert!(archive.is_file(), "{report}");
+    let (code, report) = run_json(&["verify", text(&archive)]);
+    assert_eq!((code, findings(&report)), (1, pairs(&[(DAMAGED_SNAPSHOT, "error")])));
     let restored = temp.path().join("restored");
-    let (code, said) = run_json(&["restore", text(&archive), text(&restored)]);
-    assert_eq!(code, 0, "{said}");
+    let (code, report) = run_json(&["restore", text(&archive), text(&restored)]);
+    assert_eq!(code, 0, "{report}");
     let older = "snapshots/2-5-1795234626827/state.bin";
     assert_eq!(
         fs::read(bad.join(older)).expect("state"),
@@ -298,13 +306,13 @@ fn the_newest_snapshot_is_found_among_very_many() {
         fs::create_dir(unfinished).expect("directory");
         write_snapshot(&dir.join("raft"), (1, index), &["n1"]);
     }
-    let (code, said) = run_json(&["verify", text(&dir)]);
-    assert_eq!(code, 3, "{:?}", findings(&said));
-    assert!(findings(&said).iter().all(|(code, _)| code == LEFTOVER), "{said}");
+    let (code, report) = run_json(&["verify", text(&dir)]);
+    assert_eq!(code, 3, "{:?}", findings(&report));
+    assert!(findings(&report).iter().all(|(code, _)| code == LEFTOVER), "{report}");
 }
 
 #[test]
-fn a_description_that_hashicorp_raft_accepts_is_not_ignored() {
+fn an_unusual_meta_json_that_hashicorp_raft_accepts_is_not_ignored() {
     let temp = tempfile::tempdir().expect("directory");
     let dir = data_dir(&temp.path().join("data"), &range(11..=15, 2), None);
     write_snapshot(&dir.join("raft"), (2, 10), &["n1", "n2"]);
@@ -319,21 +327,21 @@ fn a_description_that_hashicorp_raft_accepts_is_not_ignored() {
         (with_suffrage("-1").into_bytes(), true),
     ] {
         fs::write(&path, bytes).expect("written");
-        let (code, said) = run_json(&["verify", text(&dir)]);
-        assert_eq!((code, findings(&said)), (0, vec![]), "{said}");
+        let (code, report) = run_json(&["verify", text(&dir)]);
+        assert_eq!((code, findings(&report)), (0, vec![]), "{report}");
         let (_, shown, _) = result_of(&raftlog(["inspect", text(&dir)]));
         assert_eq!(shown.contains("n2:8300 nonvoter"), has_nonvoter, "{shown}");
     }
 }
 
 #[test]
-fn a_server_takes_changed_names_from_a_peers_json_that_is_not_utf_8() {
+fn verify_warns_about_a_peers_json_that_is_not_utf_8() {
     let temp = tempfile::tempdir().expect("directory");
     let dir = data_dir(&temp.path().join("data"), &range(11..=15, 2), Some((2, 10)));
     let peers = b"[{\"id\":\"n1\",\"address\":\"m\xfcnchen:8300\"}]";
     fs::write(dir.join("raft/peers.json"), peers).expect("written");
-    let (code, said) = run_json(&["verify", text(&dir)]);
-    assert_eq!((code, findings(&said)), (3, pairs(&[(UNKNOWN_MEMBERS, "warning")])), "{said}");
-    let message = said["findings"][0]["message"].as_str().expect("words");
+    let (code, report) = run_json(&["verify", text(&dir)]);
+    assert_eq!((code, findings(&report)), (3, pairs(&[(UNKNOWN_MEMBERS, "warning")])), "{report}");
+    let message = report["findings"][0]["message"].as_str().expect("words");
     assert!(message.contains("takes its membership") && message.contains("not UTF-8"), "{message}");
 }

@@ -1,7 +1,7 @@
-//! Checks rules of the source tree that Cargo cannot check. A module of the root package may use
-//! only the modules below it in `docs/architecture.md`. The oracle, which checks the result of a
-//! simulation, may not use the engine. Every source file must be compiled, every function that the
-//! developer pages name must exist, and every fixture must be listed.
+//! Checks source tree rules that Cargo cannot enforce. A module of the root package may use only
+//! the modules below it in `docs/architecture.md`. The oracle, which checks simulation results, may
+//! not use the FastLog engine. Every source file must be compiled, every function named in the
+//! developer docs must exist, and every fixture must be listed.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -9,8 +9,7 @@ use std::path::{Path, PathBuf};
 
 use sha2::{Digest, Sha256};
 
-/// The modules of the root package, with the lowest first. A module may use only those in earlier
-/// rows.
+/// The root package's modules, lowest layer first. A module may use only those in earlier rows.
 const LEVELS: &[&[&str]] = &[
     &["archive", "copy", "decode", "histogram"],
     &["node"],
@@ -63,7 +62,7 @@ fn used_modules(text: &str) -> BTreeSet<&str> {
 
 /// The forbidden modules that the file `path` uses: other modules in its own row of [`LEVELS`], and
 /// modules in later rows.
-fn modules_above<'t>(path: &str, text: &'t str) -> Vec<&'t str> {
+fn forbidden_modules<'t>(path: &str, text: &'t str) -> Vec<&'t str> {
     let module = path.split(['/', '.']).next().expect("a name");
     let level_of = |name: &str| LEVELS.iter().position(|level| level.contains(&name));
     if matches!(module, "lib" | "main") {
@@ -77,20 +76,20 @@ fn modules_above<'t>(path: &str, text: &'t str) -> Vec<&'t str> {
 #[test]
 fn modules_use_only_those_below_them() {
     for (path, text) in sources("src") {
-        assert_eq!(modules_above(&path, &text), Vec::<&str>::new(), "src/{path}");
+        assert_eq!(forbidden_modules(&path, &text), Vec::<&str>::new(), "src/{path}");
     }
-    assert_eq!(modules_above("verify/mod.rs", "use crate::report::table;"), ["report"]);
-    assert_eq!(modules_above("inspect.rs", "let x = crate::migrate::plan(y);"), ["migrate"]);
+    assert_eq!(forbidden_modules("verify/mod.rs", "use crate::report::table;"), ["report"]);
+    assert_eq!(forbidden_modules("inspect.rs", "let x = crate::migrate::plan(y);"), ["migrate"]);
 }
 
-/// The oracle checks what the engine did in a simulation. If it used the code of the engine, it
-/// would share the engine's bugs.
+/// The oracle checks what the engine did in a simulation. If it used the engine's code, it would
+/// share the engine's bugs.
 #[test]
 fn the_oracle_does_not_use_the_engine() {
-    let judges = sources("crates/simulate/src/oracle");
-    assert!(judges.len() > 4, "only {} files", judges.len());
-    for (path, text) in judges {
-        // The tests of the oracle may use the engine, to compare the two.
+    let files = sources("crates/simulate/src/oracle");
+    assert!(files.len() > 4, "only {} files", files.len());
+    for (path, text) in files {
+        // The oracle's own tests may use the engine, to compare the two.
         let text = text.split("#[cfg(test)]").next().expect("code");
         // Most other modules of the simulator use the engine.
         let mut used = used_modules(text);

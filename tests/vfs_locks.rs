@@ -1,4 +1,4 @@
-//! Tests that raftlog finds the lock of another process on a file, and names the process.
+//! Tests that raftlog detects a file lock held by another process, and names that process.
 //!
 //! Each test starts the test program again as a child. The child takes a lock, prints "holding",
 //! and waits until its input is closed.
@@ -12,12 +12,11 @@ use raftlog::vfs::os::OsFs;
 use raftlog::vfs::{Fs, Holder, LockError, LockMode, LockState, Vfs};
 use rustix::fs::{FlockOperation, fcntl_lock};
 
-/// The variables that tell the child what kind of lock to take, and on which file.
+/// Environment variables that tell the child what kind of lock to take, and on which file.
 const KIND: &str = "RAFTLOG_TEST_LOCK_KIND";
 const FILE: &str = "RAFTLOG_TEST_LOCK_FILE";
 
-/// The entry point of the child. In an ordinary test run the variables are not set, and it does
-/// nothing.
+/// The child's entry point. Does nothing in an ordinary test run, where the variables are not set.
 #[test]
 fn child_process() {
     let (Ok(kind), Ok(path)) = (std::env::var(KIND), std::env::var(FILE)) else { return };
@@ -46,7 +45,7 @@ fn wait() {
 /// A child that holds a lock.
 struct LockingChild {
     child: Child,
-    /// What the child prints after it took the lock.
+    /// The child's stdout after the "holding" line.
     output: BufReader<ChildStdout>,
 }
 
@@ -107,7 +106,7 @@ fn every_kind_of_exclusive_lock_is_found_with_its_holder() {
 }
 
 #[test]
-fn a_shared_lock_excludes_writers_but_no_readers() {
+fn a_shared_lock_excludes_writers_but_not_readers() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("f");
     fs::write(&path, b"content").expect("written");

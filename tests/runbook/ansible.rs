@@ -1,5 +1,5 @@
-//! Runs the playbook that `runbook --render ansible` prints. Three directories of this machine
-//! stand in for the hosts.
+//! Runs the playbook that `runbook --render ansible` prints. Three local directories stand in for
+//! the hosts.
 #![allow(clippy::print_stderr)]
 
 use std::fs;
@@ -65,7 +65,7 @@ impl Cluster {
     }
 }
 
-/// Whether the tests of the playbooks can run. If not, says why on stderr.
+/// Whether the playbook tests can run. If not, prints the reason on stderr.
 fn can_run_playbooks() -> bool {
     if support::skip_if_quick() {
         return false;
@@ -90,16 +90,16 @@ fn a_playbook_converts_the_logs_of_three_hosts_and_rolls_back() {
         let (code, out, err) = result_of(&cluster.play("dkron-fastlog", START, arguments));
         assert_eq!(code, 0, "{arguments:?}: {out}\n{err}");
     };
-    // Each run of ansible-playbook takes long.
+    // ansible-playbook is slow, so only the `deep` level makes these extra runs.
     if level() == Level::Deep {
         play(&["--tags", "plan"]);
-        assert_eq!(cluster.names_beside_log("n1"), ["raft.db", "snapshots"]);
+        assert_eq!(cluster.log_dir_names("n1"), ["raft.db", "snapshots"]);
         // Logs that do not agree are not converted.
-        cluster.change_command_of_n2();
+        cluster.make_n2_diverge();
         let (code, out, _) = result_of(&cluster.play("dkron-fastlog", START, &[]));
         assert_ne!(code, 0, "{out}");
         assert!(out.contains("Do not start both"), "{out}");
-        assert_eq!(cluster.names_beside_log("n1"), ["raft.db", "snapshots"]);
+        assert_eq!(cluster.log_dir_names("n1"), ["raft.db", "snapshots"]);
         fs::write(cluster.log("n2"), &cluster.logs[1]).expect("log");
     }
     play(&[]);

@@ -1,5 +1,5 @@
-//! The BoltDB fixtures, and their dumps: what hashicorp/raft-boltdb reads in them. Also unpacks the
-//! fixtures of several other formats.
+//! The BoltDB fixtures and their dumps, which list what hashicorp/raft-boltdb reads from them. Also
+//! unpacks the fixtures of several other formats.
 
 use std::fs;
 use std::io::Read;
@@ -13,7 +13,7 @@ pub struct Bundled {
     pub fixture: &'static str,
     /// The path of the file in the fixture.
     pub file: &'static str,
-    /// The name of the file in the dump of the fixture; `None` if the dump has no `file` lines.
+    /// The file's name in the fixture's dump, or `None` if the dump has no `file` lines.
     pub dumped_as: Option<&'static str>,
 }
 
@@ -21,7 +21,7 @@ const fn one_file(fixture: &'static str, file: &'static str) -> Bundled {
     Bundled { fixture, file, dumped_as: None }
 }
 
-const fn of_server(fixture: &'static str, file: &'static str) -> Bundled {
+const fn server_file(fixture: &'static str, file: &'static str) -> Bundled {
     Bundled { fixture, file, dumped_as: Some(file) }
 }
 
@@ -34,15 +34,15 @@ pub const DUMPED: [Bundled; 13] = [
     one_file("bolt2-emptied", "bolt2-emptied.db"),
     one_file("wide-boltdb1", "wide-boltdb1/raft.db"),
     one_file("wide-boltdb2-vault", "wide-boltdb2-vault/raft.db"),
-    of_server("dkron-single", "dkron-single/raft/raft.db"),
-    of_server("dkron-3node", "dkron-3node/n1/raft/raft.db"),
-    of_server("dkron-3node", "dkron-3node/n2/raft/raft.db"),
-    of_server("dkron-3node", "dkron-3node/n3/raft/raft.db"),
-    of_server("nomad-bolt", "nomad-bolt/server/raft/raft.db"),
-    of_server("openbao-raft", "openbao-raft/raft/raft.db"),
+    server_file("dkron-single", "dkron-single/raft/raft.db"),
+    server_file("dkron-3node", "dkron-3node/n1/raft/raft.db"),
+    server_file("dkron-3node", "dkron-3node/n2/raft/raft.db"),
+    server_file("dkron-3node", "dkron-3node/n3/raft/raft.db"),
+    server_file("nomad-bolt", "nomad-bolt/server/raft/raft.db"),
+    server_file("openbao-raft", "openbao-raft/raft/raft.db"),
 ];
 
-/// Other files of raft-boltdb, without a dump.
+/// The raft-boltdb files without a dump.
 pub const UNDUMPED: [Bundled; 5] = [
     one_file("small", "v1.db"),
     one_file("small", "v2.db"),
@@ -63,7 +63,7 @@ pub fn inflated(path: &Path) -> Vec<u8> {
     bytes
 }
 
-/// Unpacks a fixture into `dir`. Looks for it in several folders of `fixtures/`.
+/// Finds the fixture `name` in one of several `fixtures/` subdirectories and unpacks it into `dir`.
 pub fn unpack(name: &str, dir: &Path) {
     let archive = |folder: &str| super::fixtures().join(folder).join(format!("{name}.tar.gz"));
     let folders = ["boltdb", "snapshots", "raft-fastlog", "raft-wal", "field", "unread"];
@@ -85,12 +85,12 @@ pub fn file(bundled: &Bundled, dir: &Path) -> PathBuf {
     path
 }
 
-/// What raft-boltdb reads in a file.
+/// What raft-boltdb reads from a file.
 #[derive(Default)]
 pub struct Dump {
     /// Stable keys, such as `CurrentTerm`, with their values as hexadecimal digits.
     pub stable: std::collections::BTreeMap<String, String>,
-    /// The entries in the order of their indexes.
+    /// The entries in index order.
     pub entries: Vec<Value>,
 }
 
@@ -119,8 +119,7 @@ pub fn dump(bundled: &Bundled) -> Dump {
     dump
 }
 
-/// The stable keys in a line of a dump. Some dumps have them in an object, others in separate
-/// fields.
+/// The stable keys in a dump line. Some dumps store them in one object, others in separate fields.
 fn stable_of(line: &Value) -> std::collections::BTreeMap<String, String> {
     let mut stable = std::collections::BTreeMap::new();
     let number = |value: u64| format!("{value:016x}");

@@ -1,4 +1,4 @@
-//! Names for the codes of findings. `raftlog explain` says more about each of them.
+//! Names for finding codes. `raftlog explain` describes each code in detail.
 
 /// An index is missing between two entries.
 pub const HOLE: &str = "R101";
@@ -8,8 +8,7 @@ pub const FALLING_TERM: &str = "R102";
 pub const GHOST: &str = "R104";
 /// Committed entries are missing at the end of the log.
 pub const COMMIT_PAST_END: &str = "R105";
-/// The current term is lower than the term of the last entry, or the vote or the commit index is
-/// wrong.
+/// The current term is lower than the last entry's term, or the vote or commit index is wrong.
 pub const WRONG_HARD_STATE: &str = "R106";
 /// Entries are missing between the snapshot and the first entry.
 pub const GAP_AFTER_SNAPSHOT: &str = "R107";
@@ -17,17 +16,17 @@ pub const GAP_AFTER_SNAPSHOT: &str = "R107";
 pub const OTHER_TERM: &str = "R108";
 /// A snapshot is damaged: its checksum is wrong or missing.
 pub const DAMAGED_SNAPSHOT: &str = "R109";
-/// The members of the cluster are unknown or in doubt.
+/// The cluster membership is unknown or in doubt.
 pub const UNKNOWN_MEMBERS: &str = "R110";
 /// An entry has a type that the server does not know.
 pub const UNKNOWN_TYPE: &str = "R112";
 /// There are entries, but no current term.
 pub const NO_TERM: &str = "R113";
-/// The log ends with an incomplete write or with zeros, as after a crash.
+/// The log ends with a torn write or with zeros, as after a crash.
 pub const TORN_TAIL: &str = "R114";
 /// There is damage that a crash cannot explain.
 pub const DAMAGE: &str = "R115";
-/// Files of the log are missing, or do not belong together.
+/// Log files are missing or do not belong together.
 pub const MISSING_FILES: &str = "R116";
 /// The file is a leftover that no server opens.
 pub const LEFTOVER: &str = "R117";
@@ -39,7 +38,7 @@ pub const DAMAGED_DATABASE: &str = "R119";
 pub const SERVER_REFUSES: &str = "R121";
 /// An entry cannot be decoded.
 pub const UNDECODABLE: &str = "R122";
-/// The newest commit of a database is damaged, so raftlog used the one before it.
+/// The database's newest commit is damaged, so raftlog used the previous one.
 pub const OLDER_DATABASE_COMMIT: &str = "R123";
 /// The term, the vote or another stored value is invalid.
 pub const IMPOSSIBLE_VALUE: &str = "R125";

@@ -1,11 +1,11 @@
-//! Fixtures with a dump, for example those of d-engine and Dgraph. A dump lists what the library
-//! that owns the format reads in the store.
+//! Fixtures that come with a dump, such as those for d-engine and Dgraph. A dump lists what the
+//! format's own library reads from the store.
 
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-/// Unpacks the store `name` of a folder of `fixtures/` into `dir`, and returns its path.
+/// Unpacks the store `name` from `fixtures/<folder>/` into `dir`, and returns its path.
 pub fn unpacked(folder: &str, name: &str, dir: &Path) -> PathBuf {
     let archive = super::fixtures().join(folder).join(format!("{name}.tar.gz"));
     let bytes = super::bolt::inflated(&archive);
@@ -13,7 +13,7 @@ pub fn unpacked(folder: &str, name: &str, dir: &Path) -> PathBuf {
     dir.join(name)
 }
 
-/// The state and the entries in the dump of a store.
+/// The state and entries in a store's dump.
 pub fn dumped(folder: &str, name: &str) -> (Value, Vec<Value>) {
     let path = super::fixtures().join(folder).join(format!("{name}.dump.jsonl.gz"));
     let text = String::from_utf8(super::bolt::inflated(&path)).expect("UTF-8");
@@ -30,8 +30,8 @@ pub fn dumped(folder: &str, name: &str) -> (Value, Vec<Value>) {
     (state, lines.iter().filter(|line| line["t"] == "entry").map(entry).collect())
 }
 
-/// The entries that `inspect` prints, as [`dumped`] returns them. The kind of an entry is a number
-/// if the format stores it as a number, and otherwise a word.
+/// The entries that `inspect` prints, in the same form as [`dumped`]. An entry's kind is a number
+/// if the format stores one, and a name otherwise.
 pub fn inspected(path: &Path) -> Vec<Value> {
     let entry = |line: Value| {
         let kind = if line["kind_code"].is_null() { &line["kind"] } else { &line["kind_code"] };

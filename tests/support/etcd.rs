@@ -1,5 +1,5 @@
 //! Data directories of real etcd members, and what etcd-dump-logs prints for them. Also reads and
-//! writes segments, the files of etcd's log, without raftlog's own code.
+//! writes WAL segments independently of raftlog's own code.
 
 use std::fs;
 use std::io::Read;
@@ -20,10 +20,10 @@ pub const OVERWRITE: &str = "etcd34-3node-a1-overwrite";
 pub const INSTALLED: &str = "etcd34-3node-a3-snapinstall";
 /// A member that was killed during a large write.
 pub const TORN: &str = "etcd34-kill9-torn";
-/// A log that etcd's package wrote without a server, in three small segments.
+/// A log of three small segments, written by etcd's `wal` package without a server.
 pub const PACKAGE: &str = "etcd35-walpkg-3seg";
 
-/// The directory of an unpacked archive. Tests share it: never write into it.
+/// Unpacks an archive and returns the directory. Tests share it: never write into it.
 pub fn unpacked(archive: &str) -> PathBuf {
     let _one_at_a_time = UNPACKING.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
     let parent = Path::new(env!("CARGO_TARGET_TMPDIR"))
@@ -65,7 +65,7 @@ pub fn write_sparse(path: &Path, bytes: &[u8]) {
     file.set_len(bytes.len() as u64).expect("zeros");
 }
 
-/// The directory with the segments of an unpacked archive.
+/// Unpacks an archive and returns its WAL directory.
 pub fn wal(archive: &str) -> PathBuf {
     let dir = unpacked(archive);
     let member = dir.join("member").join("wal");
@@ -99,7 +99,7 @@ pub fn dump(name: &str) -> (Vec<String>, Vec<DumpedEntry>) {
     (head.lines().map(str::to_owned).collect(), lines.collect())
 }
 
-/// The paths of all files below `dir`, sorted, each with the bytes of the file.
+/// The path and contents of every file below `dir`, sorted by path.
 pub fn contents(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     let mut found = Vec::new();
     for entry in fs::read_dir(dir).expect("directory") {
@@ -113,14 +113,14 @@ pub fn contents(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     found
 }
 
-/// A frame of a segment: one record with its length before it and its padding after it.
+/// A frame in a segment: a length prefix, one record and padding.
 pub struct Frame {
     /// The offset of the frame in the segment.
     pub at: usize,
     /// The offset after the frame.
     pub end: usize,
-    /// The type of the record: 1 is metadata, 2 an entry, 3 a HardState, 4 a checksum of all
-    /// records before it, and 5 the marker of a snapshot.
+    /// The record type: 1 is metadata, 2 an entry, 3 a HardState, 4 a checksum of all earlier
+    /// records, and 5 a snapshot marker.
     pub kind: u8,
     pub data: Vec<u8>,
     /// The offset of the data in the segment.
@@ -132,7 +132,7 @@ pub fn frames(bytes: &[u8]) -> Vec<Frame> {
     let (mut at, mut found) = (0, Vec::new());
     while at + 8 <= bytes.len() {
         let word = u64::from_le_bytes(bytes[at..at + 8].try_into().expect("8 bytes"));
-        // The highest byte holds the size of the padding and is not part of the length.
+        // The highest byte holds the padding size and is not part of the length.
         let len = (word & ((1 << 56) - 1)) as usize;
         if len == 0 {
             break;
@@ -171,7 +171,7 @@ pub fn varint_of(number: impl Into<u64>) -> Vec<u8> {
     bytes
 }
 
-/// Puts a record into a frame. The highest byte of the length holds the size of the padding.
+/// Wraps a record in a frame. The highest byte of the length holds the padding size.
 pub fn frame(record: &[u8]) -> Vec<u8> {
     let padding = (8 - record.len() % 8) % 8;
     let top = if padding > 0 { (0x80 | padding as u64) << 56 } else { 0 };
@@ -179,8 +179,8 @@ pub fn frame(record: &[u8]) -> Vec<u8> {
     [&len[..], record, &[0; 8][..padding]].concat()
 }
 
-/// Encodes a segment. Each record is given as its type and its data, which need not be valid. `crc`
-/// is the running checksum of all earlier data, and is updated.
+/// Encodes a segment from (type, data) pairs. The data need not be valid. Updates `crc`, the
+/// running checksum of all earlier data.
 pub fn segment(crc: &mut u32, records: &[(u8, &[u8])]) -> Vec<u8> {
     let mut out = Vec::new();
     for (kind, data) in records {

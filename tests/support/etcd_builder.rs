@@ -1,4 +1,4 @@
-//! Builds logs of etcd with any content, record by record.
+//! Builds etcd logs with arbitrary content, record by record.
 
 use std::fs;
 use std::os::unix::fs::FileExt;
@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 
 use super::etcd::{frame, varint_of};
 
-/// Builds segments, the files of a log, as etcd writes them.
+/// Builds WAL segment files the way etcd writes them.
 pub struct WalBuilder {
-    /// The checksum of the data of all records so far.
+    /// The running checksum of all record data so far.
     crc: u32,
-    /// Metadata for new segments: the ids of the member and of its cluster.
+    /// Metadata for new segments: the member id and the cluster id.
     pub metadata: Vec<u8>,
     /// The newest HardState, which new segments repeat.
     state: Option<Vec<u8>>,
@@ -18,7 +18,7 @@ pub struct WalBuilder {
     pub segments: Vec<(String, Vec<u8>)>,
 }
 
-/// Encodes a protobuf message of varint fields, each given as its field number and its value.
+/// Encodes a protobuf message of varint fields from (field number, value) pairs.
 pub fn numbers(fields: &[(u64, u64)]) -> Vec<u8> {
     fields
         .iter()
@@ -32,7 +32,7 @@ pub fn bytes(number: u64, bytes: &[u8]) -> Vec<u8> {
 }
 
 impl WalBuilder {
-    /// A log whose first segment begins as in every log of etcd: with the marker of snapshot 0.
+    /// Creates a log that starts, like every etcd log, with a snapshot marker at index 0.
     pub fn new() -> WalBuilder {
         let metadata = numbers(&[(1, 0x1111), (2, 0x2222)]);
         let mut wal = WalBuilder { crc: 0, metadata, state: None, segments: Vec::new() };
@@ -85,20 +85,19 @@ impl WalBuilder {
         indexes.for_each(|at| self.entry(at, term, format!("entry {at} of {term}").as_bytes()));
     }
 
-    /// Adds a HardState. `vote` is the id of a member.
+    /// Adds a HardState. `vote` is a member id.
     pub fn state(&mut self, term: u64, vote: u64, commit: u64) {
         let state = numbers(&[(1, term), (2, vote), (3, commit)]);
         self.record(3, &state);
         self.state = Some(state);
     }
 
-    /// Adds the marker of a snapshot.
+    /// Adds a snapshot marker.
     pub fn marker(&mut self, index: u64, term: u64) {
         self.record(5, &numbers(&[(1, index), (2, term)]));
     }
 
-    /// Writes the segments into `member/wal` of a data directory, and returns the path of
-    /// `member/wal`.
+    /// Writes the segments into `data_dir/member/wal`, and returns that path.
     pub fn write(&self, data_dir: &Path) -> PathBuf {
         let wal = data_dir.join("member").join("wal");
         fs::create_dir_all(&wal).expect("directory");
@@ -114,19 +113,19 @@ impl WalBuilder {
     }
 }
 
-/// Writes the `.snap` file of a snapshot into `member/snap` of a data directory.
+/// Writes a `.snap` file into `data_dir/member/snap`.
 pub fn write_snap(data_dir: &Path, index: u64, term: u64) -> PathBuf {
     write_snap_with_members(data_dir, index, term, &numbers(&[(1, 0x1111)]))
 }
 
-/// As [`write_snap`], with the members in this encoded ConfState.
+/// Like [`write_snap`], with `members` as the encoded ConfState.
 pub fn write_snap_with_members(data_dir: &Path, index: u64, term: u64, members: &[u8]) -> PathBuf {
     let metadata = [bytes(1, members), numbers(&[(2, index), (3, term)])].concat();
     let data = [bytes(1, b"{\"Root\":{}}"), bytes(2, &metadata)].concat();
-    let whole = [numbers(&[(1, crc32c::crc32c(&data).into())]), bytes(2, &data)].concat();
+    let contents = [numbers(&[(1, crc32c::crc32c(&data).into())]), bytes(2, &data)].concat();
     let dir = data_dir.join("member").join("snap");
     fs::create_dir_all(&dir).expect("directory");
     let path = dir.join(format!("{term:016x}-{index:016x}.snap"));
-    fs::write(&path, whole).expect("written");
+    fs::write(&path, contents).expect("written");
     path
 }

@@ -1,6 +1,5 @@
-//! Runs `inspect --entries --follow`, which shows the entries that a store has and then each new
-//! one. Tests run the binary and read its output line by line, or follow a store in their own
-//! process.
+//! Runs `inspect --entries --follow`, which shows a store's existing entries and then each new one.
+//! Tests either run the binary and read its output line by line, or follow a store in-process.
 
 use std::cell::RefCell;
 use std::io::{BufRead, BufReader, Read};
@@ -99,8 +98,7 @@ impl Following {
         indexes
     }
 
-    /// Waits until the process ends, which must be with exit code 0. Returns the indexes of all
-    /// entries until then.
+    /// Waits for the process to exit with code 0. Returns the indexes of the entries not yet read.
     pub fn remaining_indexes(mut self) -> Vec<u64> {
         let indexes = std::iter::from_fn(|| self.next_entry()).map(|(index, _)| index).collect();
         let (code, _, err) = result_of(&self.child.wait_with_output().expect("ended"));
@@ -122,9 +120,9 @@ pub struct Shown {
     pub gone: u32,
 }
 
-/// Follows a store in the process of the test, with a simulated clock that moves only during
-/// pauses. Before each pause, calls `wait` with what was shown so far and the simulated time that
-/// has passed. Ends if `wait` returns `Break`.
+/// Follows a store in-process, with a simulated clock that advances only during pauses. Before each
+/// pause, calls `wait` with the output so far and the elapsed simulated time. Stops when `wait`
+/// returns `Break`.
 pub fn follow_in_process(
     path: &Path,
     wait: &mut dyn FnMut(&Shown, Duration) -> ControlFlow<()>,

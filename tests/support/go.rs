@@ -1,9 +1,9 @@
-//! Runs the Go programs in `tests/interop/` and `tests/interop-etcd/`, which open files with the
-//! libraries that own their format.
+//! Runs the Go programs in `tests/interop/` and `tests/interop-etcd/`, which open files with each
+//! format's own library.
 //!
-//! They need Go and the modules in their `go.sum`. If one of these is missing, or at the level
-//! `quick`, a test prints "skipped" and passes. The program for etcd is a separate module, so that
-//! etcd's dependency versions do not affect the other libraries.
+//! The programs need Go and the modules in their `go.sum`. If anything is missing, or at the
+//! `quick` test level, a test prints "skipped" and passes. The etcd program is a separate module,
+//! so that etcd's dependency versions do not affect the other libraries.
 #![allow(clippy::print_stderr)]
 
 use std::path::{Path, PathBuf};
@@ -20,7 +20,7 @@ pub fn interop() -> Option<&'static Path> {
     build_once(&BUILT, "interop")
 }
 
-/// As [`interop`], for the program in `tests/interop-etcd/`.
+/// Like [`interop`], for the program in `tests/interop-etcd/`.
 pub fn interop_etcd() -> Option<&'static Path> {
     static BUILT: OnceLock<Option<PathBuf>> = OnceLock::new();
     build_once(&BUILT, "interop-etcd")
@@ -41,7 +41,7 @@ fn build_once(built: &'static OnceLock<Option<PathBuf>>, name: &str) -> Option<&
 const NOT_INSTALLED: [&str; 4] =
     ["disabled by GOPROXY=off", "requires go >=", "toolchain not available", "module requires Go"];
 
-/// Builds a program; `None` if something that it needs is not installed. Any other error fails the
+/// Builds a program. Returns `None` if a prerequisite is not installed. Any other error fails the
 /// test.
 fn build(name: &str) -> Option<PathBuf> {
     let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
@@ -74,23 +74,23 @@ pub fn output_of(program: &Path, arguments: &[&str]) -> String {
     out
 }
 
-/// What a library reads in a copy of a file: a line for each stable key and for each entry.
-/// `library` is `v1` or `v2` for a version of raft-boltdb, `fast` for raft-fastlog, or `wal` for
-/// raft-wal. `times` is `old` or `new`: how raft-boltdb 2 encodes the time of an entry.
+/// Dumps a copy of `path` with a Go library: one line per stable key and per entry. `library` is
+/// `v1` or `v2` (raft-boltdb), `fast` (raft-fastlog) or `wal` (raft-wal). `times` is `old` or
+/// `new`, and selects how raft-boltdb 2 encodes append times.
 pub fn library_dump(program: &Path, library: &str, times: &str, path: &Path) -> Vec<Value> {
     let out = output_of(program, &["dump", library, times, text(&copied(path, "read"))]);
     out.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect()
 }
 
-/// Copies a file, because some libraries change the file that they open. The copy has another
-/// extension.
+/// Copies `path` to the same name with `extension`, because some libraries modify the file that
+/// they open.
 pub fn copied(path: &Path, extension: &str) -> PathBuf {
     let copy = path.with_extension(extension);
     std::fs::copy(path, &copy).expect("copy");
     copy
 }
 
-/// Reverses the byte order if a line of a dump is a stable key with an integer value. raft-boltdb
+/// Reverses the value's byte order if `line` is a stable key with an integer value. raft-boltdb
 /// stores integers big-endian, raft-fastlog and raft-wal little-endian.
 pub fn with_other_byte_order(line: &Value) -> Value {
     let mut line = line.clone();

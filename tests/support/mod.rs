@@ -1,6 +1,5 @@
-//! Common code of the tests. It unpacks fixtures, which are stores that other programs wrote, and
-//! runs the real binary. A dump beside a fixture lists what the library that owns the format reads
-//! in it.
+//! Shared test helpers that unpack fixtures and run the real binary. Fixtures are stores written by
+//! other programs. A fixture's dump lists what the format's own library reads from it.
 
 use std::fs;
 use std::io::{Read, Write as _};
@@ -37,9 +36,9 @@ pub mod schema;
 pub mod stores;
 pub mod strace;
 
-/// Copies the binary into `directory`, where another user may run it. `cp` makes the copy in a
-/// process of its own. If this process made it, a child that another test forks meanwhile would
-/// inherit the descriptor, and a file that is open for writing cannot be executed.
+/// Copies the binary into `directory`, where another user may run it. The copy is left to `cp`
+/// because a file that is open for writing cannot be executed. If this process wrote the file, a
+/// child forked by another test could inherit the descriptor and keep it open.
 pub fn copied_binary(directory: &Path) -> PathBuf {
     let binary = directory.join("raftlog");
     let copied = Command::new("cp").arg(env!("CARGO_BIN_EXE_raftlog")).arg(&binary).status();
@@ -52,13 +51,13 @@ pub fn copied_binary(directory: &Path) -> PathBuf {
 pub enum Level {
     /// A small sample, so that `cargo test` is fast.
     Quick,
-    /// Also tests that take long, for `.ci/run`.
+    /// Adds the slow tests, for `.ci/run`.
     Ci,
     /// Everything: `.ci/deep`.
     Deep,
 }
 
-/// The level that the environment chooses: `RAFTLOG_TESTS=quick`, `ci` or `deep`.
+/// The level selected by `RAFTLOG_TESTS`: `quick` (the default), `ci` or `deep`.
 pub fn level() -> Level {
     match std::env::var("RAFTLOG_TESTS").as_deref() {
         Err(_) | Ok("quick") => Level::Quick,
@@ -70,11 +69,11 @@ pub fn level() -> Level {
 
 /// Whether to skip a slow test, because the level is `quick`. If so, prints a note on stderr.
 pub fn skip_if_quick() -> bool {
-    let is_left = level() == Level::Quick;
-    if is_left {
+    let skip = level() == Level::Quick;
+    if skip {
         writeln!(std::io::stderr(), "skipped: needs RAFTLOG_TESTS=ci or deep").expect("stderr");
     }
-    is_left
+    skip
 }
 
 /// Returns `quick` at the level `quick`, and `ci` at the levels `ci` and `deep`.
@@ -87,8 +86,8 @@ pub fn ci_or_deep<T>(ci: T, deep: T) -> T {
     if level() == Level::Deep { deep } else { ci }
 }
 
-/// Whether the tests use a fixture at this level. Large fixtures are used only at the level `deep`,
-/// because they contain little that the small ones do not contain.
+/// Whether `fixture` is tested at the current level. Large fixtures add little coverage, so only
+/// the `deep` level uses them.
 pub fn is_tested(fixture: &str) -> bool {
     let large = ["wide", "long", "openbao", "bolt2-churn", "dkron-3node", "wal-plain"];
     level() == Level::Deep || !large.iter().any(|name| fixture.starts_with(name))
@@ -116,7 +115,7 @@ pub fn fixtures() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures")
 }
 
-/// The directory of an unpacked archive of redb files. Tests share it: never write into it.
+/// Unpacks an archive of redb files and returns the directory. Tests share it: never write into it.
 pub fn unpacked(archive: &str) -> PathBuf {
     let _one_at_a_time = UNPACKING.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR"))
@@ -162,7 +161,7 @@ pub fn redb_names(archive: &str) -> Vec<String> {
     names
 }
 
-/// The lines of the dump beside a redb file; `None` if there is no dump.
+/// The lines of a redb file's dump, or `None` if it has no dump.
 pub fn expected_dump(archive: &str, name: &str) -> Option<Vec<serde_json::Value>> {
     let path = unpacked(archive).join(format!("{name}.expected.jsonl"));
     let text = fs::read_to_string(path).ok()?;
@@ -207,7 +206,7 @@ pub fn names_in(dir: &Path) -> Vec<String> {
     names
 }
 
-/// Pseudo-random bytes. gzip makes them only a third smaller.
+/// Pseudo-random bytes that gzip shrinks by only a third.
 pub fn random_bytes(bytes: usize) -> Vec<u8> {
     let mut state = 0x9e37_79b9_7f4a_7c15_u64;
     std::iter::repeat_with(|| {
@@ -220,7 +219,7 @@ pub fn random_bytes(bytes: usize) -> Vec<u8> {
     .collect()
 }
 
-/// A temporary directory with the data directory `node` of a server, which has a log in redb and a
+/// A temporary directory that contains `node`, a server's data directory with a redb log and a
 /// `peers.json`.
 pub fn temp_with_node() -> tempfile::TempDir {
     let dir = tempfile::tempdir().expect("a directory");
@@ -242,8 +241,7 @@ pub fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
     panic!("{what}: not within a minute");
 }
 
-/// Sets a flag when it is dropped, so that threads which wait for the flag end even if their test
-/// fails.
+/// Sets a flag on drop, so that threads waiting for the flag exit even if their test fails.
 pub struct SetOnDrop<'f>(pub &'f AtomicBool);
 
 impl Drop for SetOnDrop<'_> {
@@ -301,7 +299,7 @@ pub fn migrate(from: &Path, to: PathBuf, format: &str, options: &[&str]) -> Path
     to
 }
 
-/// As [`migrate`], for a source that may have warnings. With warnings, the exit code is 3.
+/// Like [`migrate`], but also accepts exit code 3, which means that the source has warnings.
 #[track_caller]
 pub fn migrate_with_warnings(from: &Path, to: PathBuf, format: &str, options: &[&str]) -> PathBuf {
     let all = [&["migrate", text(from), text(&to), "--to", format][..], options].concat();
@@ -310,13 +308,14 @@ pub fn migrate_with_warnings(from: &Path, to: PathBuf, format: &str, options: &[
     to
 }
 
-/// Runs `inspect --entries` with more options, and returns the lines of entries. The exit code must
-/// be one of `codes`.
+/// Runs `inspect --entries` with extra `options`, and returns one JSON object per entry. The exit
+/// code must be one of `codes`.
 pub fn inspect_entries(path: &Path, options: &[&str], codes: &[i32]) -> Vec<serde_json::Value> {
     inspect_lines("entry", &[&["--entries", text(path)], options].concat(), codes)
 }
 
-/// The lines of records that `inspect --records` prints. The exit code must be one of `codes`.
+/// Runs `inspect --records`, and returns one JSON object per record. The exit code must be one of
+/// `codes`.
 pub fn inspect_records(path: &Path, codes: &[i32]) -> Vec<serde_json::Value> {
     inspect_lines("record", &["--records", text(path)], codes)
 }
@@ -356,7 +355,7 @@ pub fn pairs(expected: &[(&str, &str)]) -> Vec<(String, String)> {
     expected.iter().map(|(code, severity)| ((*code).to_owned(), (*severity).to_owned())).collect()
 }
 
-/// Copies a directory with everything in it.
+/// Copies a directory recursively.
 pub fn copy_tree(from: &Path, to: &Path) {
     fs::create_dir_all(to).expect("directory");
     for file in fs::read_dir(from).expect("directory") {
@@ -369,7 +368,7 @@ pub fn copy_tree(from: &Path, to: &Path) {
     }
 }
 
-/// Waits for a child to end, and returns its peak resident memory in KiB.
+/// Waits for a child to exit, and returns its peak resident memory in KiB.
 pub fn peak_kib(child: &mut std::process::Child) -> u64 {
     let status = format!("/proc/{}/status", child.id());
     let mut peak = 0;

@@ -1,6 +1,6 @@
-//! The fixtures of raft-engine, the library in which TiKV stores its logs, and their dumps: what
-//! raft-engine reads in them. A store has many Raft logs, which raftlog calls groups. In TiKV each
-//! group belongs to a region.
+//! Fixtures for raft-engine, TiKV's log storage library. Each dump lists what raft-engine reads
+//! from a fixture. A store holds many Raft logs, which raftlog calls groups. TiKV has one group per
+//! region.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -38,7 +38,7 @@ pub struct Content {
     pub entries: BTreeMap<(String, u64), Value>,
 }
 
-/// What raft-engine reads in a bundled store, from its dump.
+/// Parses the dump of a bundled store.
 pub fn dumped(name: &str) -> Content {
     let mut content = Content::default();
     let text = super::bolt::inflated(&fixture(&format!("{name}.dump.jsonl.gz")));
@@ -70,9 +70,9 @@ pub fn dumped(name: &str) -> Content {
     content
 }
 
-/// What `inspect` reads in `path`.
+/// What `inspect` reads from `path`.
 pub fn inspected(path: &Path) -> Content {
-    // An incomplete write at the end is a warning, with exit code 3.
+    // A torn write at the end is a warning, with exit code 3.
     let codes = [0, 3];
     let mut content = Content::default();
     for group in super::inspect_states(path, &[], &codes) {
@@ -102,12 +102,11 @@ pub fn inspected(path: &Path) -> Content {
 pub fn batches(file: &[u8]) -> Vec<Range<usize>> {
     let number =
         |at: usize| file.get(at..at + 8).map(|n| u64::from_be_bytes(n.try_into().unwrap()));
-    // The version of the format follows the magic number of 53 bytes. In version 2, one more number
-    // follows.
+    // The format version follows the 53-byte magic number. Version 2 adds one more number.
     let mut at = if number(53) == Some(1) { 61 } else { 69 };
     let mut batches = Vec::new();
-    // A batch has a header of 16 bytes. In its first word, the lowest byte is the type of
-    // compression, and the other seven are the length of the batch.
+    // A batch has a 16-byte header. In its first word, the lowest byte is the compression type, and
+    // the other seven are the batch length.
     while let Some(len) = number(at).map(|word| (word >> 8) as usize) {
         if len < 16 || len > file.len() - at {
             break;

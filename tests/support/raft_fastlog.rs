@@ -1,7 +1,6 @@
-//! The fixtures of tidwall/raft-fastlog, and their dumps: what raft-fastlog reads in them.
+//! The tidwall/raft-fastlog fixtures and their dumps, which list what raft-fastlog reads from them.
 //!
-//! When raft-fastlog opens a file, it can bring back entries that were deleted. They are called
-//! ghosts.
+//! When raft-fastlog opens a file, it can resurrect deleted entries. raftlog calls these ghosts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -89,10 +88,10 @@ pub fn unpacked(bundled: &Bundled, dir: &Path) -> PathBuf {
     path
 }
 
-/// The contents of a log, in a form that both a dump and `inspect` can be turned into.
+/// A log's contents, in a common form for comparing a dump with `inspect` output.
 #[derive(Debug, Default, PartialEq)]
 pub struct Content {
-    /// Stable keys, such as `CurrentTerm`, with the bytes of their values as hexadecimal digits.
+    /// Stable keys, such as `CurrentTerm`, with their values in hexadecimal.
     pub stable: BTreeMap<String, String>,
     /// Index, term, kind and digest of each entry.
     pub entries: Vec<Value>,
@@ -107,7 +106,7 @@ impl Content {
     }
 }
 
-/// The contents in a dump.
+/// Parses the dump `name`.
 pub fn dumped(name: &str) -> Content {
     let text = String::from_utf8(super::bolt::inflated(&fixture(name))).expect("UTF-8");
     let mut content = Content::default();
@@ -127,7 +126,7 @@ pub fn dumped(name: &str) -> Content {
 }
 
 fn dumped_entry(line: &Value) -> Value {
-    // In the order of their numbers in hashicorp/raft.
+    // Ordered by their numeric values in hashicorp/raft.
     let kinds = ["command", "noop", "add-peer", "remove-peer", "barrier", "configuration"];
     let kind = match (&line["type"], &line["kind"]) {
         (Value::Number(number), _) | (_, Value::Number(number)) => number.as_u64(),
@@ -154,8 +153,8 @@ fn digest(bytes: &[u8]) -> String {
     HEXLOWER.encode(&Sha256::digest(bytes))
 }
 
-/// The stable keys in a line of a dump. Some dumps have them in an object, others in separate
-/// fields. Numbers become the bytes that raft-fastlog stores.
+/// The stable keys in a dump line. Some dumps store them in one object, others in separate fields.
+/// Numbers are converted to the bytes that raft-fastlog stores.
 fn stable(line: &Value) -> BTreeMap<String, String> {
     let number = |value: u64| HEXLOWER.encode(&value.to_le_bytes());
     let mut stable = BTreeMap::new();
@@ -178,9 +177,9 @@ fn stable(line: &Value) -> BTreeMap<String, String> {
     stable
 }
 
-/// What `inspect` reads in `path`, with more options.
+/// What `inspect` reads from `path` with the extra `options`.
 pub fn inspected(path: &Path, options: &[&str]) -> Content {
-    // Some fixtures are damaged (1) or end in an incomplete write (3).
+    // Some fixtures are damaged (exit code 1) or end in a torn write (3).
     let codes = [0, 1, 3];
     let lines =
         super::inspect_entries(path, &[&["--payload", "digest"][..], options].concat(), &codes);

@@ -1,6 +1,5 @@
-//! The fixtures of hashicorp/raft-wal, and their dumps: what raft-wal reads in them. A log is a
-//! directory with segments, which are files of 64 MiB. raft-wal seals a full segment and begins a
-//! new one.
+//! The hashicorp/raft-wal fixtures and their dumps, which list what raft-wal reads from them. A log
+//! is a directory of 64 MiB segment files. raft-wal seals a full segment and starts a new one.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -34,7 +33,7 @@ pub const DUMPED: [Bundled; 4] = [
 /// end.
 pub const TWO_SEGMENTS: Bundled = bundled("two-segments", "hwal");
 
-/// A bundled directory by the name of its fixture.
+/// Looks up a bundled directory by fixture name.
 pub fn named(fixture: &str) -> &'static Bundled {
     DUMPED.iter().find(|bundled| bundled.fixture == fixture).expect("bundled")
 }
@@ -54,7 +53,7 @@ pub fn unpacked(bundled: &Bundled, dir: &Path) -> PathBuf {
     path
 }
 
-/// Copies a directory without the zeros at the ends of its segments.
+/// Copies a log directory, trimming trailing zeros from its segments.
 pub fn shortened_copy(from: &Path, to: &Path) -> PathBuf {
     fs::create_dir(to).expect("create");
     for file in fs::read_dir(from).expect("list") {
@@ -69,16 +68,16 @@ pub fn shortened_copy(from: &Path, to: &Path) -> PathBuf {
     to.to_owned()
 }
 
-/// The contents of a log, in a form that both a dump and `inspect` can be turned into.
+/// A log's contents, in a common form for comparing a dump with `inspect` output.
 #[derive(Debug, Default, PartialEq)]
 pub struct Content {
-    /// Stable keys, such as `CurrentTerm`, with the bytes of their values as hexadecimal digits.
+    /// Stable keys, such as `CurrentTerm`, with their values in hexadecimal.
     pub stable: BTreeMap<String, String>,
     /// All fields of each entry. A digest replaces the data.
     pub entries: Vec<Value>,
 }
 
-/// The contents in the dump of a bundled directory.
+/// Parses the dump of a bundled directory.
 pub fn dumped(bundled: &Bundled) -> Content {
     let bytes = super::bolt::inflated(&fixture(&format!("{}.dump.jsonl.gz", bundled.fixture)));
     let text = String::from_utf8(bytes).expect("UTF-8");
@@ -132,9 +131,9 @@ fn nanoseconds(time: &str) -> String {
     time.as_nanosecond().to_string()
 }
 
-/// What `inspect` reads in `path`.
+/// What `inspect` reads from `path`.
 pub fn inspected(path: &Path) -> Content {
-    // Some fixtures are damaged (1) or end in an incomplete write (3).
+    // Some fixtures are damaged (exit code 1) or end in a torn write (3).
     let codes = [0, 1, 3];
     let lines = super::inspect_entries(path, &["--payload", "hex"], &codes);
     let hex = |line: &Value, name: &str| line[name].as_str().unwrap_or_default().to_owned();

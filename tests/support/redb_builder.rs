@@ -1,4 +1,4 @@
-//! Writes redb files with the redb crate, in the two file formats that redb has.
+//! Writes redb files with the redb crate, in file format 2 or 3.
 
 use std::path::Path;
 
@@ -6,13 +6,13 @@ use serde_json::json;
 
 use super::etcd::varint_of;
 
-/// Rows of a table with numbers as keys.
+/// Rows of a table with integer keys.
 pub type Rows = Vec<(u64, Vec<u8>)>;
 
-/// Rows of a table with text as keys.
+/// Rows of a table with string keys.
 pub type TextRows = Vec<(&'static str, Vec<u8>)>;
 
-// A macro, because the types of the two versions of redb have no common trait.
+// This is a macro because the two redb versions share no traits.
 macro_rules! write_tables {
     ($redb:ident, $path:expr, $tables:expr, $text_tables:expr) => {{
         let database = $redb::Database::create($path).expect("create");
@@ -35,12 +35,12 @@ macro_rules! write_tables {
     }};
 }
 
-/// Writes a file in format 3 with tables whose keys are numbers and tables whose keys are text.
+/// Writes a file in format 3. `tables` have integer keys, and `text_tables` have string keys.
 pub fn write_redb(path: &Path, tables: &[(&str, Rows)], text_tables: &[(&str, TextRows)]) {
     write_tables!(redb, path, tables, text_tables);
 }
 
-/// As [`write_redb`], in file format 2.
+/// Like [`write_redb`], in file format 2.
 pub fn write_redb_format_2(path: &Path, tables: &[(&str, Rows)], text_tables: &[(&str, TextRows)]) {
     write_tables!(redb2, path, tables, text_tables);
 }
@@ -64,7 +64,7 @@ pub fn openraft_postcard(last: u64) -> Rows {
     (1..=last).map(|index| (index, entry(index))).collect()
 }
 
-/// The vote of a leader as openraft stores it in JSON.
+/// A leader's vote as openraft stores it in JSON.
 pub fn openraft_vote(term: u64, node: u64) -> Vec<u8> {
     let leader = json!({ "term": term, "node_id": node });
     json!({ "leader_id": leader, "committed": true }).to_string().into_bytes()

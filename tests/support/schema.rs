@@ -19,8 +19,8 @@ fn fits(root: &Value, schema: &Value, value: &Value) -> bool {
     faults.is_empty()
 }
 
-/// Adds to `faults` what is wrong in `value`, which is at the path `at` of the whole document.
-/// `root` is the whole schema, to which references point.
+/// Appends the violations in `value` to `faults`. `at` is the value's path in the document, and
+/// `root` is the top-level schema, used to resolve `$ref`.
 fn check(root: &Value, schema: &Value, value: &Value, at: &str, faults: &mut Vec<String>) {
     let Some(keywords) = schema.as_object() else {
         if schema == &Value::Bool(false) {

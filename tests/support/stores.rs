@@ -23,8 +23,7 @@ pub fn write_large_log(format: Format, path: &Path, entries: u64, payload_bytes:
     LogShape { entries, payload_bytes }.write(&fs, format, path).expect("a large log");
 }
 
-/// Writes a file of raft-boltdb. Each entry is given as its index and its term. The current term is
-/// the term of the last entry.
+/// Writes a raft-boltdb file from (index, term) pairs. The current term is the last entry's term.
 pub fn write_bolt_log(path: &Path, entries: &[(u64, u64)]) {
     let entry = |(index, term): &(u64, u64)| {
         Entry::command(LogIndex(*index), Term(*term), index.to_string().as_bytes())
@@ -32,7 +31,7 @@ pub fn write_bolt_log(path: &Path, entries: &[(u64, u64)]) {
     write_bolt_entries(path, &entries.iter().map(entry).collect::<Vec<_>>(), None);
 }
 
-/// Writes a file of raft-boltdb without entries. Its server voted for `member` in `term`.
+/// Writes a raft-boltdb file with no entries and a vote for `member` in `term`.
 pub fn write_emptied_log(path: &Path, (term, member): (u64, &str)) {
     let candidate = Candidate::Bytes(format!("{member}:8300").into_bytes().into());
     write_bolt_entries(
@@ -42,7 +41,7 @@ pub fn write_emptied_log(path: &Path, (term, member): (u64, &str)) {
     );
 }
 
-/// Writes a file of raft-boltdb with these entries and the last vote of its server.
+/// Writes a raft-boltdb file with these entries and the server's last vote.
 pub fn write_bolt_entries(path: &Path, entries: &[Entry], vote: Option<Vote>) {
     let fs: Arc<dyn Fs> = Arc::new(OsFs);
     let target = Target::check(fs, path, REPLACE_PARTIAL).expect("a target");
@@ -55,14 +54,14 @@ pub fn write_bolt_entries(path: &Path, entries: &[Entry], vote: Option<Vote>) {
     sink.seal().expect("sealed").publish().expect("published");
 }
 
-/// Writes the data directory of a server on hashicorp/raft. Entry 1 lists the members, each with
-/// its suffrage: 0 for a voter, 1 for a member that does not vote. The commands follow, each given
-/// as its index and its term.
+/// Writes the data directory of a hashicorp/raft server. Entry 1 lists the `members`, each with its
+/// suffrage: 0 for a voter, 1 for a non-voter. The `commands`, given as (index, term) pairs,
+/// follow.
 pub fn write_server(dir: &Path, members: &[(&str, u8)], commands: &[(u64, u64)]) {
     write_server_that_voted(dir, members, commands, None);
 }
 
-/// As [`write_server`], with the term and the candidate of the server's last vote.
+/// Like [`write_server`], with the server's last vote as a (term, candidate) pair.
 pub fn write_server_that_voted(
     dir: &Path,
     members: &[(&str, u8)],
@@ -70,8 +69,8 @@ pub fn write_server_that_voted(
     vote: Option<(u64, &str)>,
 ) {
     fs::create_dir_all(dir.join("raft/snapshots")).expect("directories");
-    // The list of members is encoded in MessagePack. A map begins with 0x80 plus its length, an
-    // array with 0x90 plus its length, and a string with 0xa0 plus its length.
+    // The member list is encoded in MessagePack. A map begins with 0x80 plus its length, an array
+    // with 0x90 plus its length, and a string with 0xa0 plus its length.
     let text = |text: &str| [&[0xa0 | text.len() as u8], text.as_bytes()].concat();
     let member = |(id, suffrage): &(&str, u8)| {
         let address = text(&format!("{id}:1"));
@@ -92,8 +91,8 @@ pub fn write_server_that_voted(
     write_bolt_entries(&dir.join("raft/raft.db"), &entries, vote);
 }
 
-/// Writes a snapshot into the directory `raft`, where hashicorp/raft keeps it beside the log. The
-/// snapshot ends with the entry `index` of `term`. All `members` are voters.
+/// Writes a hashicorp/raft snapshot under the log directory `raft`. The snapshot ends at entry
+/// `index` of `term`. All `members` are voters.
 pub fn write_snapshot(raft: &Path, (term, index): (u64, u64), members: &[&str]) {
     let id = format!("{term}-{index}-1795250426362");
     let dir = raft.join("snapshots").join(&id);

@@ -1,5 +1,5 @@
-//! Records the system calls of the real binary, to test the syncs that the simulated disk cannot:
-//! those of the command line, which always uses the real disk, and those after a change of owner.
+//! Records the real binary's system calls, to test syncs that the simulated disk cannot cover:
+//! syncs in the CLI code, which always uses the real disk, and syncs after an ownership change.
 #![allow(clippy::print_stdout)]
 
 use std::fs;
@@ -7,8 +7,8 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 /// Runs the real binary in `dir`, where it must succeed. Returns its writes, syncs, renames and
-/// changes of mode in order, one line of strace for each. A line names the path of a descriptor as
-/// `3</path>`. `None` if the test has to be skipped.
+/// mode changes in order, one strace line each, or `None` if the test has to be skipped. File
+/// descriptors appear with their paths, as in `3</path>`.
 pub fn calls(dir: &Path, arguments: &[&str]) -> Option<Vec<String>> {
     if !Command::new("strace").arg("true").output().is_ok_and(|probe| probe.status.success()) {
         println!("skipped: strace is not installed, or may not trace a process");
