@@ -1,5 +1,5 @@
-//! Tests backup and restore as functions of the crate `raftlog`: the restored files equal the
-//! source, and no incomplete archive or directory is left.
+//! Tests backup and restore through the library API: the restored files equal the source, and no
+//! incomplete archive or directory is left behind.
 
 use std::fs;
 use std::io::Write;
@@ -110,7 +110,7 @@ fn listing(dir: &Path) -> Vec<(String, u32, i64, i64, Option<Sha>)> {
 }
 
 #[test]
-fn a_data_directory_comes_back_with_every_byte_mode_and_time() {
+fn a_data_directory_is_restored_with_every_byte_mode_and_time() {
     let dir = tempfile::tempdir().unwrap();
     let data = data_dir(dir.path());
     let before = listing(&data);
@@ -191,7 +191,7 @@ fn an_operator_can_check_the_manifest_with_sed_and_sha256sum() {
     let dir = tempfile::tempdir().unwrap();
     let archive = dir.path().join("a.tar.gz");
     back_up(&support::redb("redb-basic", "synth"), &archive).unwrap();
-    // The digest in the manifest is that of the manifest with 64 zeros in the place of the digest.
+    // The manifest's digest is computed with its own digest field set to 64 zeros.
     let script = "tar xzOf \"$0\" MANIFEST.json > m; \
         sed 's/\\(manifest_sha256\": \"\\)[0-9a-f]*/\\1'$(printf '0%.0s' $(seq 64))'/' m \
         | sha256sum; \
@@ -256,7 +256,7 @@ fn a_restore_without_enough_free_space_is_refused_before_it_writes() {
     assert_eq!(listing(&target), listing(&data));
 }
 
-/// The newest log file of a Dgraph server has 256 MiB, but is sparse: most of it is a hole.
+/// A Dgraph server's newest log file is 256 MiB long, but is sparse: most of it is a hole.
 #[test]
 fn zeros_need_no_free_space_in_a_restore() {
     let dir = tempfile::tempdir().unwrap();
@@ -318,7 +318,7 @@ fn a_damaged_store_is_packed_and_the_archive_records_the_damage() {
 }
 
 #[test]
-fn links_and_pipes_are_named_and_not_packed() {
+fn links_and_pipes_are_reported_and_not_packed() {
     let dir = tempfile::tempdir().unwrap();
     let data = data_dir(dir.path());
     symlink("/etc/passwd", data.join("raft/link")).unwrap();
@@ -347,7 +347,7 @@ fn links_and_pipes_are_named_and_not_packed() {
 }
 
 #[test]
-fn a_store_behind_a_link_is_packed_in_the_place_of_the_link() {
+fn a_symlinked_store_is_packed_under_the_path_of_the_link() {
     for linked in ["raft", "raft/raft.db"] {
         let dir = tempfile::tempdir().unwrap();
         let data = data_dir(dir.path());
@@ -389,7 +389,7 @@ fn names_that_an_archive_cannot_hold_are_refused() {
 }
 
 #[test]
-fn an_archive_never_replaces_anything_and_never_lies_inside_its_source() {
+fn an_archive_never_replaces_anything_and_is_never_inside_its_source() {
     let dir = tempfile::tempdir().unwrap();
     let data = data_dir(dir.path());
     let inside = back_up(&data, &data.join("a.tar.gz")).unwrap_err();
@@ -653,7 +653,7 @@ fn a_second_store_that_does_not_open_is_locked_during_the_backup() {
     assert!(is_locked);
 }
 
-/// Stops a job at its first progress in this phase.
+/// Stops a job at the first progress event of the given phase.
 struct StopIn(Phase);
 
 impl Observer for StopIn {
@@ -666,7 +666,7 @@ impl Observer for StopIn {
 }
 
 #[test]
-fn reading_members_without_content_can_be_stopped() {
+fn reading_empty_archive_members_can_be_stopped() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("a.tar");
     let mut archive = tar::Builder::new(fs::File::create(&path).unwrap());

@@ -16,7 +16,7 @@ fn assert_same_tree(a: &Path, b: &Path) {
     assert!(differing.status.success(), "{differing:?}");
 }
 
-/// The size of the two files that [`temp_with_node`] makes in `dir`.
+/// The total size of the two files that [`temp_with_node`] creates in `dir`.
 fn bytes_of_node(dir: &Path) -> u64 {
     let size = |name: &str| fs::metadata(dir.join("node/raft").join(name)).unwrap().len();
     size("raft.db") + size("peers.json")
@@ -42,11 +42,11 @@ fn a_script_backs_up_verifies_and_restores() {
 }
 
 #[test]
-fn each_log_of_a_restored_directory_gets_a_command_that_works() {
+fn restore_prints_a_working_inspect_command_for_each_log() {
     let dir = tempfile::tempdir().unwrap();
     support::bolt::unpack("dkron-3node", dir.path());
     let logs = ["n1", "n2", "n3"].map(|node| format!("all/{node}/raft/raft.db"));
-    // For the directory of one node, the printed command names the directory instead of the log.
+    // If the source is a single node, the printed command names the directory instead of the log.
     for (source, again, logs) in
         [("dkron-3node/n1", "one", vec!["one".to_owned()]), ("dkron-3node", "all", logs.to_vec())]
     {
@@ -65,7 +65,7 @@ fn each_log_of_a_restored_directory_gets_a_command_that_works() {
 }
 
 #[test]
-fn the_json_of_a_backup_is_what_sha256sum_and_stat_say() {
+fn the_json_output_of_a_backup_matches_sha256sum_and_stat() {
     let dir = temp_with_node();
     let (code, out, err) = raftlog_in(dir.path(), &["backup", "node", "a.tar.gz", "--json"]);
     assert_eq!(code, 0, "{err}");
@@ -221,9 +221,9 @@ fn an_archive_whose_store_was_not_verified_is_not_called_sound() {
     assert_eq!(json["findings"][0]["code"], "R121");
 }
 
-/// A copy of an archive is truncated if the disk fills up while it is made.
+/// An archive ends up truncated if the disk fills up while it is being copied.
 #[test]
-fn the_printed_commands_save_entries_from_a_cut_archive() {
+fn the_printed_commands_save_entries_from_a_truncated_archive() {
     let dir = tempfile::tempdir().unwrap();
     support::bolt::unpack("dkron-3node", dir.path());
     assert_eq!(raftlog_in(dir.path(), &["backup", "dkron-3node/n1", "a.tgz"]).0, 0);
@@ -278,7 +278,7 @@ fn a_recorded_finding_has_a_path_relative_to_the_source() {
 }
 
 #[test]
-fn a_dry_run_ends_as_the_real_run_would_and_writes_nothing() {
+fn a_dry_run_exits_as_the_real_run_would_and_writes_nothing() {
     let dir = temp_with_node();
     assert_eq!(raftlog_in(dir.path(), &["backup", "node", "a.tgz"]).0, 0);
     fs::write(dir.path().join("x.partial"), "left by an interrupted run").unwrap();
@@ -313,7 +313,7 @@ fn a_dry_run_ends_as_the_real_run_would_and_writes_nothing() {
 }
 
 #[test]
-fn the_plan_of_a_backup_names_every_file_and_what_is_left_out() {
+fn a_backup_plan_lists_every_file_and_what_is_left_out() {
     let dir = temp_with_node();
     std::os::unix::fs::symlink("/nowhere", dir.path().join("node/link")).unwrap();
     let (code, out, err) = raftlog_in(dir.path(), &["backup", "node", "b.tgz", "--dry-run"]);
@@ -343,7 +343,7 @@ fn a_read_only_directory_stops_a_dry_run_too() {
     fs::create_dir(&closed).unwrap();
     fs::set_permissions(&closed, fs::Permissions::from_mode(0o555)).unwrap();
     // Root can write everywhere, so as root the test runs the program as another user. That user
-    // may have no access to the original binary, and gets a copy.
+    // may have no access to the original binary, so the test runs a copy.
     let binary = support::copied_binary(dir.path());
     let is_root = fs::write(closed.join("probe"), "").is_ok();
     for arguments in [
@@ -386,7 +386,7 @@ fn an_unsound_store_is_backed_up_with_its_verdict() {
 }
 
 #[test]
-fn a_fastlog_directory_comes_back_as_it_was() {
+fn a_fastlog_directory_is_restored_unchanged() {
     let dir = temp_with_node();
     let store = support::redb("redb-basic", "synth");
     let source = store.to_string_lossy().into_owned();
@@ -425,7 +425,7 @@ fn an_interrupted_backup_leaves_no_archive() {
 }
 
 #[test]
-fn a_store_that_does_not_open_needs_no_descriptor_for_each_file() {
+fn backing_up_an_unreadable_store_does_not_hold_a_descriptor_per_file() {
     let dir = tempfile::tempdir().unwrap();
     let store = crate::rocksdb::unpack(("blobs", "blobs"), dir.path());
     for number in 1_000..1_100 {
@@ -439,7 +439,7 @@ fn a_store_that_does_not_open_needs_no_descriptor_for_each_file() {
 }
 
 #[test]
-fn each_store_in_a_directory_names_the_one_file_that_its_server_locks() {
+fn each_directory_store_reports_the_one_file_that_its_server_locks() {
     use crate::support::{etcd, raft_engine, raft_wal};
     use raftlog::store::{Detected, OpenOptions, detect::detect};
 

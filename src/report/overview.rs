@@ -9,13 +9,13 @@ use crate::report::stream::shown_time;
 use crate::report::table::{Grid, bar, labelled};
 use crate::report::{Paint, Source, findings, words};
 
-/// The longest bar of the histogram is this wide.
+/// Width of the longest bar in the histogram.
 const BAR_COLUMNS: usize = 32;
 
 /// Width of the longest label.
 const LABEL_COLUMNS: usize = "HardState".len();
 
-/// What is shown of a store.
+/// Which view of a store to print.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum View {
     /// Everything at a glance.
@@ -34,7 +34,7 @@ fn labelled_lines(paint: Paint, lines: impl IntoIterator<Item = Line>) -> String
     lines.into_iter().filter_map(line).collect()
 }
 
-/// The chosen view of a store as text, and the findings.
+/// Renders the chosen view of a store as text, followed by the findings.
 pub fn text(
     view: View,
     source: &Source,
@@ -76,7 +76,7 @@ fn summary(
             "raftlog" => "the Rust program that embeds FastLog",
             _ => "no server with default settings",
         });
-        // The label already says "by".
+        // The label "used by" already ends in "by".
         opened.strip_prefix("by ").unwrap_or(opened).to_owned()
     });
     let evidence = source.evidence.iter().filter(|_| shows_evidence);
@@ -143,7 +143,7 @@ fn space(live_bytes: u64, free_bytes: Option<u64>) -> String {
     format!("live {}{free}", words::size(live_bytes))
 }
 
-/// The lines about the only group of a store.
+/// The overview lines for a store with a single group.
 fn group_lines(group: &GroupView) -> [Line; 10] {
     let archived = group.archived.as_ref().map(words::range);
     let archived =
@@ -255,7 +255,7 @@ fn hard_state(group: &GroupView) -> String {
     format!("{term}   {vote}   {commit}")
 }
 
-/// Whether ids of members are shown in hexadecimal digits, as etcd does.
+/// Whether member ids are shown in hexadecimal, as etcd shows them.
 fn has_hex_ids(group: &GroupView) -> bool {
     let vote = group.hard_state.vote.as_ref().and_then(VoteView::number);
     let servers = group.membership.as_ref().map_or(&[][..], |membership| &membership.servers);
@@ -376,8 +376,8 @@ fn rate(entries: u64, times: &TimesView) -> String {
     format!("{:.1}/{name}", per_second * seconds)
 }
 
-/// A small chart in which the largest number is a full block. If there are too many numbers for a
-/// table, neighbours are added up.
+/// A small chart in which the largest number is a full block. If there are too many numbers to fit
+/// in a table column, adjacent numbers are summed.
 fn sparkline(numbers: &[u64]) -> String {
     const BLOCKS: [char; 9] = [' ', '▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
     const COLUMNS: usize = 12;
@@ -391,7 +391,7 @@ fn sparkline(numbers: &[u64]) -> String {
     sums.iter().map(|sum| BLOCKS.get(height(sum)).copied().unwrap_or('█')).collect()
 }
 
-/// Warns of requests in this log that older releases of the program do not know.
+/// Warns about request types in this log that older releases of the server do not support.
 fn downgrade_note(source: &Source, stats: &Stats) -> String {
     let program = source.layout.as_ref().map_or("the program", |layout| layout.name);
     // For each release, sorted by its version number: its name and the requests that it introduced.

@@ -1,4 +1,4 @@
-//! The progress of a long job: bars on a terminal, elsewhere a plain line every ten seconds.
+//! Shows the progress of a long job: a bar on a terminal, otherwise a plain line every ten seconds.
 
 use std::io::IsTerminal;
 use std::time::Duration;
@@ -32,7 +32,7 @@ pub struct Progress<'c> {
     mode: Mode,
     shows_notes: bool,
     clock: &'c dyn Fn() -> Duration,
-    /// Disappears from the terminal when it is dropped.
+    /// Dropping the bar removes it from the terminal.
     bar: Option<ProgressBar>,
     phase_start: Duration,
     next_line: Duration,
@@ -41,8 +41,8 @@ pub struct Progress<'c> {
 }
 
 impl<'c> Progress<'c> {
-    /// Progress in this mode. `clock` must be monotonic. With `shows_notes`, the notes of a job
-    /// are shown too.
+    /// Creates a progress display. `clock` must be monotonic. If `shows_notes` is set, the job's
+    /// notes are printed too.
     pub fn new(mode: Mode, shows_notes: bool, clock: &'c dyn Fn() -> Duration) -> Progress<'c> {
         let mode = match mode {
             Mode::Auto if !std::io::stderr().is_terminal() => Mode::Plain,
@@ -106,7 +106,7 @@ impl<'c> Progress<'c> {
         }
     }
 
-    /// Prints something above a bar, if there is one.
+    /// Runs `print` with the bar hidden, so that its output appears above the bar.
     pub fn aside<T>(&self, print: impl FnOnce() -> T) -> T {
         match &self.bar {
             Some(bar) => bar.suspend(print),
@@ -147,7 +147,7 @@ fn amounts(phase: Phase, bytes: u64, entries: u64, elapsed: Duration) -> String 
     parts.join("   ")
 }
 
-/// A line of progress without a terminal. `share` is the finished amount and the total.
+/// A progress line for plain mode. `share` is the finished amount and the total.
 fn plain_line(phase: Phase, share: Option<(u64, u64)>, amounts: &str, elapsed: Duration) -> String {
     let share = share.map(|(done, total)| (u128::from(done.min(total)), u128::from(total)));
     let percent = share.map_or(String::new(), |(done, total)| format!(" {} %", done * 100 / total));
@@ -166,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_plain_line_has_share_amount_rate_and_time_left() {
+    fn a_plain_line_has_percentage_amount_rate_and_time_left() {
         let elapsed = Duration::from_secs(20);
         let amounts = amounts(Phase::Copying, 100 << 20, 50_000, elapsed);
         assert_eq!(amounts, "50,000 entries (2,500/s)   100.0 MiB (5.0 MiB/s)");

@@ -9,7 +9,7 @@ use crate::store::{NO_LOG_LEFT, rejoin};
 /// Maximum number of groups that are described; the others are only counted.
 const GROUPS_SHOWN: usize = 10;
 
-/// Why entries or state in the result are not proven.
+/// Explains why some entries or state in the repaired log could not be proven correct.
 fn unproven_words(repair: &Repair) -> &'static str {
     match repair.format.as_str() {
         "fastlog" | "raft-engine" | "raft-fastlog" => {
@@ -21,7 +21,7 @@ fn unproven_words(repair: &Repair) -> &'static str {
     }
 }
 
-/// The result as text.
+/// Renders the result of repairing `source` into `out`.
 pub fn text(source: &str, out: &str, repair: &Repair, found: &Findings, paint: Paint) -> String {
     let (source, out) = (words::harmless(source), words::harmless(out));
     let mut text = format!("{}   {source} -> {out}   {}\n", verdict(repair, paint), repair.format);
@@ -155,14 +155,14 @@ fn snapshot_words(repair: &Repair) -> String {
     format!("covers the holes: it has everything up to {last}, but {lacks}")
 }
 
-/// The groups whose names are lost. Their new names are `lost-` and a number.
+/// The replacement names (`lost-` and a number) of groups whose real names were lost.
 fn lost_names(repair: &Repair) -> Vec<&str> {
     let names = repair.groups.iter().filter_map(|group| group.group.as_deref());
     let is_number = |text: &str| text.parse::<u64>().is_ok();
     names.filter(|name| name.strip_prefix("lost-").is_some_and(is_number)).collect()
 }
 
-/// Advice for the operator: who may have the missing entries, or how to go on without them.
+/// Advice for the operator: who may have the missing entries, or how to continue without them.
 fn next_step(repair: &Repair) -> String {
     if !lost_names(repair).is_empty() {
         let advice = rejoin(repair.voters.map(|voters| voters == 1), &repair.other_logs);
@@ -240,8 +240,8 @@ fn lines_of_groups<'r>(
     all
 }
 
-/// Where term, vote and other keys come from. If there are several groups, only those whose state
-/// is not the newest are listed.
+/// Describes where the term, vote and other keys were recovered from. If there are several groups,
+/// lists only those whose newest state was lost or could not be checked.
 fn state_lines(repair: &Repair) -> Vec<String> {
     if repair.groups.len() < 2 || repair.state == "newest" {
         return vec![state_words(&repair.state, repair)];

@@ -1,4 +1,4 @@
-//! JSON Schemas of everything that is printed as JSON, made from the types that print it.
+//! JSON Schemas for all JSON output, derived from the types that are serialised.
 
 use schemars::{JsonSchema, Schema, schema_for};
 use serde::Serialize;

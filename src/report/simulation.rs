@@ -1,9 +1,9 @@
 //! Shows the result of `simulate`: a row for each mode as soon as its result is known, a chart, and
 //! findings.
 //!
-//! A mode is a durability level with a strategy and a flush policy. A point is a moment at which
-//! the power is cut. An image is a state of the disk that a power cut can leave. A case is one
-//! simulated crash, which can be replayed.
+//! A mode is a durability level with a strategy and a flush policy. Its promise bounds what a crash
+//! may lose. A point is a moment at which the power is cut. An image is a disk state that a power
+//! cut can leave behind. A case is one simulated crash, which can be replayed.
 
 mod answer;
 mod page;
@@ -20,10 +20,10 @@ pub use page::page;
 
 /// Columns between the slowest and the fastest mode in the chart.
 const CHART_COLUMNS: usize = 56;
-/// Maximum number of calls, and of decisions of the disk, that are shown for a case.
+/// Maximum number of lines in each list of a replayed case: the I/O calls, and what the disk did.
 const LINES_SHOWN: usize = 40;
 
-/// The JSON object of `simulate`.
+/// The JSON output of `simulate`.
 pub fn envelope(
     outcome: &Outcome,
     source: Option<Source>,
@@ -35,7 +35,7 @@ pub fn envelope(
     Envelope { source, result: Some(&outcome.result), ..empty }
 }
 
-/// The JSON object of a simulation that failed.
+/// The JSON output of a simulation that failed.
 pub fn failed(
     error: ErrorNote,
     exit: Exit,
@@ -71,7 +71,7 @@ pub struct Rows {
 }
 
 impl Rows {
-    /// A table for these options.
+    /// Creates the table. It has a profile column only if `options` selects several profiles.
     pub fn new(options: &Options) -> Rows {
         let has_several_profiles = options.profiles.len() > 1;
         let mut columns = vec![(">level", 5)];
@@ -91,7 +91,7 @@ impl Rows {
         Rows { columns: Columns::new(&columns), has_several_profiles }
     }
 
-    /// The line of headings.
+    /// The header row.
     pub fn heading(&mut self, paint: Paint) -> String {
         self.columns.header(paint)
     }
@@ -109,7 +109,7 @@ impl Rows {
     }
 }
 
-/// The cells for points, images, recovered images, lost entries, window and bound.
+/// The cells for points, images, recovered images, lost entries, loss window and promised limit.
 fn loss_cells(mode: &ModeResult) -> [String; 6] {
     let lost = &mode.lost;
     [
@@ -155,7 +155,7 @@ fn flush_words(mode: &ModeResult) -> String {
     }
 }
 
-/// When a mode flushes, and its profile if there are several.
+/// A mode's flush policy, followed by its profile if several profiles were simulated.
 fn flush_and_profile(mode: &ModeResult, result: &Simulated) -> String {
     match result.profile.contains(',') {
         true => format!("{} {}", flush_words(mode), mode.profile),
@@ -250,7 +250,7 @@ fn jobs(result: &Simulated, paint: Paint) -> String {
     titled_table(&title, &job_table(result), paint)
 }
 
-/// A table under a title; nothing if it has no rows.
+/// Renders a table under a title, or an empty string if the table has no rows.
 fn titled_table(title: &str, grid: &Grid, paint: Paint) -> String {
     match grid.is_empty() {
         true => String::new(),
@@ -296,7 +296,7 @@ fn levels_text(result: &Simulated) -> String {
     let has_disk_first = result.modes.iter().any(|mode| mode.strategy == "disk-first");
     let level = |level: i8| {
         // If both strategies were tested, use disk-first, because raft-fastlog also writes before
-        // it answers.
+        // it acknowledges.
         let is_used = |mode: &&ModeResult| {
             mode.durability == level && (!has_disk_first || mode.strategy == "disk-first")
         };
@@ -329,7 +329,7 @@ fn levels_text(result: &Simulated) -> String {
     format!("for Dkron's --raft-duration: {cut}{refusal}")
 }
 
-/// The result of killing processes.
+/// Renders the result of a run that kills processes instead of simulating power cuts.
 pub fn processes(outcome: &Outcome, paint: Paint) -> String {
     let Some(process) = &outcome.result.process else { return String::new() };
     let kept = match process.violations {
@@ -356,7 +356,7 @@ fn callers_text(result: &Simulated) -> String {
     }
 }
 
-/// The modes that lose least come first.
+/// The modes, sorted so that those that lose the least come first.
 fn modes_by_loss(result: &Simulated) -> Vec<&ModeResult> {
     let mut modes: Vec<&ModeResult> = result.modes.iter().collect();
     modes.sort_by_key(|mode| (mode.lost.p99, mode.entries_per_s));

@@ -1,5 +1,5 @@
 //! Prints the output of `inspect --entries` and `inspect --records`: one line for each item, as
-//! soon as it is read. An item is an entry of the log, or a record, which is a unit in a file.
+//! soon as it is read. An item is either a log entry or a record (a unit of storage in a file).
 
 use std::io;
 use std::ops::ControlFlow;
@@ -20,7 +20,7 @@ use crate::report::{
     SummaryLine, findings, line, words,
 };
 
-/// How a stream is written.
+/// The output format of a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Form {
     /// Aligned columns.
@@ -31,10 +31,10 @@ pub enum Form {
     Csv,
 }
 
-/// Which items a stream has.
+/// The kind of items in a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Items {
-    /// Entries, with payloads as asked for.
+    /// Entries, with payloads shown in the given mode.
     Entries(PayloadMode),
     /// Records.
     Records,
@@ -65,7 +65,7 @@ struct Text {
 }
 
 impl Stream {
-    /// A stream of `items` in `form`. Without `with_group` text has no column of groups.
+    /// Creates a stream. The text form has a group column only if `with_group` is set.
     pub fn new(output: Output, form: Form, items: Items, with_group: bool, paint: Paint) -> Stream {
         let writer = match form {
             Form::Text => {
@@ -82,7 +82,7 @@ impl Stream {
         Stream { output, writer, shown_count: 0, found: Findings::default() }
     }
 
-    /// Highlights what `filter` searches for, if there are colours.
+    /// Highlights the search terms of `filter`, if colour is enabled.
     pub fn highlight(&mut self, filter: &Filter) {
         if let Writer::Text(text) = &mut self.writer {
             let wanted = filter.text.iter().chain(&filter.key).filter(|text| !text.is_empty());
@@ -95,7 +95,7 @@ impl Stream {
     /// Prints what comes before the first item, and flushes it at once.
     ///
     /// # Errors
-    /// When the flusher cannot be started.
+    /// When the background flusher cannot be started.
     pub fn begin(&mut self, source: &Source) -> io::Result<ControlFlow<()>> {
         self.output.flush_when_idle()?;
         let flow = match &mut self.writer {
@@ -115,7 +115,7 @@ impl Stream {
         Ok(if flow.is_break() { flow } else { self.output.flush() })
     }
 
-    /// Prints an item of `--entries`. `Break` when nothing more can be written.
+    /// Prints an item for `--entries`. Returns `Break` when nothing more can be written.
     pub fn entry(&mut self, item: &EntryItem<'_>) -> ControlFlow<()> {
         match item {
             EntryItem::Finding(fault) => self.finding(fault),
@@ -123,7 +123,7 @@ impl Stream {
         }
     }
 
-    /// Prints an item of `--records`. `Break` when nothing more can be written.
+    /// Prints an item for `--records`. Returns `Break` when nothing more can be written.
     pub fn record(&mut self, item: &RecordItem<'_>) -> ControlFlow<()> {
         match item {
             RecordItem::Finding(fault) => self.finding(fault),
@@ -165,12 +165,12 @@ impl Stream {
         }
     }
 
-    /// Writes out what was printed so far. `Break` when nothing more can be written.
+    /// Flushes buffered output. Returns `Break` when nothing more can be written.
     pub fn flush(&mut self) -> ControlFlow<()> {
         self.output.flush()
     }
 
-    /// Number of lines for entries or records so far.
+    /// Number of entries or records printed so far.
     pub fn shown_count(&self) -> u64 {
         self.shown_count
     }
@@ -193,7 +193,7 @@ impl Stream {
     ) -> Result<(), Stopped> {
         if let Writer::Jsonl = self.writer {
             let last = SummaryLine { items, summary, error, exit: exit.into() };
-            // `finish` reports an error.
+            // If this write fails, `finish` reports it.
             let _flow = self.output.fill(|buffer| line(&last, buffer));
         }
         self.output.finish()
@@ -282,7 +282,8 @@ fn entry_cells(entry: &EntryLine, text: &Text) -> Vec<String> {
         && payload != PayloadMode::None
     {
         let data = payload_text(&entry.payload);
-        // Decoded data may be shortened to fit the line, but never bytes that were asked for.
+        // Only automatically decoded data is shortened to fit the line. Bytes that the user asked
+        // for explicitly are printed in full.
         cells.push(match text.paint.width {
             Some(width) if payload == PayloadMode::Auto => {
                 shorten(&data, text.columns.last_column_width(width).max(20))
@@ -294,7 +295,7 @@ fn entry_cells(entry: &EntryLine, text: &Text) -> Vec<String> {
     cells
 }
 
-/// `data` with all of `texts` highlighted in it.
+/// Highlights every occurrence of `texts` in `data`.
 fn highlight(data: &str, texts: &[String], paint: Paint) -> String {
     let mut shown = String::with_capacity(data.len());
     let mut rest = data;
@@ -313,7 +314,7 @@ fn highlight(data: &str, texts: &[String], paint: Paint) -> String {
     shown + rest
 }
 
-/// `2026-11-21T08:36:01.417000000Z` as `2026-11-21 08:36:01.417Z`.
+/// Shortens `2026-11-21T08:36:01.417000000Z` to `2026-11-21 08:36:01.417Z`.
 pub fn shown_time(time: &str) -> String {
     match time.get(..23) {
         Some(to_milliseconds) => format!("{}Z", to_milliseconds.replace('T', " ")),
@@ -331,7 +332,7 @@ fn shorten(text: &str, columns: usize) -> String {
 
 fn payload_text(payload: &PayloadView) -> String {
     let hex = |Hex(bytes): &Hex| data_encoding::HEXLOWER.encode(bytes);
-    // Without the label, base64 could be taken for text.
+    // Without the label, base64 could be mistaken for text.
     let base64 = |Base64(bytes): &Base64| format!("base64:{}", data_encoding::BASE64.encode(bytes));
     let nil = || "nil".to_owned();
     let data = payload.data.as_ref().map(|data| match data {
@@ -356,8 +357,8 @@ fn payload_text(payload: &PayloadView) -> String {
     shown.collect::<Vec<_>>().join("  ")
 }
 
-/// Decoded contents as JSON. Consul and Nomad write every field of every struct, so empty ones are
-/// left out.
+/// Decoded contents as JSON. Consul and Nomad write every field of every struct, so empty fields
+/// are left out.
 fn decoded_text(decoder: Option<&str>, value: &Value) -> String {
     match (decoder, value["message"].as_str(), value.get("body")) {
         (Some("consul" | "nomad"), Some(message), Some(body)) => {
@@ -385,14 +386,14 @@ fn remove_empty(value: &mut Value) {
 fn state_words(record: &RecordLine) -> String {
     let Some(term) = record.term else { return String::new() };
     let Some(commit) = record.commit else { return format!("   term {term}") };
-    // Only records of etcd have votes, and etcd shows ids in hexadecimal digits.
+    // Only etcd records have votes, and etcd shows ids in hexadecimal.
     match record.vote.as_ref().and_then(|vote| vote.parse::<u64>().ok()) {
         Some(vote) => format!("   term {term}, vote {vote:x}, commit {commit}"),
         None => format!("   term {term}, no vote, commit {commit}"),
     }
 }
 
-/// The names of the CSV columns, which are also those of the fields in JSON.
+/// The CSV column names, which match the JSON field names.
 fn csv_names(items: Items) -> Vec<&'static str> {
     let header = match items {
         Items::Records => {
@@ -412,7 +413,7 @@ fn csv_names(items: Items) -> Vec<&'static str> {
     header.split(',').chain(payload.split_terminator(',')).collect()
 }
 
-/// The fields of an item with these names, as text. Also looks inside the field `place`.
+/// Returns the named fields of `item` as text. Names are also looked up in its `place` field.
 fn csv_fields(item: &impl Serialize, names: &[&str]) -> Vec<String> {
     let json = serde_json::to_value(item).unwrap_or_default();
     let field = |name: &&str| match json.get(name).or_else(|| json["place"].get(name)) {

@@ -1,4 +1,4 @@
-//! Colours and the width of the terminal.
+//! Colours and terminal width.
 
 use std::fmt::Display;
 use std::os::fd::AsFd;
@@ -30,11 +30,12 @@ pub enum Stream {
     Stderr,
 }
 
-/// How text looks on one stream. Colour only repeats what a word says.
+/// The text style of one output stream. Colour only adds emphasis; the words carry the meaning.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Paint {
     colored: bool,
-    /// Columns of the terminal. `None` without a terminal: then nothing is cut or wrapped.
+    /// Terminal width in columns. `None` if the stream is not a terminal, in which case nothing is
+    /// truncated or wrapped.
     pub width: Option<usize>,
 }
 
@@ -42,7 +43,7 @@ impl Paint {
     /// No colour, no width: for files and pipes.
     pub const PLAIN: Paint = Paint { colored: false, width: None };
 
-    /// Colour and width for a stream.
+    /// Detects the colour support and width of `stream`.
     pub fn of(stream: Stream, color: Color) -> Paint {
         match stream {
             Stream::Stdout => Paint::on(&std::io::stdout(), color),
@@ -68,32 +69,32 @@ impl Paint {
         self.colored
     }
 
-    /// For a heading or a label.
+    /// Styles a heading or a label.
     pub fn strong(self, text: impl Display) -> String {
         self.paint(Style::new().bold(), text)
     }
 
-    /// For something that is as it should be.
+    /// Styles a good result.
     pub fn good(self, text: impl Display) -> String {
         self.paint(AnsiColor::Green.on_default(), text)
     }
 
-    /// For something that the operator should check.
+    /// Styles something that the operator should check.
     pub fn warning(self, text: impl Display) -> String {
         self.paint(AnsiColor::Yellow.on_default().bold(), text)
     }
 
-    /// For something that is wrong.
+    /// Styles an error or a bad result.
     pub fn bad(self, text: impl Display) -> String {
         self.paint(AnsiColor::Red.on_default().bold(), text)
     }
 
-    /// For text that was searched for, inside other text.
+    /// Highlights a search match.
     pub fn found(self, text: impl Display) -> String {
         self.paint(AnsiColor::Red.on_default().bold().underline(), text)
     }
 
-    /// For something less important.
+    /// Dims less important text.
     pub fn faint(self, text: impl Display) -> String {
         self.paint(Style::new().dimmed(), text)
     }

@@ -1,19 +1,19 @@
-//! Tables: aligned columns without boxes for a terminal, and HTML for a page. Also wrapped text.
+//! Lays out tables, as aligned columns for a terminal or as HTML, and wraps text.
 //!
-//! A heading that begins with `>` has numbers below it, which are aligned right. Cells must not
-//! contain control characters.
+//! A heading that begins with `>` marks a right-aligned column of numbers. Cells must not contain
+//! control characters.
 
 use unicode_width::UnicodeWidthStr;
 
 use crate::report::{Paint, html};
 
-/// Number of blanks between the columns of [`Columns`] and of a compact [`Grid`].
+/// Number of spaces between the columns of [`Columns`] and of a compact [`Grid`].
 const GAP: usize = 2;
-/// Number of blanks between the columns of other tables.
+/// Number of spaces between the columns of other tables.
 const WIDE_GAP: usize = 3;
 
-/// A table whose rows are printed one by one. A column gets wider when a row needs it, and never
-/// narrower again.
+/// A table whose rows are printed one by one. A column grows when a row needs more room, and never
+/// shrinks.
 pub struct Columns {
     columns: Vec<Column>,
     gap: usize,
@@ -26,8 +26,7 @@ struct Column {
 }
 
 impl Columns {
-    /// A table with these headings. The number beside each heading is the initial width of its
-    /// column.
+    /// Creates a table from pairs of heading and initial column width.
     pub fn new(headings: &[(&'static str, usize)]) -> Columns {
         let column = |(heading, width): &(&'static str, usize)| {
             let html::Column { title, is_number } = parse_heading(heading);
@@ -55,7 +54,7 @@ impl Columns {
             if at < last || column.is_number {
                 column.width = column.width.max(cell.width());
             }
-            // `format!` takes no width above 65,535, and cells come from files.
+            // Pad by hand: `format!` limits widths to 65,535, and cells from files can be longer.
             let blanks = " ".repeat(column.width.saturating_sub(cell.width()));
             if column.is_number { blanks + cell } else { cell.clone() + &blanks }
         };
@@ -86,7 +85,7 @@ pub struct Grid {
 }
 
 impl Grid {
-    /// A table without rows. Columns whose headings begin with `>` contain numbers.
+    /// Creates an empty table. Columns whose headings begin with `>` contain numbers.
     pub fn new(headings: &[&'static str]) -> Grid {
         Grid { headings: headings.to_vec(), rows: Vec::new(), gap: WIDE_GAP }
     }
@@ -104,7 +103,7 @@ impl Grid {
         self.rows.is_empty()
     }
 
-    /// The table as HTML; nothing if there are no rows.
+    /// The table as HTML, or an empty string if there are no rows.
     pub fn html(&self) -> String {
         let columns: Vec<_> = self.headings.iter().map(|heading| parse_heading(heading)).collect();
         if self.is_empty() { String::new() } else { html::table(&columns, &self.rows) }
@@ -131,7 +130,7 @@ impl Grid {
         format!("{indent}{}{rows}", columns.header(paint))
     }
 
-    /// The table as a list: each cell in a line of its own, after its heading.
+    /// The table as a list: each cell on its own line, after its heading.
     fn list(&self, paint: Paint, indent: &str) -> String {
         let title = |heading: &&'static str| parse_heading(heading).title;
         let titles: Vec<&str> = self.headings.iter().map(title).collect();
@@ -164,7 +163,7 @@ pub fn labelled(paint: Paint, label: &str, label_width: usize, value: &str) -> S
     text
 }
 
-/// Wraps a text whose parts are separated by three blanks. A part that fits on a line is not split.
+/// Wraps a text whose parts are separated by three spaces. A part that fits on a line is not split.
 fn wrap_parts(text: &str, width: Option<usize>) -> Vec<String> {
     const BETWEEN: &str = "   ";
     let Some(columns) = width else { return vec![text.to_owned()] };
@@ -183,7 +182,7 @@ fn wrap_parts(text: &str, width: Option<usize>) -> Vec<String> {
     lines
 }
 
-/// Breaks `text` at blanks into lines of at most `width` columns; words are never broken.
+/// Breaks `text` at spaces into lines of at most `width` columns; words are never broken.
 pub fn wrap(text: &str, width: Option<usize>) -> Vec<String> {
     let Some(width) = width else { return vec![text.to_owned()] };
     let mut lines = Vec::new();
@@ -203,8 +202,8 @@ pub fn wrap(text: &str, width: Option<usize>) -> Vec<String> {
     lines
 }
 
-/// A bar for the share that `part` has of `whole`, in steps of an eighth of a column. The whole is
-/// `columns` wide. Every part above zero has a bar.
+/// Draws `part / whole` as a bar, in steps of an eighth of a column. A full bar is `columns` wide.
+/// A nonzero part always gets a visible bar.
 pub fn bar(part: u64, whole: u64, columns: usize) -> String {
     const EIGHTHS: [&str; 8] = ["", "▏", "▎", "▍", "▌", "▋", "▊", "▉"];
     if part == 0 || whole == 0 {
@@ -260,7 +259,7 @@ mod tests {
         for data in ["data", ">data"] {
             let mut columns = Columns::new(&[(data, 0), (">ext", 3)]);
             assert_eq!(columns.row(&[long.clone(), "0".to_owned()]), format!("{long}    0\n"));
-            // The column stays 70,000 wide. Two blanks, the column "ext" and a newline follow.
+            // The column stays 70,000 wide. Two spaces, the column "ext" and a newline follow.
             assert_eq!(columns.row(&["y".to_owned(), "0".to_owned()]).len(), 70_006);
         }
         let mut columns = Columns::new(&[(">index", 3), ("data", 0)]);

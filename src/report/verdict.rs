@@ -52,7 +52,7 @@ pub struct StoreVerdict {
 }
 
 impl StoreVerdict {
-    /// A store that was verified.
+    /// The verdict on a store that was verified.
     pub fn of_store(verdict: verify::Verdict) -> StoreVerdict {
         StoreVerdict {
             path: verdict.path,
@@ -69,7 +69,7 @@ impl StoreVerdict {
         }
     }
 
-    /// An archive that was verified. `sound` is true if there is no error and no warning.
+    /// The verdict on an archive that was verified. `sound` means no errors and no warnings.
     pub fn of_archive(
         path: String,
         level: String,
@@ -91,7 +91,7 @@ impl StoreVerdict {
         }
     }
 
-    /// A store or archive that could not be verified.
+    /// The result for a store or archive that could not be verified.
     pub fn of_failure(path: String, level: String, error: ErrorNote) -> StoreVerdict {
         StoreVerdict { path, level, error: Some(error), ..StoreVerdict::default() }
     }
@@ -143,7 +143,7 @@ impl StoreVerdict {
             // A warning among the findings says why the store was not verified.
             Some(_) if is_store_unchecked => {}
             Some(recorded) => line("store", &recorded_words(recorded)),
-            // Nothing is known of the entries in an archive without a manifest.
+            // Nothing is known about the entries in an archive without a manifest.
             None if self.format.as_deref() == Some("archive") && self.groups == 0 => {}
             None => {
                 let entries = words::count(self.entries, "entry", "entries");
@@ -164,7 +164,7 @@ fn answer(found: &Findings, paint: Paint) -> String {
     match findings::counts(found) {
         None => paint.good("sound"),
         Some(counts) if found.errors() > 0 => paint.bad(format!("NOT SOUND: {counts}")),
-        // Some warnings say that releases of the server do not start, so this must not sound safe.
+        // Some warnings mean that certain server releases will not start, so do not reassure.
         Some(counts) if found.warnings() > 0 => {
             paint.warning(format!("findings to look at: {counts}"))
         }

@@ -17,7 +17,7 @@ pub fn grouped(number: u64) -> String {
     text
 }
 
-/// A size in the largest binary unit that leaves a number of at least one: `512 B`, `241.7 KiB`.
+/// A size in the largest binary unit that keeps the number at least 1: `512 B`, `241.7 KiB`.
 pub fn size(bytes: u64) -> String {
     const UNITS: [&str; 6] = ["KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
     if bytes < 1024 {
@@ -50,7 +50,7 @@ pub fn count(number: u64, one: &str, many: &str) -> String {
     format!("{} {}", grouped(number), if number == 1 { one } else { many })
 }
 
-/// `2 entries   512 B of payload`.
+/// An entry count with its payload size: `2 entries   512 B of payload`.
 pub(super) fn entries_with_payload(number: u64, payload_bytes: u64) -> String {
     format!("{}   {} of payload", count(number, "entry", "entries"), size(payload_bytes))
 }
@@ -64,13 +64,13 @@ pub fn run(first: Option<LogIndex>, last: Option<LogIndex>) -> String {
     }
 }
 
-/// A range of indexes, as [`run`].
+/// An index range, formatted like [`run`].
 pub(crate) fn range(range: &IndexRange) -> String {
     run(Some(range.first()), Some(range.last()))
 }
 
-/// Text from a file or a name, made harmless for a terminal: control characters, characters that
-/// reorder or hide text, and backslashes become escapes.
+/// Makes untrusted text safe for a terminal by escaping control characters, backslashes, and
+/// characters that reorder or hide text.
 pub fn escaped(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     for c in text.chars() {
@@ -103,19 +103,19 @@ fn is_invisible(c: char) -> bool {
     )
 }
 
-/// A path, made harmless for a terminal.
+/// A path, escaped for a terminal.
 pub fn path(path: &Path) -> String {
     harmless(&path.to_string_lossy())
 }
 
-/// As [`escaped`], but backslashes are not escaped. For texts that contain a path, and for texts
-/// that were already escaped.
+/// Like [`escaped`], but leaves backslashes alone. Use it for text that contains a path or has
+/// already been escaped.
 pub fn harmless(text: &str) -> String {
     escaped(text).replace("\\\\", "\\")
 }
 
-/// The node that this node voted for, if it is recorded. With `in_hex`, a number is shown in
-/// hexadecimal digits, because some servers name their members like that.
+/// The node that this node voted for, if it is recorded. With `in_hex`, a numeric id is shown in
+/// hexadecimal, which is how some servers write member ids.
 pub fn candidate(vote: &VoteView, in_hex: bool) -> Option<String> {
     match (vote.number(), &vote.candidate, &vote.candidate_hex) {
         (Some(number), ..) if in_hex => Some(format!("{number:x}")),
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn sizes_take_the_largest_unit_and_one_decimal() {
+    fn sizes_use_the_largest_unit_and_one_decimal() {
         assert_eq!(size(0), "0 B");
         assert_eq!(size(1023), "1023 B");
         assert_eq!(size(1024), "1.0 KiB");
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn control_characters_and_invisible_ones_are_escaped() {
+    fn control_and_invisible_characters_are_escaped() {
         assert_eq!(escaped("\u{1b}[31mred"), "\\x1b[31mred");
         assert_eq!(escaped("a\u{202e}b\u{9b}c"), "a\\u{202e}b\\u{9b}c");
         assert_eq!(escaped("ß-grün"), "ß-grün");

@@ -1,4 +1,4 @@
-# The hosts of [[name]].yml
+# The inventory for [[name]].yml
 # Made by: [[command]]
 raft:
   hosts:

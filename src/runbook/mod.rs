@@ -1,5 +1,5 @@
-//! Renders runbooks: procedures by which an operator switches all servers of a cluster to another
-//! log format in a maintenance window. All are made from one template, `switch.md`, which contains
+//! Renders runbooks: procedures for switching every server in a cluster to another log format
+//! during a maintenance window. All runbooks come from one template, `switch.md`, which contains
 //! explanations and blocks of shell code. The script is extracted from these blocks, so that it
 //! always matches the explanations.
 
@@ -16,7 +16,7 @@ const TEMPLATE: &str = include_str!("switch.md");
 /// The playbook that runs the script on several hosts. Its placeholders are written `[[from]]`,
 /// because Ansible uses braces itself.
 const PLAYBOOK: &str = include_str!("playbook.yml");
-/// The list of hosts for the playbook, with the same kind of placeholders.
+/// The playbook's inventory. Its placeholders are also written `[[from]]`.
 const INVENTORY: &str = include_str!("hosts.yml");
 
 /// How a procedure is printed.
@@ -28,7 +28,7 @@ pub enum Render {
     Md,
     /// A playbook that runs the script on every host.
     Ansible,
-    /// The hosts of the playbook.
+    /// The playbook's inventory (its list of hosts).
     Inventory,
 }
 
@@ -50,9 +50,9 @@ impl Render {
 /// A node of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Node {
-    /// Its name: letters, digits, dots, dashes and underscores.
+    /// The node's name: letters, digits, dots, dashes and underscores.
     name: String,
-    /// Its data directory, if the operator gave it.
+    /// The node's data directory, if the operator specified it.
     data: Option<String>,
 }
 
@@ -64,7 +64,7 @@ pub enum NodeError {
         "a name consists of letters, digits, dots, dashes and underscores, and does not begin with a dot or dash"
     )]
     Name,
-    /// The path of the directory is empty, or has a control character.
+    /// The directory path is empty or contains a control character.
     #[error("the path of a data directory must not be empty or have control characters")]
     Data,
 }
@@ -72,7 +72,7 @@ pub enum NodeError {
 impl FromStr for Node {
     type Err = NodeError;
 
-    /// Reads `NAME`, or `NAME=DIR`.
+    /// Parses `NAME` or `NAME=DIR`.
     fn from_str(text: &str) -> Result<Node, NodeError> {
         let (name, data) = match text.split_once('=') {
             Some((name, data)) => (name, Some(data)),
@@ -89,14 +89,14 @@ impl FromStr for Node {
     }
 }
 
-/// The first name that occurs twice.
+/// The first duplicate node name, if any.
 pub fn twice(nodes: &[Node]) -> Option<&str> {
     let mut names = HashSet::new();
     nodes.iter().map(|node| node.name.as_str()).find(|name| !names.insert(*name))
 }
 
-/// Returns the procedure `name` for `nodes`; if there are none, for a single unnamed node.
-/// `command` is the command line, which the text repeats.
+/// Renders the procedure `name` for `nodes`, or for a single unnamed node if `nodes` is empty.
+/// `command` is the command line, which is quoted in the output.
 pub fn render(name: Name, nodes: &[Node], form: Render, command: &str) -> String {
     match form {
         Render::Md => fill(TEMPLATE, ["{{", "}}"], &placeholders(name, nodes, command)),
@@ -117,7 +117,7 @@ pub fn render(name: Name, nodes: &[Node], form: Render, command: &str) -> String
             let usual_data = name.procedure().program.data;
             let host = |node: &Node| {
                 let data = node.data.as_deref().unwrap_or(usual_data);
-                // `!unsafe` lets Ansible keep braces in a path. A JSON string is also valid YAML.
+                // `!unsafe` stops Ansible from expanding braces. A JSON string is also valid YAML.
                 let data = serde_json::Value::from(data);
                 format!(
                     "    {}:\n      data: !unsafe {data}",
@@ -175,7 +175,7 @@ fn placeholders(name: Name, nodes: &[Node], command: &str) -> Vec<(&'static str,
     placeholders
 }
 
-/// Replaces the placeholders of a template. They are between `open` and `close`.
+/// Replaces the placeholders in a template, which are delimited by `open` and `close`.
 fn fill(
     template: &str,
     [open, close]: [&str; 2],
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn the_script_is_the_code_of_the_text_and_nothing_else() {
+    fn the_script_contains_only_the_sh_code_blocks() {
         let text = "words\n```sh\na\n```\nmore\n```text\nno\n```\n```sh\nb\n```\n";
         assert_eq!(shell_code(text), "a\n\nb\n");
     }

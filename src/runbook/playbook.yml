@@ -120,7 +120,7 @@
             argv: [sh, "{{ script }}", start]
           environment: "{{ settings }}"
       rescue:
-        # Two servers with empty logs would elect a leader and take writes.
+        # Two servers with empty logs would elect a leader and accept writes.
         - name: Stop all servers, because one did not open its log
           ansible.builtin.command:
             argv: [sh, "{{ hostvars[item].script }}", freeze]

@@ -88,8 +88,8 @@ pub(super) struct ServerLog {
     /// The value of `--allow-loss` when another log is converted to this one; empty if nothing is
     /// lost.
     allow: &'static str,
-    /// The form in which append times are written into this log, `old` or `new` as in `migrate
-    /// --time-form`; empty to keep their form.
+    /// The value of `migrate --time-form` (`old` or `new`) when converting to this log. If empty,
+    /// append times keep their encoding.
     times: &'static str,
 }
 
@@ -110,7 +110,7 @@ impl ServerLog {
     }
 }
 
-/// The values of one procedure.
+/// The values that one procedure fills into the template.
 pub(super) struct Procedure {
     /// The program whose servers are switched.
     pub(super) program: &'static Program,
@@ -123,14 +123,14 @@ pub(super) struct Procedure {
     /// What to prepare besides the configuration, one line each. The script puts the lines in
     /// single quotes, so they must not contain any.
     before: &'static str,
-    /// What is lost, as the end of a sentence.
+    /// What the conversion loses. The template puts it at the end of a sentence.
     losses: &'static str,
     /// What a rollback loses. The template puts it in parentheses after "no entry, term or vote is
     /// lost".
     back_losses: &'static str,
     /// A sentence on how to configure a server for the new log.
     configure: &'static str,
-    /// How `START_OLD`, a command in the script, starts the servers with the old log again.
+    /// A sentence on how the script's `START_OLD` command restarts the servers on the old log.
     unconfigure: &'static str,
 }
 
@@ -206,12 +206,12 @@ impl Procedure {
             ));
         }
         notes.extend(self.before.lines().map(str::to_owned));
-        // The script prints the notes as plain text, without the backquotes of Markdown.
+        // The script prints the notes as plain text, without Markdown backticks.
         notes.into_iter().map(|note| note.replace('`', "")).collect()
     }
 }
 
-/// For [`ServerLog::times`]: append times keep their form.
+/// The value of [`ServerLog::times`] that leaves the encoding of append times unchanged.
 const KEEP_FORM: &str = "";
 const DKRON_BOLTDB_LOG: ServerLog =
     ServerLog::boltdb("raft/raft.db", "no option --fast", KEEP_FORM);

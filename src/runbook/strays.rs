@@ -2,11 +2,10 @@
 //! node. The script that `raftlog runbook` prints looks for them before and after it switches the
 //! node to another log format.
 //!
-//! Strays come from a server that did not find its log, and created an empty one beside it. If
-//! enough servers do that, they elect a leader and accept writes, with terms and indexes that begin
-//! at 1 again. Because of this, terms and indexes do not show which of two logs is outdated, and
-//! the commands in the logs are compared instead. If each log has commands that the other one
-//! lacks, the operator has to decide.
+//! Strays appear when a server fails to find its log and creates an empty one next to it. If enough
+//! servers do that, they elect a leader and accept writes, restarting terms and indexes at 1.
+//! Terms and indexes therefore cannot show which of two logs is stale, so the commands in the logs
+//! are compared instead. If each log has commands that the other lacks, the operator decides.
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
@@ -22,16 +21,15 @@ use crate::runbook::Name;
 use crate::store::{Entries, Opened, Snapshot, StoreError};
 use crate::vfs::{FileKind, Fs, Holder, LockState, Writers};
 
-/// Number of entries at the beginning or end of a log that are searched for an append time. Some
-/// entries have no append time.
+/// How many entries at either end of a log to search for an append time. Not every entry has one.
 const TIME_SEARCH_ENTRIES: u64 = 64;
 /// A snapshot is assumed to contain every entry that was appended at least this long before it was
 /// made.
 const SNAPSHOT_LAG_MS: i64 = 5_000;
-/// Maximum number of files in the directory of a log. Each is checked for locks.
+/// Maximum number of files in a log directory. Each is checked for locks.
 const FILES_MAX: usize = 100_000;
 
-/// Paths where logs of a node may be.
+/// The paths at which a node may have a log.
 #[derive(Clone, Copy, Debug)]
 pub struct Places<'p> {
     /// The path of the log before the switch.
@@ -51,14 +49,14 @@ pub enum Verdict {
     Undecided {
         /// What is wrong, one line.
         what: String,
-        /// A summary of each log or snapshot in question, one line each.
+        /// A one-line summary of each conflicting log or snapshot.
         sides: Vec<String>,
         /// The names of the logs to choose from.
         names: Vec<String>,
     },
 }
 
-/// A log that exists.
+/// A log that was found and opened.
 struct FoundLog {
     path: PathBuf,
     name: String,
@@ -67,7 +65,7 @@ struct FoundLog {
 }
 
 impl FoundLog {
-    /// The group that stands for the whole log in methods without a `group` parameter.
+    /// The group used by the methods that have no `group` parameter.
     fn first_group(&self) -> GroupId {
         self.groups.first().cloned().unwrap_or_default()
     }
@@ -76,7 +74,7 @@ impl FoundLog {
         self.bounds_of(&self.first_group())
     }
 
-    /// The indexes of `group`, or `None` if the log has no entries of it.
+    /// The index range of `group`, or `None` if the group has no entries in this log.
     fn bounds_of(&self, group: &GroupId) -> Result<Option<IndexRange>, StoreError> {
         if !self.groups.contains(group) {
             return Ok(None);
@@ -146,16 +144,16 @@ impl FoundLog {
         Ok(false)
     }
 
-    /// Describes the log in one line. `lone_commands` is the number of its commands that the log
+    /// Describes the log in one line. `unique_commands` is the number of its commands that the log
     /// `other` lacks.
-    fn summary(&self, lone_commands: u64, other: &str) -> Result<String, StoreError> {
+    fn summary(&self, unique_commands: u64, other: &str) -> Result<String, StoreError> {
         let range = self.bounds()?.map_or("no entries".to_owned(), |bounds| {
             format!("entries {} to {}", bounds.first(), bounds.last())
         });
         let last_time =
             self.last_time()?.and_then(|time| Timestamp::from_second(time.unix_seconds).ok());
         let last_time = last_time.map_or(String::new(), |time| format!(", the last from {time}"));
-        let commands = match lone_commands {
+        let commands = match unique_commands {
             1 => "1 command".to_owned(),
             commands => format!("{commands} commands"),
         };
@@ -182,8 +180,8 @@ fn is_same_write(a: &Entry, b: &Entry) -> bool {
 /// of the log that the operator chose, if any. `open` opens a log.
 ///
 /// # Errors
-/// When a log cannot be read, the server cannot open the format to which the procedure switches, or
-/// the server could not start with the remaining log.
+/// When a log cannot be read, the server does not support the target format, or the server would be
+/// unable to start with the remaining log.
 pub fn strays(
     fs: &dyn Fs,
     procedure: Name,
@@ -232,17 +230,17 @@ pub fn strays(
             return Ok(Verdict::Strays(if is_between { empty } else { Vec::new() }));
         }
     };
-    // If the old log cannot be read, the current one can still belong to the node.
+    // Ignore an unreadable old log: the current log may still be the node's own.
     if let Ok(Some(kept)) = open_log(places.kept) {
         let mut lost = 0;
         for group in &kept.groups {
-            // If the log begins after the end of the old one, it has compacted the old entries, not
-            // lost them.
+            // If the current log starts after the old log ends, the old entries were compacted, not
+            // lost.
             let continues_old = own_may_be_new_log
                 && own.bounds_of(group)?.map(IndexRange::first)
                     > kept.bounds_of(group)?.map(IndexRange::last);
             if !continues_old {
-                lost += count_lone_commands(&own, &kept, group)?[1];
+                lost += count_unique_commands(&own, &kept, group)?[1];
             }
         }
         // An empty log has lost entries even if none of them was a command.
@@ -289,8 +287,8 @@ pub fn strays(
     Ok(Verdict::Strays(strays))
 }
 
-/// Whether a script was interrupted between the two renames that exchange a log. The old log and
-/// the new one exist then, but under names that no server opens.
+/// Whether the script was interrupted between the two renames that swap the logs. In that state
+/// both logs exist, but under names that no server opens.
 fn is_between_renames(fs: &dyn Fs, procedure: Name, places: Places<'_>) -> bool {
     let mut converted = places.new_log.as_os_str().to_owned();
     converted.push(format!(".{}", procedure.procedure().to.ending));
@@ -319,8 +317,8 @@ fn contents(fs: &dyn Fs, path: &Path) -> io::Result<Contents> {
     Ok(if is_empty { Contents::Empty } else { Contents::Something })
 }
 
-/// Decides which of two logs belongs to the node, and returns this log first. The inner error is
-/// the verdict if each log has writes that the other one lacks.
+/// Decides which of two logs belongs to the node, and returns `(own, other)`. If each log has
+/// writes that the other lacks, the inner error is a [`Verdict::Undecided`].
 fn choose_own(
     a: FoundLog,
     b: FoundLog,
@@ -328,9 +326,9 @@ fn choose_own(
 ) -> Result<Result<(FoundLog, FoundLog), Verdict>, StoreError> {
     let (mut only_a, mut only_b) = (0, 0);
     for group in a.groups.union(&b.groups) {
-        let [lone_a, lone_b] = count_lone_commands(&a, &b, group)?;
-        only_a += lone_a;
-        only_b += lone_b;
+        let [unique_a, unique_b] = count_unique_commands(&a, &b, group)?;
+        only_a += unique_a;
+        only_b += unique_b;
     }
     let is_a = match (only_a, only_b) {
         _ if keep == Some(&a.name) => true,
@@ -359,10 +357,10 @@ fn term_and_index(id: LogId) -> (u64, u64) {
     (id.term.0, id.index.0)
 }
 
-/// Counts the lone commands of `group` in two logs: those that only `a` has, and those that only
-/// `b` has. If both logs have the same write at their first common index, earlier commands are not
-/// counted: the log that lacks them has compacted them.
-fn count_lone_commands(
+/// Counts the commands of `group` that only `a` has, and those that only `b` has. If both logs have
+/// the same write at their first common index, earlier commands are not counted, because the log
+/// that lacks them has compacted them.
+fn count_unique_commands(
     a: &FoundLog,
     b: &FoundLog,
     group: &GroupId,
@@ -374,21 +372,21 @@ fn count_lone_commands(
         Ok(log.next().transpose()?.map(|located| located.entry))
     };
     let (mut entry_a, mut entry_b) = (next(&mut log_a)?, next(&mut log_b)?);
-    let mut lone_commands = [0, 0];
+    let mut unique_commands = [0, 0];
     let mut have_common_index = false;
     loop {
         let order = match (&entry_a, &entry_b) {
-            (None, None) => return Ok(lone_commands),
+            (None, None) => return Ok(unique_commands),
             (Some(_), None) => Ordering::Less,
             (None, Some(_)) => Ordering::Greater,
             (Some(a), Some(b)) => a.index.cmp(&b.index),
         };
-        let [mut is_a_lone, mut is_b_lone] = [order.is_le(), order.is_ge()];
+        let [mut is_only_in_a, mut is_only_in_b] = [order.is_le(), order.is_ge()];
         if let (Ordering::Equal, Some(a), Some(b)) = (order, &entry_a, &entry_b) {
             if is_same_write(a, b) {
-                [is_a_lone, is_b_lone] = [false, false];
+                [is_only_in_a, is_only_in_b] = [false, false];
                 if !have_common_index {
-                    lone_commands = [0, 0];
+                    unique_commands = [0, 0];
                 }
             }
             have_common_index = true;
@@ -396,8 +394,8 @@ fn count_lone_commands(
         let is_command_from = |entry: &Option<Entry>, from: LogIndex| {
             entry.as_ref().is_some_and(|entry| is_command(entry) && entry.index >= from)
         };
-        lone_commands[0] += u64::from(is_a_lone && is_command_from(&entry_a, counted_from[0]));
-        lone_commands[1] += u64::from(is_b_lone && is_command_from(&entry_b, counted_from[1]));
+        unique_commands[0] += u64::from(is_only_in_a && is_command_from(&entry_a, counted_from[0]));
+        unique_commands[1] += u64::from(is_only_in_b && is_command_from(&entry_b, counted_from[1]));
         if order.is_le() {
             entry_a = next(&mut log_a)?;
         }
@@ -428,8 +426,9 @@ fn first_expected_index(
     Ok(LogIndex(if last_covered.is_some_and(is_covered) { first } else { 0 }))
 }
 
-/// Snapshots beside `own` that were not made from it: they are newer than the beginning of `other`,
-/// or much newer than the last entry of `own` although they lack some of its commands.
+/// Finds snapshots next to `own` that were taken from a different log. Either sign is enough:
+/// - `other` began after `own` ended, and the snapshot was taken after `other` began.
+/// - The snapshot was taken well after the last entry of `own`, yet lacks some of its commands.
 fn foreign_snapshots(
     own: &FoundLog,
     other: Option<&FoundLog>,
@@ -455,8 +454,7 @@ fn foreign_snapshots(
     Ok(foreign)
 }
 
-/// When a snapshot of hashicorp/raft was made, in milliseconds since 1970. Its name ends with this
-/// number.
+/// The creation time of a hashicorp/raft snapshot in Unix milliseconds, from the end of its name.
 fn made_at(snapshot: &Snapshot) -> Option<i64> {
     snapshot.id.rsplit('-').next()?.parse().ok()
 }
@@ -465,8 +463,8 @@ fn milliseconds(time: &AppendInstant) -> i64 {
     time.unix_seconds.saturating_mul(1000).saturating_add(i64::from(time.nanoseconds / 1_000_000))
 }
 
-/// Refuses a log with which its server cannot start after the strays were moved away. `foreign` are
-/// the snapshots among the strays.
+/// Fails if the server could not start on `own` once the strays are moved away. `foreign` lists the
+/// stray snapshots.
 fn check_start(own: &FoundLog, foreign: &[Snapshot]) -> Result<(), StoreError> {
     let Some(bounds) = own.bounds()? else { return Ok(()) };
     let list = own.opened.snapshots.as_ref().map_or(&[][..], |snapshots| snapshots.list());
@@ -498,7 +496,7 @@ fn check_start(own: &FoundLog, foreign: &[Snapshot]) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Refuses a procedure if the server cannot open the format to which the procedure switches.
+/// Fails if the server cannot open the procedure's target format.
 fn refuse_unreadable_format(procedure: Name, log: &FoundLog) -> Result<(), StoreError> {
     let target = procedure.procedure().to.format;
     let description = &log.opened.description;
@@ -506,7 +504,7 @@ fn refuse_unreadable_format(procedure: Name, log: &FoundLog) -> Result<(), Store
     let Some(what) = product.and_then(|product| product.server().missing_backend(target)) else {
         return Ok(());
     };
-    // If the log already has this format, the server would create an empty one beside it.
+    // If the log already has this format, the server would create an empty log next to it.
     let convert = description.conversion_for_server().filter(|_| description.format == target);
     let way_out = match convert {
         Some(convert) => format!("do not start the server before you convert its log: {convert}"),
@@ -515,7 +513,7 @@ fn refuse_unreadable_format(procedure: Name, log: &FoundLog) -> Result<(), Store
     Err(StoreError::Unsupported { path: log.path.clone(), what, way_out })
 }
 
-/// The process that has the log at `path` open. This function only probes the locks and keeps none,
+/// The process that has the log at `path` open. This only probes the locks and never holds them,
 /// because Vault gives up if one of its files stays locked for a second.
 ///
 /// # Errors

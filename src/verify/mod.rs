@@ -15,7 +15,7 @@ use crate::store::{Description, Level, Opened, Snapshots, Store, StoreError};
 pub struct Options {
     /// How thoroughly the files are checked.
     pub level: Level,
-    /// The only group that is verified; `None` for all groups.
+    /// The group to verify, or `None` for all groups.
     pub group: Option<GroupId>,
 }
 
@@ -59,7 +59,7 @@ pub struct Verdict {
     pub containers: BTreeMap<String, u64>,
 }
 
-/// Why verifying ended early.
+/// Why verification ended early.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The store could not be read.
@@ -93,15 +93,15 @@ impl From<Stopped> for Error {
     }
 }
 
-/// The store that is verified.
+/// A store to verify, with what was found next to it.
 #[derive(Clone, Copy)]
 pub struct Source<'s> {
     /// The store.
     pub store: &'s dyn Store,
-    /// The result of format detection. It lists leftover files beside the store, which become
+    /// The result of format detection. It lists leftover files next to the store, which become
     /// findings.
     pub description: &'s Description,
-    /// The snapshots beside it.
+    /// The snapshots next to the store.
     pub snapshots: Option<&'s Snapshots>,
 }
 
@@ -122,7 +122,7 @@ impl<'s> From<&'s Opened> for Source<'s> {
     }
 }
 
-/// Verifies an opened store: first its files and the snapshots beside it, then every entry and the
+/// Verifies an opened store: first its files and snapshots, then every entry and the
 /// rules of Raft.
 ///
 /// # Errors

@@ -24,7 +24,7 @@ fn with_membership(mut store: MemoryStore) -> MemoryStore {
     let entry = store.unnamed_entry(0);
     entry.kind = EntryKind::Configuration;
     entry.kind_code = Some(5);
-    // A configuration of hashicorp/raft in msgpack, without servers.
+    // A hashicorp/raft configuration in msgpack, with no servers.
     entry.payload = Some(SharedBytes::from(b"\x81\xa7Servers\x90".as_slice()));
     store
 }
@@ -58,7 +58,7 @@ fn a_sound_store_has_no_findings_and_correct_counts() {
 }
 
 #[test]
-fn only_infos_leave_a_store_sound() {
+fn a_store_is_sound_with_an_info_but_not_with_a_warning() {
     let compacted = with_membership(MemoryStore::of(&[(7, 1), (8, 1)]));
     let outcome = verify_all(&compacted);
     assert_eq!(codes(&outcome), [(Code::R126, Severity::Info)]);
@@ -84,7 +84,7 @@ fn damage_that_both_files_and_entries_show_is_reported_once() {
 }
 
 #[test]
-fn damage_of_a_file_gets_the_index_of_the_entry_that_it_hits() {
+fn file_damage_is_reported_with_the_index_of_the_affected_entry() {
     let mut store = with_membership(MemoryStore::of(&[(1, 1), (2, 1)]));
     store.checked.faults.push(fault(Code::R119, 50));
     let lost = fault(Code::R119, 50).at_index(LogIndex(3)).in_group(&GroupId::Unnamed);
@@ -127,7 +127,7 @@ fn a_membership_that_does_not_decode_is_a_warning() {
     assert_eq!(codes(&verify_all(&store)), [], "another library's configuration is not judged");
 }
 
-/// As `EVERYTHING`, but it is not known which library encodes the memberships.
+/// Like `EVERYTHING`, but for a format whose membership encoding is unknown.
 static UNKNOWN_MEMBERSHIPS: LazyLock<Profile> =
     LazyLock::new(|| Profile { memberships: &[], ..EVERYTHING });
 
@@ -156,7 +156,7 @@ fn unreadable_memberships_are_warnings_only_if_hashicorp_raft_wrote_them() {
         (entry.kind, entry.kind_code) = (kind, Some(code));
     }
     let warning = (Code::R110, Severity::Warning);
-    // This finding says that no membership decodes.
+    // The info reports that none of the memberships could be decoded.
     let info = (Code::R110, Severity::Info);
     assert_eq!(codes(&verify_all(&store)), [warning, warning, info]);
     store.profile = &*UNKNOWN_MEMBERSHIPS;
@@ -184,7 +184,7 @@ fn only_the_chosen_group_is_verified_and_a_missing_one_is_refused() {
 }
 
 #[test]
-fn leftovers_beside_the_store_are_findings() {
+fn leftovers_next_to_the_store_are_findings() {
     let store = with_membership(MemoryStore::of(&[(1, 1)]));
     let mut described = description();
     described.faults.push(fault(Code::R117, 0));
@@ -213,7 +213,7 @@ fn every_phase_can_be_stopped() {
     let run = |events| {
         verify(source(&store, &description()), &Options::default(), &mut StopsAfter(events))
     };
-    // Begin, progress and end of two phases: the files, and the entries.
+    // Each of the two phases (files, entries) has a start, a progress and a finish event.
     let all_events = 3 + 3;
     for events in 0..all_events {
         assert!(matches!(run(events), Err(Error::Cancelled)), "after {events} events");

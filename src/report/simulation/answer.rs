@@ -1,5 +1,5 @@
 //! The short output of `simulate`: what a power cut may lose at each durability level, and how fast
-//! the level is.
+//! the level is. A mode is a level combined with a strategy and a flush policy.
 
 use crate::fastlog::policy::QUEUE_ENTRIES;
 use crate::model::Severity;
@@ -8,9 +8,9 @@ use crate::report::table::Grid;
 use crate::report::{Paint, words};
 use crate::simulate::{Bound, ModeResult, Outcome, Simulated};
 
-/// The modes to show: the first of each level, which is the usual one, or all with `each_mode`,
-/// which is set if the user chose strategies or flush policies.
-fn answered_modes(result: &Simulated, each_mode: bool) -> Vec<&ModeResult> {
+/// The modes to show. Normally this is the first (and usual) mode of each level. If the user chose
+/// strategies or flush policies, `each_mode` is set and all modes are shown.
+fn shown_modes(result: &Simulated, each_mode: bool) -> Vec<&ModeResult> {
     let is_first = |at: usize, mode: &ModeResult| {
         !result.modes.iter().take(at).any(|earlier| earlier.durability == mode.durability)
     };
@@ -25,12 +25,12 @@ fn may_not_load(mode: &ModeResult, result: &Simulated) -> bool {
 }
 
 pub fn table(result: &Simulated, each_mode: bool) -> Grid {
-    // A column of levels is aligned right like all numbers, a column with names of modes is not.
+    // Levels are numbers and are right-aligned. Mode names are left-aligned.
     let level = if each_mode { "level" } else { ">level" };
     let headings =
         [level, "a power cut may take", "a kill may take", "may vote twice", ">entries/s"];
     let mut grid = Grid::new(&headings).compact();
-    for mode in answered_modes(result, each_mode) {
+    for mode in shown_modes(result, each_mode) {
         let loss = |bound| loss_words(bound, mode, result.workload.busiest_second);
         grid.row([
             if each_mode { mode_name(mode, result) } else { mode.durability.to_string() },
@@ -46,9 +46,8 @@ pub fn table(result: &Simulated, each_mode: bool) -> Grid {
     grid
 }
 
-/// What may be lost according to a bound. With immediate flushing that is a full queue. The
-/// simulation uses a shorter queue than the default one, so the length of the default queue is
-/// shown instead of the bound.
+/// Describes what `bound` allows a crash to lose. With immediate flushing, that is a full queue.
+/// The simulation shortens the queue, so the default queue length is shown instead of the bound.
 fn loss_words(bound: &Bound, mode: &ModeResult, busiest_second: Option<u64>) -> String {
     let entries = |count| words::count(count, "entry", "entries");
     match (bound.entries, bound.ms) {
@@ -72,7 +71,7 @@ pub fn advice(outcome: &Outcome, each_mode: bool) -> &'static str {
     if !broken_promises(outcome).is_empty() {
         return "Do not rely on any of these rows: a promise was broken.";
     }
-    let modes = answered_modes(result, each_mode);
+    let modes = shown_modes(result, each_mode);
     if modes.iter().any(|mode| may_not_load(mode, result)) {
         return "At any level a power cut may leave a log that does not load. The node must then join \
                 again with an empty directory.";

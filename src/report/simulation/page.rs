@@ -10,7 +10,8 @@ use crate::report::table::Grid;
 use crate::report::words;
 use crate::simulate::{Finding, ModeResult, Outcome, Simulated};
 
-/// The page. `command` is the command line that reproduces it.
+/// Renders the page. `command` is the command line that reproduces it. With `each_mode`, the first
+/// table has a row for every mode instead of one for each durability level.
 pub fn page(outcome: &Outcome, each_mode: bool, command: &str) -> String {
     let result = &outcome.result;
     let stopped = if result.complete { "" } else { ", stopped before the end" };

@@ -5,19 +5,19 @@ use crate::store::Product;
 
 /// A program whose servers keep a Raft log.
 pub(in crate::runbook) struct Program {
-    /// `None` for a program that raftlog does not know. Such a program keeps its log in redb.
+    /// `None` for the generic program, which stands for any server that keeps its log in redb.
     pub(super) product: Option<Product>,
     /// The usual data directory.
     pub(in crate::runbook) data: &'static str,
-    /// The name of its service.
+    /// The name of the program's systemd service.
     pub(super) service: &'static str,
     /// The address of a server's API, as a shell expression; empty if the program is not known.
     pub(in crate::runbook) address: &'static str,
-    /// How a working server is recognised, as the end of a sentence.
+    /// What the health check tests. The template puts it after "if" or "whether".
     sign_of_health: &'static str,
     /// The shell commands that check whether a server works. `$1` is the node, `$2` its data
     /// directory, `$3` the address. `$LAST` is the last index that every node had before the
-    /// switch. If they fail although the server may work, they say in `advice` what to do.
+    /// switch. If the check fails on a server that may be fine, they set `$advice` to a hint.
     health: &'static str,
 }
 

@@ -14,8 +14,8 @@ A node is ready when it is unsealed: unseal it while the script waits, and set P
 number of seconds that this takes.";
 const NOTHING_BACK: &str = "nothing is lost on the way back either";
 
-// The last argument of `ServerLog::boltdb` is the form of append times that the program reads. If
-// it is empty, the program reads both, and the times keep their form.
+// The last argument of `ServerLog::boltdb` is the encoding of append times that the program can
+// read, "old" or "new". It is empty if the program reads both; the times are then left unchanged.
 const CONSUL_BOLTDB_LOG: ServerLog =
     ServerLog::boltdb("raft/raft.db", r#"no raft_logstore { backend = "wal" }"#, "old");
 const CONSUL_WAL_LOG: ServerLog =

@@ -17,14 +17,14 @@ use raftlog_model::{
     LogState, SharedBytes, SnapshotNote, StableValue, Term, Vote,
 };
 
-/// The key whose value says whether the node that got the vote is known to be the leader.
+/// The key that records whether the node we voted for is known to have become leader.
 const VOTE_COMMITTED: &[u8] = b"vote committed";
 
 /// The storage engine of one node.
 pub struct Engine(Arc<Stores>);
 
-/// Both stores of d-engine. Entries are in one group of the FastLog, and term and vote in another,
-/// because d-engine can remove all entries but keep term and vote.
+/// d-engine's log store and meta store. Entries are in one FastLog group, and the term and vote in
+/// another, because d-engine can remove all entries but keep the term and vote.
 pub struct Stores {
     log: FastLog,
     entries_id: GroupId,
@@ -152,7 +152,7 @@ impl LogStore for Stores {
         })
     }
 
-    /// Uses one batch, so that after a crash either the old entries are there or the new ones.
+    /// Uses one batch, so that a crash leaves either the old entries or the new ones.
     async fn replace_range(&self, from_index: u64, new_entries: Vec<Entry>) -> Result<(), Error> {
         let entries: Vec<_> = new_entries.iter().map(to_fastlog_entry).collect();
         self.write(self.entries_group()?, |batch, group| {
@@ -165,7 +165,7 @@ impl LogStore for Stores {
         true
     }
 
-    /// Removes the group with the entries and creates it again. If the process ends in between,
+    /// Removes and recreates the group that holds the entries. If the process dies in between,
     /// [`Engine::new`] creates the group.
     async fn reset(&self) -> Result<(), Error> {
         self.write(self.entries_group()?, |batch, group| {

@@ -2,7 +2,7 @@
 //! interface of one library.
 //!
 //! raftlog itself does not use these adapters. They are examples, and the tests of this crate run
-//! the libraries on them. `.ci/run` runs these tests, and `.ci/deep` those of d-engine.
+//! the libraries on them. `.ci/deep` runs the d-engine tests, and `.ci/run` the others.
 
 #[cfg(feature = "d-engine")]
 pub mod d_engine_store;

@@ -27,10 +27,10 @@ openraft::declare_raft_types!(
 
 type Failure = StorageError<u64>;
 
-// Keys in the key-value state of the group. Their values are JSON.
+// Keys in the group's key-value state. Their values are JSON.
 const VOTE: &[u8] = b"vote";
 const COMMITTED: &[u8] = b"committed";
-/// openraft needs the leader of the last purged entry, but the log records only its term.
+/// The full id of the last purged entry. openraft needs its leader, which FastLog does not record.
 const PURGED: &[u8] = b"purged";
 
 /// One group of a FastLog.
@@ -96,7 +96,7 @@ impl LogStore {
     }
 }
 
-/// Converts a range of openraft; `None` if it is empty.
+/// Converts an openraft range. Returns `None` if the range is empty.
 fn to_index_range(range: &impl RangeBounds<u64>) -> Option<IndexRange> {
     let first = match range.start_bound() {
         Bound::Included(first) => *first,
@@ -163,7 +163,7 @@ impl RaftLogStorage<Types> for LogStore {
         I::IntoIter: OptionalSend,
     {
         let mut encoded = Vec::new();
-        // Entries that were purged before are skipped: they are already in the state machine, and a
+        // Skip entries that have been purged: they are already in the state machine, and a
         // FastLog does not accept them again.
         let purged = self.purged_index();
         for entry in entries {

@@ -15,14 +15,14 @@ use raftlog_model::{
     LogState, SharedBytes, SnapshotNote, Term, Vote,
 };
 
-/// One group of a FastLog. The FastLog records only index and term of a snapshot. The caller stores
-/// the snapshot itself.
+/// One group of a FastLog. The FastLog records only a snapshot's index and term. The caller
+/// stores the snapshot data.
 #[derive(Clone)]
 pub struct GroupStore {
     log: Arc<FastLog>,
     group: GroupNo,
     voters: Vec<u64>,
-    /// A copy of the newest snapshot, for nodes that lack entries which were compacted.
+    /// A copy of the newest snapshot, for nodes that need compacted entries.
     snapshot: Arc<Mutex<Snapshot>>,
 }
 
@@ -40,7 +40,7 @@ impl GroupStore {
         self.snapshot.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Sets the snapshot that is sent to nodes which lack compacted entries.
+    /// Sets the snapshot that is sent to nodes that need compacted entries.
     pub fn keep_snapshot(&self, data: Vec<u8>, index: u64, term: u64) {
         let mut snapshot = self.lock_snapshot();
         snapshot.set_data(data.into());
@@ -49,7 +49,7 @@ impl GroupStore {
         (metadata.index, metadata.term) = (index, term);
     }
 
-    /// Adds index and term of a snapshot to `batch`. The snapshot must be installed and synced. It
+    /// Adds a snapshot's index and term to `batch`. The snapshot must be installed and synced. It
     /// replaces all entries of the group.
     ///
     /// # Errors

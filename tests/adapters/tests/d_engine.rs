@@ -38,7 +38,7 @@ impl StorageEngineBuilder for Builder {
 }
 
 #[tokio::test]
-async fn fastlog_passes_the_suite_of_d_engine() {
+async fn fastlog_passes_the_d_engine_test_suite() {
     let dir = tempfile::tempdir().expect("a directory");
     let builder = Builder { dir: dir.path().join("log") };
     StorageEngineTestSuite::run_all_tests(builder).await.expect("passes");
@@ -46,7 +46,7 @@ async fn fastlog_passes_the_suite_of_d_engine() {
 
 /// d-engine's suite does not cover this.
 #[tokio::test]
-async fn a_range_is_replaced_as_a_whole_and_the_purge_boundary_survives() {
+async fn a_replaced_range_and_the_purge_boundary_survive_reopening() {
     let dir = tempfile::tempdir().expect("a directory");
     let builder = Builder { dir: dir.path().join("log") };
     let entry = |index, term| Entry { index, term, payload: None };

@@ -1,4 +1,4 @@
-//! Runs openraft's test suite for storages on a FastLog. The suite also needs a state machine,
+//! Runs openraft's storage test suite on a FastLog. The suite also needs a state machine,
 //! which is kept in memory here.
 
 use std::collections::BTreeMap;
@@ -145,6 +145,6 @@ impl StoreBuilder<Types, LogStore, StateMachine, tempfile::TempDir> for Builder 
 }
 
 #[test]
-fn fastlog_passes_the_suite_of_openraft() {
+fn fastlog_passes_the_openraft_test_suite() {
     Suite::test_all(Builder).expect("passes");
 }

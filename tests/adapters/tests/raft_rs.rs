@@ -1,5 +1,5 @@
-//! Runs three nodes of raft-rs in one process, each with several groups in one FastLog. They are
-//! restarted while commands are proposed. In the end, all nodes must have the same state and the
+//! Runs three raft-rs nodes in one process, each with several groups in one FastLog. The nodes are
+//! restarted while commands are proposed. At the end, all nodes must have the same state and the
 //! same entries.
 //!
 //! raft-rs does not write anything itself. It returns a `Ready` with the entries to store, the
@@ -49,7 +49,7 @@ struct Machine {
 }
 
 impl Machine {
-    /// The prime of the 64-bit FNV hash, with which the digest is computed.
+    /// The 64-bit FNV prime, used to compute the digest.
     const FNV_PRIME: u64 = 0x100_0000_01b3;
 
     fn apply(&mut self, entry: &Entry) {
@@ -211,7 +211,7 @@ impl Node {
 
 struct Cluster {
     nodes: Vec<Node>,
-    /// Messages that were sent and not delivered yet, each with the number of its group.
+    /// Messages in flight, each with its group number.
     network: VecDeque<(usize, Message)>,
     rng: Rng,
     restarts: usize,
@@ -330,8 +330,7 @@ impl Cluster {
 fn run(options: Options) {
     let dir = tempfile::tempdir().expect("a directory");
     let mut cluster = Cluster::new(dir.path(), options);
-    // Restarts have their own random numbers, so that they do not depend on the number of
-    // proposals.
+    // Restarts use a separate generator, so that they do not depend on the number of proposals.
     let mut outages = Rng(0x9e37_79b9_7f4a_7c15);
     for round in 0..300 {
         cluster.tick();
@@ -342,7 +341,7 @@ fn run(options: Options) {
             cluster.restart(at);
         }
         if round % 75 == 50 {
-            // One node is away for so long that it needs a snapshot afterwards.
+            // One node is down for so long that it needs a snapshot afterwards.
             let away = cluster.nodes.remove(0);
             cluster.lose(|message| message.to == away.id);
             for _ in 0..60 {
@@ -415,17 +414,17 @@ fn options() -> Options {
 }
 
 #[test]
-fn nodes_restarted_under_load_end_equal() {
+fn nodes_restarted_under_load_converge() {
     run(options());
 }
 
 #[test]
-fn nodes_restarted_under_load_end_equal_with_memory_first() {
+fn nodes_restarted_under_load_converge_with_memory_first() {
     let flush = Some(Flush::Immediate);
     run(Options { strategy: Some(Strategy::MemFirst), flush, ..options() });
 }
 
 #[test]
-fn nodes_restarted_under_load_end_equal_at_level_0() {
+fn nodes_restarted_under_load_converge_at_level_0() {
     run(Options { level: Some(Durability::Mid), ..options() });
 }
