@@ -46,7 +46,7 @@ fn main() {
         let mut rates: Vec<u64> = (0..RUNS).map(|_| images_per_second(&options)).collect();
         rates.sort_unstable();
         println!(
-            "{name}: {} / {} / {} images a second",
+            "{name}: {} / {} / {} images per second",
             rates[0],
             rates[RUNS / 2],
             rates[RUNS - 1]

@@ -36,10 +36,10 @@ complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "compact" -d 'Shrink
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "backup" -d 'Pack a store or data directory into an archive'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "restore" -d 'Verify an archive, then write its files into a new directory'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "diff" -d 'Compare two stores of any formats, entry by entry'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "simulate" -d 'Show what a power cut may take at each durability level'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "simulate" -d 'Show what a power cut may destroy at each durability level'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "compare" -d 'Compare the stopped nodes of a cluster, and say which may lead'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "recover" -d 'Bring back a cluster that lost most of its voters for good'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "repair" -d 'Copy everything that is still readable of a damaged store into a new one'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "repair" -d 'Copy whatever is still readable from a damaged store into a new one'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "runbook" -d 'Print a script that moves a whole cluster to another log format, and back'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "bench" -d 'Measure log engines and commands on this machine'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "formats" -d 'List the formats that raftlog recognises, reads and writes'
@@ -49,7 +49,7 @@ complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "completions" -d 'Pr
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "man" -d 'Write the manual pages into a directory'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l group -d 'Only the group with this name' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l index -d 'Only these indexes: 100..200, 42, ~50 (the last 50)' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l term -d 'Only these terms, as ranges like those of --index' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l term -d 'Only these terms, in the same range syntax as --index' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l kind -d 'Only entries of these kinds' -r -f -a "command\t''
 noop\t''
 barrier\t''
@@ -66,14 +66,14 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l until -d 'On
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l limit -d 'Print at most this many lines' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l payload -d 'How to show payloads [default: none, or readable when you search]' -r -f -a "none\t'only the size'
 digest\t'the SHA-256'
-hex\t'all bytes in hexadecimal digits'
+hex\t'all bytes in hexadecimal'
 base64\t'all bytes in base64'
-utf8\t'as text, or base64 if it is not text; requests of etcd are decoded, with values but without passwords'
+utf8\t'as text, or base64 if it is not text; etcd requests are decoded, with values but without passwords'
 auto\t'decoded if raftlog knows the program, else base64; for etcd only the method, the key and the size of the value'
 readable\t'for people: decoded with values, or as text; without tokens and passwords of Consul, etcd and Nomad'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l reading -d 'How to read a raft-fastlog file: meant leaves deleted entries out, loader shows those that the server restores when it starts' -r -f -a "meant\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-schema -d 'Schema of a redb file, instead of the one that raftlog finds; `raftlog formats` lists them' -r -f -a "raft-boltdb\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
 rivven\t''
@@ -123,8 +123,8 @@ openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-group-pattern -d 'Names of the tables with the entries of each group; {} stands for the group: log-{}' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-file-pattern -d 'Names of the files of each group in a directory; {} stands for the group: group-{}.redb' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-group-pattern -d 'Name pattern for per-group entry tables; {} stands for the group: log-{}' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-file-pattern -d 'Name pattern for per-group files in a directory; {} stands for the group: group-{}.redb' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -138,21 +138,21 @@ always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l entries -d 'List the entries, one per line'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l state -d 'Show term, vote, commit index and all other state keys'
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l records -d 'List the records as they are in the files, also damaged and replaced ones'
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l records -d 'List the records as stored in the files, including damaged and replaced ones'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l stats -d 'Show what fills the log: entries by request, size and term'
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l unnamed -d 'Only the group without a name, if there are also groups with names'
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l follow -d 'Keep printing new entries while the server writes them'
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l alone -d 'Ignore snapshots and other files beside the store'
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l alone -d 'Ignore snapshots and other files next to the store'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s q -l quiet -d 'Print only errors and what you asked for'
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s v -l verbose -d 'Also say how the format was recognised and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l group -d 'Only the group with this name' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l level -d 'How thoroughly to check [default: full]' -r -f -a "quick\t''
 full\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l reading -d 'How to read a raft-fastlog file: meant leaves deleted entries out, loader shows those that the server restores when it starts' -r -f -a "meant\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-schema -d 'Schema of a redb file, instead of the one that raftlog finds; `raftlog formats` lists them' -r -f -a "raft-boltdb\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
 rivven\t''
@@ -202,8 +202,8 @@ openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-group-pattern -d 'Names of the tables with the entries of each group; {} stands for the group: log-{}' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-file-pattern -d 'Names of the files of each group in a directory; {} stands for the group: group-{}.redb' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-group-pattern -d 'Name pattern for per-group entry tables; {} stands for the group: log-{}' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-file-pattern -d 'Name pattern for per-group files in a directory; {} stands for the group: group-{}.redb' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -215,15 +215,15 @@ never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l unnamed -d 'Only the group without a name, if there are also groups with names'
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l strict -d 'End with 1 instead of 3 if there are warnings'
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l alone -d 'Ignore snapshots and other files beside the store'
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l strict -d 'Exit with 1 instead of 3 on warnings'
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l alone -d 'Ignore snapshots and other files next to the store'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -s q -l quiet -d 'Print only errors and what you asked for'
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -s v -l verbose -d 'Also say how the format was recognised and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l group-of -d 'Copy each store PATH into DST as the group NAME' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l from -d 'Format of SRC, instead of the one that raftlog recognises' -r -f -a "redb\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l from -d 'Override the detected format of SRC' -r -f -a "redb\t''
 fastlog\t''
 boltdb\t''
 raft-fastlog\t''
@@ -257,7 +257,7 @@ groups\t''
 superseded-records\t''
 payloads\t''
 other-tables\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l accept -d 'Copy the log although it breaks these rules' -r -f -a "R102\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l accept -d 'Copy the log even if it breaks these rules' -r -f -a "R102\t''
 R105\t''
 R106\t''
 R107\t''
@@ -300,11 +300,11 @@ openraft-postcard-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-format -d 'File format of a redb target: 2 for programs on redb 2, 3 for newer ones [default: the format of the source, else 3]' -r -f -a "2\t''
 3\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l time-form -d 'Form of append times in a boltdb target: old for Dkron and Consul, new for Vault and OpenBao [default: as in the source]' -r -f -a "old\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l time-form -d 'Encoding of append times in a boltdb target: old for Dkron and Consul, new for Vault and OpenBao [default: as in the source]' -r -f -a "old\t''
 new\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l reading -d 'How to read a raft-fastlog file: meant leaves deleted entries out, loader shows those that the server restores when it starts' -r -f -a "meant\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-schema -d 'Schema of a redb file, instead of the one that raftlog finds; `raftlog formats` lists them' -r -f -a "raft-boltdb\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
 rivven\t''
@@ -354,8 +354,8 @@ openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-group-pattern -d 'Names of the tables with the entries of each group; {} stands for the group: log-{}' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-file-pattern -d 'Names of the files of each group in a directory; {} stands for the group: group-{}.redb' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-group-pattern -d 'Name pattern for per-group entry tables; {} stands for the group: log-{}' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-file-pattern -d 'Name pattern for per-group files in a directory; {} stands for the group: group-{}.redb' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -367,13 +367,13 @@ never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l unnamed -d 'Only the group without a name, if there are also groups with names'
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l dry-run -d 'Check everything and print the plan, but write nothing'
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l yes -d 'Replace what an interrupted run left'
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l alone -d 'Ignore snapshots and other files beside the store'
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l yes -d 'Replace an interrupted run\'s output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l alone -d 'Ignore snapshots and other files next to the store'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -s q -l quiet -d 'Print only errors and what you asked for'
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -s v -l verbose -d 'Also say how the format was recognised and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l out -d 'Store to write; it must not exist yet' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l allow-loss -d 'Accept these losses' -r -f -a "appended-at\t''
@@ -390,7 +390,7 @@ groups\t''
 superseded-records\t''
 payloads\t''
 other-tables\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l accept -d 'Copy the log although it breaks these rules' -r -f -a "R102\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l accept -d 'Copy the log even if it breaks these rules' -r -f -a "R102\t''
 R105\t''
 R106\t''
 R107\t''
@@ -398,7 +398,7 @@ R108\t''
 R109\t''
 R113\t''
 R118\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-schema -d 'Schema of a redb file, instead of the one that raftlog finds; `raftlog formats` lists them' -r -f -a "raft-boltdb\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
 rivven\t''
@@ -448,8 +448,8 @@ openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-group-pattern -d 'Names of the tables with the entries of each group; {} stands for the group: log-{}' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-file-pattern -d 'Names of the files of each group in a directory; {} stands for the group: group-{}.redb' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-group-pattern -d 'Name pattern for per-group entry tables; {} stands for the group: log-{}' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-file-pattern -d 'Name pattern for per-group files in a directory; {} stands for the group: group-{}.redb' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -461,15 +461,15 @@ never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l in-place -d 'Replace the old file, and keep it beside the new one'
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l in-place -d 'Replace the file, and keep the old one next to it'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l dry-run -d 'Check everything and print the plan, but write nothing'
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l yes -d 'Replace what an interrupted run left'
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l yes -d 'Replace an interrupted run\'s output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s q -l quiet -d 'Print only errors and what you asked for'
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s v -l verbose -d 'Also say how the format was recognised and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l compression -d 'Compression, from 0 (fast) to 9 (small)' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-schema -d 'Schema of a redb file, instead of the one that raftlog finds; `raftlog formats` lists them' -r -f -a "raft-boltdb\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
 rivven\t''
@@ -519,8 +519,8 @@ openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-group-pattern -d 'Names of the tables with the entries of each group; {} stands for the group: log-{}' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-file-pattern -d 'Names of the files of each group in a directory; {} stands for the group: group-{}.redb' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-group-pattern -d 'Name pattern for per-group entry tables; {} stands for the group: log-{}' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-file-pattern -d 'Name pattern for per-group files in a directory; {} stands for the group: group-{}.redb' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -534,10 +534,10 @@ always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l alone -d 'Do not pack the old segments that a fastlog keeps in its archive'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l dry-run -d 'Check everything and print the plan, but write nothing'
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l yes -d 'Replace what an interrupted run left'
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l yes -d 'Replace an interrupted run\'s output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s q -l quiet -d 'Print only errors and what you asked for'
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s v -l verbose -d 'Also say how the format was recognised and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -550,17 +550,17 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l color -d 'Wh
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l dry-run -d 'Check everything and print the plan, but write nothing'
-complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l yes -d 'Replace what an interrupted run left'
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l yes -d 'Replace an interrupted run\'s output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -s q -l quiet -d 'Print only errors and what you asked for'
-complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -s v -l verbose -d 'Also say how the format was recognised and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l group -d 'Only the group with this name' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l index -d 'Only these indexes: 100..200, ..200, 100.., 42, ~50 (the last 50)' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l ignore -d 'Ignore these fields: term, kind, payload, extensions, appended-at, snapshot, state, state:KEY' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l reading -d 'How to read a raft-fastlog file: meant leaves deleted entries out, loader shows those that the server restores when it starts' -r -f -a "meant\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-schema -d 'Schema of a redb file, instead of the one that raftlog finds; `raftlog formats` lists them' -r -f -a "raft-boltdb\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
 rivven\t''
@@ -610,8 +610,8 @@ openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-group-pattern -d 'Names of the tables with the entries of each group; {} stands for the group: log-{}' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-file-pattern -d 'Names of the files of each group in a directory; {} stands for the group: group-{}.redb' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-group-pattern -d 'Name pattern for per-group entry tables; {} stands for the group: log-{}' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-file-pattern -d 'Name pattern for per-group files in a directory; {} stands for the group: group-{}.redb' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -623,11 +623,11 @@ never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l unnamed -d 'Only the group without a name, if there are also groups with names'
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l alone -d 'Ignore snapshots and other files beside the store'
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l alone -d 'Ignore snapshots and other files next to the store'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -s q -l quiet -d 'Print only errors and what you asked for'
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -s v -l verbose -d 'Also say how the format was recognised and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l engine -d 'The log to test: FastLog, or tidwall/raft-fastlog for comparison' -r -f -a "fastlog\t''
 raft-fastlog\t''"
@@ -637,7 +637,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l durability 
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l strategy -d 'Strategies to test [default: both]' -r -f -a "disk-first\t''
 mem-first\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l flush -d 'Flush policies to test: immediate, batch:ENTRIES,MS [default: immediate,batch:8,20]' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l seed -d 'Seed of the workload, in hexadecimal digits' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l seed -d 'Workload seed, in hexadecimal' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l profile -d 'What the file system may do with unsynced writes [default: strict-posix]' -r -f -a "strict-posix\t''
 ext4-ordered\t''
 xfs\t''
@@ -648,21 +648,21 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l torn -d 'Ho
 sectors\t''
 bytes\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l disk -d 'Speed of the simulated disk: nvme, ssd, hdd, WRITE_US,SYNC_US or measured' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l steps -d 'Steps of the workload' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l points -d 'How many moments of each run to test, spread evenly: a number, or all' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l images -d 'Test N states of the disk at each moment' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l steps -d 'Number of workload steps' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l points -d 'How many crash points to test in each run, spread evenly: a number, or all' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l images -d 'Test N disk states at each crash point' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l cluster -d 'Also cut the power of N nodes with the same log at the same moment (3 if N is left out)' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l without -d 'Leave out these steps of the workload, counted from 0: 3,7-9' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l payload-max -d 'Cut longer payloads to this many bytes' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l without -d 'Skip these workload steps, counted from 0: 3,7-9' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l payload-max -d 'Truncate longer payloads to this many bytes' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l shape -d 'Imitate the store that a case came from; SHAPE is printed with the case' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l process -d 'Instead of simulating, kill N real processes that write to --dir' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l dir -d 'Directory for --process (empty or new); for --disk measured, a directory on the disk to measure' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l child -d 'Do the work of one process of --process, beginning with this operation' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l child -d 'Run as a child process of --process, starting at this operation' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l jobs -d 'Commands during which the power is cut: migrate-FORMAT, backup, restore, repair, archive, or none [default: all]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l report -d 'Also write the result as an HTML page into a new file' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l replay -d 'Run one case again, such as 7f3a:118:37 or 7f3a+sync-eio@42:9, with the flags printed beside it' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l replay -d 'Run one case again, such as 7f3a:118:37 or 7f3a+sync-eio@42:9, with the flags printed next to it' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l keep -d 'With --replay: write what the crash left into a new directory, as real files' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-schema -d 'Schema of a redb file, instead of the one that raftlog finds; `raftlog formats` lists them' -r -f -a "raft-boltdb\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
 rivven\t''
@@ -712,8 +712,8 @@ openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-group-pattern -d 'Names of the tables with the entries of each group; {} stands for the group: log-{}' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-file-pattern -d 'Names of the files of each group in a directory; {} stands for the group: group-{}.redb' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-group-pattern -d 'Name pattern for per-group entry tables; {} stands for the group: log-{}' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-file-pattern -d 'Name pattern for per-group files in a directory; {} stands for the group: group-{}.redb' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -728,13 +728,13 @@ never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l no-psow -d 'Do not assume power-safe overwrite: an interrupted write may damage bytes outside its range'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l no-faults -d 'Test power cuts only, without failing devices and damaged files'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l details -d 'Print every mode, fault and job before the summary'
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l strict -d 'Also end with 1 for losses that a level allows, but that are dangerous, such as a lost vote'
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l strict -d 'Also exit with 1 on dangerous losses that the level allows, such as a lost vote'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s q -l quiet -d 'Print only errors and what you asked for'
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s v -l verbose -d 'Also say how the format was recognised and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l group -d 'Only the group with this name' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-schema -d 'Schema of a redb file, instead of the one that raftlog finds; `raftlog formats` lists them' -r -f -a "raft-boltdb\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
 rivven\t''
@@ -784,8 +784,8 @@ openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-group-pattern -d 'Names of the tables with the entries of each group; {} stands for the group: log-{}' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-file-pattern -d 'Names of the files of each group in a directory; {} stands for the group: group-{}.redb' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-group-pattern -d 'Name pattern for per-group entry tables; {} stands for the group: log-{}' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-file-pattern -d 'Name pattern for per-group files in a directory; {} stands for the group: group-{}.redb' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -797,14 +797,14 @@ never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l unnamed -d 'Only the group without a name, if there are also groups with names'
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -s q -l quiet -d 'Print only errors and what you asked for'
-complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -s v -l verbose -d 'Also say how the format was recognised and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l member -d 'Id of the node to keep, if its files do not say it' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l member -d 'Id of the node to keep, if its files do not record it' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l group -d 'Only the group with this name' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-schema -d 'Schema of a redb file, instead of the one that raftlog finds; `raftlog formats` lists them' -r -f -a "raft-boltdb\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
 rivven\t''
@@ -854,8 +854,8 @@ openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-group-pattern -d 'Names of the tables with the entries of each group; {} stands for the group: log-{}' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-file-pattern -d 'Names of the files of each group in a directory; {} stands for the group: group-{}.redb' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-group-pattern -d 'Name pattern for per-group entry tables; {} stands for the group: log-{}' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-file-pattern -d 'Name pattern for per-group files in a directory; {} stands for the group: group-{}.redb' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -867,11 +867,11 @@ never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l write -d 'Write peers.json beside the log of the node to keep'
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l unnamed -d 'Only the group without a name, if there are also groups with names'
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l write -d 'Write peers.json next to the log of the node to keep'
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s q -l quiet -d 'Print only errors and what you asked for'
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s v -l verbose -d 'Also say how the format was recognised and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l out -d 'Store to write, in the same format; it must not exist yet' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l from -d 'Format of SRC, if too little is left to recognise it' -r -f -a "redb\t''
@@ -887,7 +887,7 @@ d-engine\t''
 pebble\t''
 badger\t''
 lmdb\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-schema -d 'Schema of a redb file, instead of the one that raftlog finds; `raftlog formats` lists them' -r -f -a "raft-boltdb\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
 rivven\t''
@@ -937,8 +937,8 @@ openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-group-pattern -d 'Names of the tables with the entries of each group; {} stands for the group: log-{}' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-file-pattern -d 'Names of the files of each group in a directory; {} stands for the group: group-{}.redb' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-group-pattern -d 'Name pattern for per-group entry tables; {} stands for the group: log-{}' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-file-pattern -d 'Name pattern for per-group files in a directory; {} stands for the group: group-{}.redb' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -951,25 +951,25 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l color -d 'Whe
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l dry-run -d 'Check everything and print the plan, but write nothing'
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l yes -d 'Replace what an interrupted run left'
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l yes -d 'Replace an interrupted run\'s output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -s q -l quiet -d 'Print only errors and what you asked for'
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -s v -l verbose -d 'Also say how the format was recognised and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l nodes -d 'The nodes of the cluster, as NAME or NAME=DATA_DIR [default: one node]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l render -d 'sh for the script, md for the script with explanations, ansible for a playbook that runs it on each host, inventory for the hosts of that playbook [default: sh]' -r -f -a "sh\t''
 md\t''
 ansible\t''
 inventory\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l strays -d 'For the printed scripts: list files that lie where a node keeps its log, but do not belong to the node' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l strays -d 'For the printed scripts: list files in a node\'s log location that do not belong to the node' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l keep -d 'For --strays: the name of the log to keep' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l patience -d 'For --strays: how long to wait for a log that is in use' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l in-use -d 'For the printed scripts: end with 11 if a server has this log open' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l in-use -d 'For the printed scripts: exit with 11 if a server has this log open' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l workload -d 'Workloads to measure completely [default: a part of every workload, in two minutes]' -r -f -a "A\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l workload -d 'Workloads to measure in full [default: a two-minute sample of every workload]' -r -f -a "A\t''
 B\t''
 C\t''
 D\t''
@@ -979,7 +979,7 @@ G\t''
 H\t''
 I\t''
 S\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l engine -d 'Engines to measure; those called limit are plain system calls, for comparison [default: all that are built in]' -r -f -a "limit\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l engine -d 'Engines to measure; the `limit` engines are baselines that use plain system calls [default: all that are built in]' -r -f -a "limit\t''
 limit-joined\t''
 limit-direct\t''
 fastlog\t''
@@ -990,15 +990,15 @@ okaywal\t''
 raft-log\t''
 redb-shared\t''
 redb-dedicated\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l value-size -d 'Sizes of a value: 128, 4KiB, 1MiB [default: depends on the workload]' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l value-size -d 'Value sizes: 128, 4KiB, 1MiB [default: depends on the workload]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l durability -d 'Durability levels: -1 (low), 0 (mid), 1 (high) [default: depends on the workload]' -r -f -a "-1\t''
 0\t''
 1\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l strategy -d 'Strategies of FastLog: disk-first, mem-first' -r -f -a "disk-first\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l strategy -d 'FastLog strategies: disk-first, mem-first' -r -f -a "disk-first\t''
 mem-first\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l flush -d 'Flush policies of FastLog: immediate, batch, batch:ENTRIES,MS' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l flush -d 'FastLog flush policies: immediate, batch, batch:ENTRIES,MS' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l job -d 'With --jobs: only jobs whose names contain one of these words, such as verify or etcd' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l rounds -d 'Rounds; in each round everything is measured once' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l rounds -d 'Number of rounds; each measures everything once' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l seconds -d 'Seconds for each engine in each round [default: 0.15]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l log -d 'Logs for workload G and for --jobs, as ENTRIESxSIZE [default: 1048576x1KiB]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l go -d 'With --jobs: the program built from tests/interop, to measure the Go libraries as well' -r -F
@@ -1018,7 +1018,7 @@ never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l jobs -d 'Measure migrate, verify, inspect, backup and restore instead of engines'
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s q -l quiet -d 'Print only errors and what you asked for'
-complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s v -l verbose -d 'Also say how the format was recognised and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
 json\t'One JSON object'

@@ -151,7 +151,7 @@ impl Overview {
         let named = |dir: &String| servers.iter().find(|server| server.id == *dir);
         let id = dirs.iter().find_map(named)?.id.as_str();
         let count = servers.len();
-        let why = format!("node {id}: a directory of this name, of the {count} members' ids");
+        let why = format!("node {id}: a directory name matches one of {count} member ids");
         Some((id, why))
     }
 }

@@ -294,7 +294,7 @@ pub enum Error {
     #[error(transparent)]
     Store(StoreError),
     /// Nothing in the source can be proven to be correct.
-    #[error("{}: not one entry or key can be proven", path.display())]
+    #[error("{}: no entry or key can be proven correct", path.display())]
     Nothing {
         /// The source.
         path: PathBuf,
@@ -304,7 +304,7 @@ pub enum Error {
         faults: Vec<Fault>,
     },
     /// The written store differs from what was read.
-    #[error("the new store differs from what was read: {difference}")]
+    #[error("the new store differs from the recovered data: {difference}")]
     Mismatch {
         /// A one-line description of the difference.
         difference: String,

@@ -54,7 +54,7 @@ fn restore_prints_a_working_inspect_command_for_each_log() {
         assert_eq!(raftlog_in(dir.path(), &["backup", source, &archive]).0, 0);
         let (code, out, err) = raftlog_in(dir.path(), &["restore", &archive, again]);
         assert_eq!(code, 0, "{err}");
-        assert!(out.contains("start no server on this copy"), "{out}");
+        assert!(out.contains("do not start a server on this copy"), "{out}");
         let named: Vec<&str> =
             err.lines().filter_map(|line| Some(line.split_once("raftlog inspect ")?.1)).collect();
         assert_eq!(named, logs, "{err}");
@@ -129,7 +129,7 @@ fn every_failure_has_its_exit_code_and_leaves_nothing() {
         (&["restore", "nowhere", "x"], 10, "nowhere"),
         (&["restore", "cut", "x"], 1, "truncated at byte"),
         (&["restore", "flipped", "x"], 1, "R115"),
-        (&["restore", "node/raft/raft.db", "x"], 15, "a redb file, not a backup of raftlog"),
+        (&["restore", "node/raft/raft.db", "x"], 15, "a redb file, not a raftlog backup"),
     ] {
         let (code, out, err) = raftlog_in(dir.path(), arguments);
         assert_eq!(code, expected, "{arguments:?}: {out}{err}");
@@ -174,7 +174,7 @@ fn a_backup_to_a_closed_pipe_fails() {
     assert_eq!(output.status.code(), Some(14), "{output:?}");
     let err = fs::read_to_string(dir.path().join("err")).unwrap();
     assert!(
-        err.contains("ended before it had read the whole archive, so there is no backup"),
+        err.contains("exited before it had read the whole archive, so there is no backup"),
         "{err}"
     );
     assert!(!err.contains("dmesg"), "the disk is not blamed: {err}");

@@ -188,7 +188,7 @@ fn an_archive_too_large_for_memory_is_refused_and_the_error_states_the_limit() {
     );
     let (code, _, err) = raftlog_in(dir.path(), &["verify", "--level", "quick", "a.tgz"]);
     assert_eq!(code, 15, "{err}");
-    assert!(err.contains("the packed files have more than 512.0 MiB"), "{err}");
+    assert!(err.contains("the packed files exceed 512.0 MiB"), "{err}");
     assert!(err.contains("tar -xf a.tgz -C unpacked"), "{err}");
 }
 
@@ -286,7 +286,7 @@ fn snapshots_saved_by_etcdctl_are_verified_by_their_hash() {
         head -c -4128 good > cut; head -c 30000 good > half"#,
     );
     for (name, expected, words) in [
-        ("good", 0, "a snapshot that etcd saved, at revision "),
+        ("good", 0, "a snapshot saved by etcd, at revision "),
         ("good", 0, "; members: e2fbe5f52d782657 (http://127.0.0.1:23800)"),
         ("byte", 1, "R109"),
         ("cut", 1, "the snapshot is truncated at byte 53248"),

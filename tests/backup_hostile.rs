@@ -259,9 +259,9 @@ fn names_that_escape_the_target_are_refused() {
         assert_refused(name, &archive_of(&listed), manifest_reason);
     }
     let outside = with_listing(vec![listed_dir("data")], vec![listed_file("etc/passwd", b"x")]);
-    assert_refused("outside of data", &archive_of(&outside), "outside of data");
+    assert_refused("outside data", &archive_of(&outside), "outside data");
     let manifest = with_listing(vec![listed_dir("data")], vec![listed_file("MANIFEST.json", b"")]);
-    assert_refused("the manifest itself", &archive_of(&manifest), "outside of data");
+    assert_refused("the manifest itself", &archive_of(&manifest), "outside data");
 }
 
 #[test]
@@ -354,17 +354,17 @@ fn an_archive_must_contain_each_listed_file_exactly_once() {
     let archive_with = |numbers: &[usize]| {
         archive_of(&numbers.iter().map(|number| correct[*number].clone()).collect::<Vec<_>>())
     };
-    assert_refused("twice", &archive_with(&[0, 1, 2, 2, 3, 4]), "\"data/a\", which is there twice");
+    assert_refused("twice", &archive_with(&[0, 1, 2, 2, 3, 4]), "\"data/a\", which occurs twice");
     assert_refused("missing", &archive_with(&[0, 1, 2, 4]), "data/b is missing");
     assert_refused(
         "manifest twice",
         &archive_with(&[0, 0, 1, 2, 3, 4]),
-        "\"MANIFEST.json\", which is there twice",
+        "\"MANIFEST.json\", which occurs twice",
     );
     assert_refused(
         "end twice",
         &archive_with(&[0, 1, 2, 3, 4, 4]),
-        "\"END.json\", which is there twice",
+        "\"END.json\", which occurs twice",
     );
     assert_refused(
         "another case",

@@ -72,7 +72,7 @@ fn usage_errors_exit_with_2_and_print_nothing_on_stdout() {
         ),
         ("migrate {} /nowhere/x --to fastlog --allow-loss everything", "invalid value"),
         ("migrate {} /nowhere/x --to fastlog --accept R119", "invalid value"),
-        ("backup {} - --json", "there is no place for JSON"),
+        ("backup {} - --json", "JSON cannot go there too"),
         ("backup {} /nowhere/x --compression 10", "10 is not in 0..=9"),
         ("diff {}", "required arguments"),
         ("diff {} {} --ignore colour", "is not a field"),

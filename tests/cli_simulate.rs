@@ -72,8 +72,8 @@ fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
     };
     assert_eq!(cells(lines[2])[..4], ["1", "nothing", "nothing", "no"], "{stdout}");
     assert_eq!(cells(lines[3])[..4], ["0", "the last 1.0 s, up to 48 entries", "nothing", "no"]);
-    assert_eq!(cells(lines[4])[..4], ["-1", "all since the last sync", "nothing", "yes"]);
-    assert!(lines[6].starts_with("Take level 1, disk-first"), "{stdout}");
+    assert_eq!(cells(lines[4])[..4], ["-1", "everything since the last sync", "nothing", "yes"]);
+    assert!(lines[6].starts_with("Use level 1, disk-first"), "{stdout}");
     // With --strategy there is a row for each mode. What mem-first can lose is bounded by the
     // default queue length.
     let (_, stdout, _) = run(&format!("{small} --durability 1 --strategy mem-first,disk-first"));
@@ -153,7 +153,7 @@ fn a_case_with_a_device_fault_can_be_replayed_and_kept_as_files() {
     let temp = tempfile::tempdir().expect("a directory");
     let mode = "--durability 1 --strategy disk-first --flush immediate --steps 16";
     for (case, flags, fault, verify_exit) in [
-        ("7f3a+sync-eio@40:27:0", "", "sync fails, reads give what was written, call 40", 0),
+        ("7f3a+sync-eio@40:27:0", "", "sync fails, reads return what was written, call 40", 0),
         ("7f3a+write-enospc@41:33", "", "write fails in the middle (ENOSPC), call 41", 0),
         ("7f3a+read-eio@3:59", "", "read fails during recovery, read 3", 0),
         ("7f3a+damage@60:62:0", "--profile drop", "damage at rest", 1),
@@ -321,7 +321,7 @@ fn a_report_is_a_self_contained_page_and_never_overwrites_a_file() {
     let page = std::fs::read_to_string(&path).expect("a page");
     assert!(page.starts_with("<!doctype html>") && page.ends_with("</html>\n"));
     assert!(
-        page.contains("Take level 1, disk-first") && page.contains("every promise kept"),
+        page.contains("Use level 1, disk-first") && page.contains("every promise kept"),
         "{page}"
     );
     assert_eq!(page.matches("<rect").count(), 24, "two charts of twelve modes");
@@ -436,7 +436,7 @@ fn a_cluster_loses_entries_that_no_majority_has() {
     assert_eq!(code, 0, "{stderr}");
     assert!(stdout.contains("5 nodes with the same log, one power cut"), "{stdout}");
     assert!(stdout.contains("FastLog, disk-first: when all nodes lose power"), "{stdout}");
-    assert!(stdout.contains("Dkron's --raft-duration belongs to another log"), "{stdout}");
+    assert!(stdout.contains("Dkron's --raft-duration is for another format"), "{stdout}");
     let (code, _, stderr) = run("simulate --cluster /var/lib/dkron");
     assert!(code == 2 && stderr.contains("a PATH goes before --cluster"), "{stderr}");
 }
@@ -455,7 +455,7 @@ fn killed_processes_lose_nothing_that_is_promised_to_survive_a_kill() {
     assert_eq!((code, stdout.as_str()), (12, ""), "an existing directory is not changed");
     let (code, stdout, _) = run(&format!("simulate --process 2 --dir {dir}/new"));
     assert_eq!(code, 0);
-    assert!(stdout.contains("this cannot show a power cut"), "{stdout}");
+    assert!(stdout.contains("this does not test power cuts"), "{stdout}");
 }
 
 #[test]
@@ -552,7 +552,7 @@ fn nodes_whose_log_does_not_load_count_as_a_loss() {
     assert_eq!(code, 1);
     assert!(stdout.contains("for Dkron's --raft-duration: when all nodes"), "{stdout}");
     assert!(stdout.contains("and a node may vote twice; level -1"), "{stdout}");
-    assert!(stdout.contains("a node whose log does not load does not start"), "{stdout}");
+    assert!(stdout.contains("a node cannot start if its log fails to load"), "{stdout}");
 }
 
 #[test]

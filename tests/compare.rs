@@ -113,7 +113,7 @@ fn a_purged_log_agrees_with_a_complete_log_that_begins_at_0() {
     // An empty log also lacks index 0.
     let (code, _, shown) = compare(&[&full, &purged, &empty]);
     assert_eq!(code, 0, "{shown}");
-    assert!(shown.contains("lacks 0 … 200; the leader will send it"), "{shown}");
+    assert!(shown.contains("lacks 0 … 200; the leader will send the missing entries"), "{shown}");
 }
 
 #[test]
@@ -407,7 +407,7 @@ fn a_removed_member_does_not_vote_and_gets_no_entries() {
         shown.contains("is not a member (membership since index 25): it does not vote"),
         "{shown}"
     );
-    assert!(!shown.contains("the leader will send it"), "{shown}");
+    assert!(!shown.contains("the leader will send the missing entries"), "{shown}");
 }
 
 #[test]
@@ -497,7 +497,7 @@ fn during_joint_consensus_a_majority_of_each_set_must_be_certain() {
     assert!(shown.contains("of both sets: up to 190, perhaps up to 200"), "{shown}");
     // If these two nodes are 3 and 4, then 1 and 2 may have committed more entries.
     let (_, shown) = verdict(overlapping, &[200, 200]);
-    assert!(shown.contains("lacks nothing that another node here has"), "{shown}");
+    assert!(shown.contains("has every entry that the other given nodes have"), "{shown}");
     assert!(shown.contains("NO MAJORITY: 2 of 4 voters were given, but"), "{shown}");
     assert!(shown.contains("may lead: none of these, because"), "{shown}");
     // Two nodes can never be a majority of two disjoint sets.
@@ -729,7 +729,7 @@ fn entries_that_only_a_learner_has_are_reported() {
     }
     let (_, report, shown) = compare(&[&dir("a"), &dir("b"), &dir("d")]);
     assert_eq!(report["result"]["nodes"][2]["alone"], json!({"first": 13, "last": 14}), "{shown}");
-    assert!(shown.contains("d has 13 … 14, and it has no vote"), "{shown}");
+    assert!(shown.contains("d has 13 … 14, and it is not a voter"), "{shown}");
     // If no node can lead, no leader can send entries.
     let (_, _, shown) = compare(&[&dir("a"), &dir("d")]);
     assert!(shown.contains("may have committed them: back the node up"), "{shown}");
@@ -773,7 +773,7 @@ fn diff_reports_that_snapshots_are_not_compared() {
     let node = temp.path().join("nomad-bolt");
     let (code, out, err) = result_of(&raftlog(["diff", text(&node), text(&node)]));
     assert_eq!(code, 0, "{out}{err}");
-    assert!(out.contains("not compared: snapshots beside the logs"), "{out}");
+    assert!(out.contains("not compared: snapshots stored outside the logs"), "{out}");
     assert!(!out.contains("does not store it: state:commit, snapshot"), "{out}");
 }
 
@@ -841,7 +841,7 @@ fn moving_or_emptying_is_not_advised_if_a_directory_holds_two_logs() {
     let (bolt, wal) = (renamed.join("raft/raft.db"), renamed.join("raft/wal"));
     let (code, report, shown) = compare(&[&bolt, &wal]);
     assert_eq!((code, left_out(&report).len()), (3, 1), "{shown}");
-    assert!(shown.contains("both lie in one data directory"), "{shown}");
+    assert!(shown.contains("both are in the same data directory"), "{shown}");
     let (_, report, shown) = compare(&[&bolt, &wal, &n2]);
     assert_eq!(report["result"]["groups"][0]["may_lead"], json!([]), "{shown}");
 }

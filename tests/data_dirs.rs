@@ -128,7 +128,10 @@ fn a_shorter_log_may_be_in_use_on_purpose() {
     let command = shown.split('`').nth(1).expect("a command");
     let arguments: Vec<&str> = command.split(' ').skip(1).collect();
     let (code, out, _) = result_of(&raftlog(arguments));
-    assert!(code == 1 && out.contains("first at index 13: presence"), "{command}: {out}");
+    assert!(
+        code == 1 && out.contains("first difference at index 13: presence"),
+        "{command}: {out}"
+    );
 }
 
 #[test]
@@ -297,7 +300,7 @@ fn a_missing_log_is_an_error_and_its_directory_is_still_backed_up() {
             "compacted-server",
             "nomad",
             "server/raft/raft.db",
-            "the snapshots beside it reach index 40",
+            "the snapshots next to it reach index 40",
         ),
         ("nomad-wal", "nomad-wal", "server/raft/wal", "Delete nothing: `raftlog backup`"),
         ("dkron-single", "dkron-single", "raft/raft.db", "Delete nothing: `raftlog backup`"),
@@ -500,7 +503,7 @@ fn the_vault_database_is_mentioned_if_the_log_is_lost() {
         let (code, findings, shown) = verify(&dir);
         assert_eq!((code, findings), (1, pairs(&[(DAMAGED_DATABASE, "error")])));
         assert!(shown.contains(problem), "{shown}");
-        assert!(shown.contains("vault.db beside it holds the state up to entry 64"), "{shown}");
+        assert!(shown.contains("vault.db next to it holds the state up to entry 64"), "{shown}");
         assert!(shown.contains("Delete nothing"), "{shown}");
         let (_, _, err) = result_of(&raftlog(["inspect", text(&dir)]));
         assert!(err.contains(&format!("raftlog backup {} NEW.tar.gz", text(&dir))), "{err}");

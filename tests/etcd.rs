@@ -667,7 +667,7 @@ fn repair_reports_a_replaced_entry_that_is_valid_again() {
     let report = json(4, &["repair", "--json", text(&log), "--out", text(&target)]);
     assert_eq!(report["result"]["last_index"], 2, "{report:#}");
     let reason = "it did not save the term of entry 2. It had replaced older entries, up to 2, \
-                  and the result has these again";
+                  which the result contains again";
     assert!(report["result"]["dropped"].to_string().contains(reason), "{report:#}");
 }
 

@@ -121,7 +121,7 @@ fn the_snap_files_newer_than_the_key_value_store_have_to_be_moved_away() {
     assert_eq!(report["result"]["stores"][0]["entries"], 354);
     let (_, out, _) = result_of(&raftlog(["explain", STATE_MACHINE_DIFFERS]));
     let words: Vec<&str> = out.split_whitespace().collect();
-    assert!(words.join(" ").contains("already removed from the beginning of the log"), "{out}");
+    assert!(words.join(" ").contains("already compacted out of the log"), "{out}");
     assert!(out.contains(".snap"), "{out}");
 }
 
@@ -253,7 +253,7 @@ fn renamed_segments_are_reported_with_their_proper_names() {
         }
         let (code, _, err) = result_of(&raftlog(["inspect", text(&renamed)]));
         assert_eq!(code, 10, "{err}");
-        assert!(err.contains("segments of etcd's WAL under other names"), "{err}");
+        assert!(err.contains("renamed etcd WAL segments"), "{err}");
         assert!(lines.iter().all(|line| err.contains(line)), "{lines:?}: {err}");
     }
     // If there are two copies of a segment, only one may be given the proper name.

@@ -261,7 +261,7 @@ fn the_path_of_an_etcd_snapshot_gets_a_helpful_error() {
     let file = write_snap(temp.path(), 5, 1);
     let (code, out, err) = result_of(&raftlog(["inspect", text(&file)]));
     assert_eq!((code, out.as_str()), (10, ""), "{err}");
-    assert!(err.contains("a snapshot of etcd up to entry 5 of term 1"), "{err}");
+    assert!(err.contains("an etcd snapshot up to entry 5 of term 1"), "{err}");
 }
 
 #[test]

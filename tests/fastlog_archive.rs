@@ -152,7 +152,7 @@ fn a_missing_archive_or_archived_segment_is_a_warning() {
     assert!(all.len() > 2, "{all:?}");
     fs::remove_file(&all[1]).expect("removed");
     let (code, out, _) = result_of(&raftlog(["verify", text(&log)]));
-    assert!(code == 3 && out.contains("segment 2 is missing in the archive"), "{out}");
+    assert!(code == 3 && out.contains("segment 2 is missing from the archive"), "{out}");
     let left = shown_indexes(&log, &[]);
     assert!(left[0] > 1 && left.last() == Some(&60) && left.is_sorted(), "{left:?}");
     fs::rename(dir.path().join("archive"), dir.path().join("elsewhere")).expect("renamed");
@@ -354,7 +354,7 @@ fn an_archive_without_its_log_is_never_reported_as_complete() {
     let (segment, new) = (archived_segments(dir.path()).remove(0), dir.path().join("new"));
     let archive = segment.parent().expect("a directory");
     let (code, out, err) = result_of(&raftlog(["repair", text(archive), "--out", text(&new)]));
-    assert!(code == 4 && out.contains("perhaps entries after the last"), "{code} {out}{err}");
+    assert!(code == 4 && out.contains("possibly entries after the last one"), "{code} {out}{err}");
     assert!(!err.contains("mv "), "{err}");
     assert_eq!(shown_indexes(&new, &[])[0], 1);
 }
@@ -371,7 +371,9 @@ fn a_repair_says_that_a_group_lost_its_name_and_its_archive() {
     let new = dir.path().join("new");
     let (code, out, err) = result_of(&raftlog(["repair", text(&log), "--out", text(&new)]));
     assert_eq!(code, 4, "{out}{err}");
-    for words in ["is called lost-1 now", "start no node with this log", "belong to the old log"] {
+    for words in
+        ["is now called lost-1", "do not start a node on this log", "belong to the old log"]
+    {
         assert!(out.contains(words), "{words}: {out}");
     }
 }

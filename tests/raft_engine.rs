@@ -102,7 +102,10 @@ fn a_damaged_file_header_is_corrected_and_reported_once() {
     fs::write(&newest, bytes).expect("damaged");
     let repaired = dir.path().join("repaired");
     let output = expect_exit(3, &["repair", text(&path), "--out", text(&repaired)]);
-    assert!(output.contains("1 place with wrong bytes, corrected in the result"), "{output}");
+    assert!(
+        output.contains("1 location had wrong bytes, which are fixed in the new log"),
+        "{output}"
+    );
     assert_eq!(inspected(&repaired), dumped("rotated"));
 }
 
@@ -117,7 +120,7 @@ fn a_log_whose_newest_file_is_zeroed_is_not_reported_as_complete() {
     let repaired = dir.path().join("repaired");
     let output = expect_exit(4, &["repair", text(&path), "--out", text(&repaired)]);
     assert!(output.contains("NOT PROVEN"), "{output}");
-    assert!(output.contains("compare with the log of another node"), "{output}");
+    assert!(output.contains("compare with another node's log"), "{output}");
     // raftlog must not suggest replacing the log with the result.
     assert!(!output.contains("mv "), "{output}");
 }

@@ -99,7 +99,7 @@ fn verify_reports_every_ghost_with_its_consequence() {
         let report = json(code, &["verify", "--json", text(&unpacked(named(name), dir.path()))]);
         findings(&report, GHOST).pop().expect("a ghost").1
     };
-    for part in ["10 for the last index", "8 to 9 missing", "log not found", "ends at 7"] {
+    for part in ["10 as the last index", "8 to 9 missing", "log not found", "ends at 7"] {
         assert!(message(1, "b.db").contains(part), "{}", message(1, "b.db"));
     }
     assert!(message(3, "a.db").contains("harmless"), "{}", message(3, "a.db"));
@@ -118,7 +118,7 @@ fn a_ghost_directly_after_the_end_is_reported_as_the_servers_last_entry() {
     let report = json(1, &["verify", "--json", text(&path)]);
     let (index, message) = &findings(&report, GHOST)[0];
     assert_eq!(*index, Some(3));
-    assert!(message.contains("takes it, with its term 1, for its last entry"), "{message}");
+    assert!(message.contains("treats it (term 1) as its last entry"), "{message}");
     // A new entry 3 replaces the ghost.
     bytes.extend(entries(&[(3, 2)]));
     std::fs::write(&path, &bytes).expect("write");

@@ -127,7 +127,7 @@ fn a_log_with_a_hole_is_refused_if_no_snapshot_covers_the_hole() {
     support::stores::write_bolt_log(&holed, &[(1, 1), (2, 1), (7, 2), (8, 2)]);
     let target = dir.path().join("target");
     let (_, err) = expect_exit(12, &["migrate", text(&holed), text(&target), "--to", "raft-wal"]);
-    assert!(err.contains("indexes 3 to 6 are missing in the log and in its snapshots"), "{err}");
+    assert!(err.contains("indexes 3 to 6 are missing from the log and its snapshots"), "{err}");
     assert!(!target.exists());
 }
 

@@ -194,7 +194,7 @@ fn a_log_without_members_does_not_show_whether_its_cluster_can_start() {
     let temp = tempfile::tempdir().expect("directory");
     let node = support::dumps::unpacked("d-engine", "node-file", temp.path());
     let (_, out, _) = result_of(&raftlog(["compare", text(&node)]));
-    assert!(out.contains("nothing says who the voters are"), "{out}");
+    assert!(out.contains("no voter list was found"), "{out}");
     let (code, _, err) = result_of(&raftlog(["recover", text(&node)]));
     assert!(code == 12 && err.contains("who the voters are"), "{code} {err}");
     assert!(!err.contains("no recovery is needed"), "{err}");

@@ -324,10 +324,10 @@ fn members_are_only_shown_if_every_change_can_be_decoded() {
     assert_eq!(members["servers"].as_array().map(Vec::len), Some(2), "{members}");
     // raftlog does not decode this type of change, so any member may have changed.
     let (members, text) = shown("undecoded", (2, &[8, 1, 16, 0, 24, 1]), "raftpb");
-    assert!(members.is_null() && text.contains("members    not known"), "{text}");
+    assert!(members.is_null() && text.contains("members    unknown"), "{text}");
     // raft-rs stores the initial members in a separate record, which this file does not have.
     let (members, text) = shown("raft-rs", (1, &[8, 3, 24, 3]), "eraftpb");
-    assert!(members.is_null() && text.contains("members    not known"), "{text}");
+    assert!(members.is_null() && text.contains("members    unknown"), "{text}");
 }
 
 #[test]

@@ -269,7 +269,10 @@ fn a_directory_is_repaired_file_by_file_and_losses_are_reported() {
     assert_eq!(repaired["group-12.redb"].entries, sound["group-12.redb"].entries);
     let report = run(&[4], &["repair", text(&raft), "--out", text(&dir.path().join("again"))]).0;
     assert!(report.contains("group 12: term, vote and other keys from before"), "{report}");
-    assert!(report.contains("missing    group 12: perhaps entries after the last"), "{report}");
+    assert!(
+        report.contains("missing    group 12: possibly entries after the last one"),
+        "{report}"
+    );
     let by_group = |name: &str| {
         let groups = found["groups"].as_array().expect("groups");
         groups.iter().find(|one| one["group"] == name).expect("the group").clone()

@@ -513,7 +513,7 @@ fn a_redb_file_without_a_raft_log_is_refused_with_a_list_of_its_tables() {
             Ok(_) => panic!("{name} is no Raft log"),
         }
     }
-    for (name, message) in [("zero-length", "an empty file"), ("no-tables", "without any table")] {
+    for (name, message) in [("zero-length", "an empty file"), ("no-tables", "with no tables")] {
         let Err(StoreError::NotFound { reason, .. }) =
             open_file(&support::redb("redb-empty", name))
         else {

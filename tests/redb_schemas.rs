@@ -490,7 +490,7 @@ fn a_log_of_one_program_is_not_written_in_the_schema_of_another() {
     let command = ["migrate", text(&fastlog), text(&into), "--to", "redb"];
     let flags = ["--redb-schema", "mocra", "--allow-loss", "appended-at"];
     let (_, err) = support::expect_exit(12, &[&command[..], &flags].concat());
-    assert!(err.contains("can hold only logs that have this schema already"), "{err}");
+    assert!(err.contains("can hold only logs that already use it"), "{err}");
     assert!(!into.exists());
 }
 

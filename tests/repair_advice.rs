@@ -53,7 +53,7 @@ fn the_only_voter_can_continue_without_the_missing_entries() {
         text(dir.path()),
         text(&out)
     );
-    assert!(output.contains("or go on without them") && output.contains(&command), "{output}");
+    assert!(output.contains("or continue without them") && output.contains(&command), "{output}");
     let moved = Command::new("sh").args(["-c", &command]).status();
     assert!(moved.expect("sh").success() && log.is_file());
 }
@@ -172,7 +172,7 @@ fn the_entries_after_a_lost_raft_engine_header_are_saved() {
     bytes[..512].fill(0);
     fs::write(&path, bytes).expect("damaged");
     let output = expect_exit(1, &["verify", text(&log)]);
-    assert!(output.contains("whole batches follow at byte"), "{output}");
+    assert!(output.contains("valid batches follow at byte"), "{output}");
     let out = dir.path().join("new");
     let (code, output) = run_json(&["repair", text(&log), "--out", text(&out)]);
     assert!(code == 4 && output["result"]["entries"].as_u64() > Some(50), "{code} {output:#}");
@@ -217,7 +217,7 @@ fn repair_is_suggested_for_a_damaged_meta() {
     let copy = dir.path().join("copy");
     let output = expect_exit(3, &["migrate", text(&node), text(&copy), "--to", "redb"]);
     assert!(
-        output.contains("613 entries") && output.contains("a server would go back"),
+        output.contains("613 entries") && output.contains("a server would use the previous"),
         "{output}"
     );
     // One wrong byte can be corrected. With eight, the newest commit is lost.

@@ -376,7 +376,7 @@ fn a_sound_log_in_the_wrong_place_is_moved_and_not_repaired() {
     fs::rename(&log, &moved).expect("moved");
     let (code, out, err) = result_of(&raftlog(["repair", text(&dir), "--out", text(&new)]));
     assert_eq!(code, 1, "{out}{err}");
-    assert!(out.contains("the log needs no repair: do what the error says"), "{out}");
+    assert!(out.contains("the log needs no repair: follow the error's advice"), "{out}");
     assert!(out.contains(&format!("mv {} {}", text(&moved), text(&log))), "{out}");
     assert!(!err.contains(text(&new)), "no command may name the new log: {err}");
 }

@@ -470,7 +470,7 @@ fn if_a_format_cannot_hold_entry_0_the_error_names_one_that_can() {
         assert!(err.contains("--to fastlog"), "{err}");
         let line = formats.split(&format!("{format} can store ")).nth(1).expect("a line");
         let line = line.split(" can store ").next().expect("its end");
-        assert!(line.contains("indexes from 1 on, or from 0 on if"), "{line}");
+        assert!(line.contains("indexes from 1, or from 0 if"), "{line}");
     }
 }
 

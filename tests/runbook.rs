@@ -374,7 +374,7 @@ fn three_nodes_are_converted_and_a_second_run_changes_nothing() {
     }
     let before = cluster.files();
     let (_, err) = cluster.succeed("dkron-fastlog", &[]);
-    assert!(err.contains("n3: switched already"), "{err}");
+    assert!(err.contains("n3: already switched"), "{err}");
     assert!(cluster.files() == before, "a second run changes nothing");
     cluster.succeed("dkron-fastlog", &["clean"]);
     assert_eq!(cluster.log_dir_names("n2"), ["raft.db", "snapshots"]);
@@ -457,7 +457,7 @@ fn a_rollback_keeps_what_was_written_to_the_new_logs() {
     cluster.succeed("dkron-fastlog", &["convert", "switch"]);
     cluster.append_to_fastlogs(475);
     let (_, err) = cluster.succeed("dkron-fastlog", &["rollback"]);
-    assert!(err.contains("n1: the new log was written to; it is converted back"), "{err}");
+    assert!(err.contains("n1: the new log has new writes; converting it back"), "{err}");
     cluster.assert_logs("boltdb", 475);
     assert_eq!(cluster.log_dir_names("n1"), ["raft.db", "snapshots"]);
     assert_eq!(cluster.compare().0, 0);
@@ -575,7 +575,7 @@ fn assert_recovers_from_failures(
         if code != 0 {
             failures += 1;
             assert_eq!(code, 14, "command {at}\n{out}\n{err}");
-            assert!(err.contains("FAILED in step ") && err.contains("to go on: "), "{at}: {err}");
+            assert!(err.contains("FAILED in step ") && err.contains("to resume: "), "{at}: {err}");
         }
         rerun.succeed(name, &[]);
         rerun.assert_logs(format, last);
@@ -667,7 +667,7 @@ fn the_script_rolls_back_after_a_failure_if_on_failure_says_so() {
     let variables = [&variables[..], &[("ON_FAILURE", "rollback")]].concat();
     let (code, _, err) = cluster.run("dkron-fastlog", &[], &variables);
     assert_eq!(code, 1, "{err}");
-    assert!(err.contains("rolling back, as ON_FAILURE says"), "{err}");
+    assert!(err.contains("rolling back, because ON_FAILURE=rollback"), "{err}");
     cluster.assert_as_before("the failed start");
 }
 
@@ -690,13 +690,17 @@ fn an_interrupted_script_reports_running_servers_and_how_to_resume() {
     assert_eq!(code, 143, "{err}");
     assert!(err.contains("FAILED in step freeze (exit 143): the script was interrupted"), "{err}");
     for node in ["n1", "n2"] {
-        let opens = format!("{node} does not run. It would open {}, ", cluster.log(node).display());
+        let opens =
+            format!("{node} is not running. It would open {}, ", cluster.log(node).display());
         assert!(err.contains(&opens), "{err}");
     }
-    assert!(err.contains(&format!("  n3 runs on {}\n", cluster.log("n3").display())), "{err}");
+    assert!(
+        err.contains(&format!("  n3 is running on {}\n", cluster.log("n3").display())),
+        "{err}"
+    );
     // The path of the script contains a space, so it is quoted.
     let script = cluster.temp.path().join("dkron-fastlog.sh");
-    assert!(err.contains(&format!("to go on: sh '{}' freeze\n", script.display())), "{err}");
+    assert!(err.contains(&format!("to resume: sh '{}' freeze\n", script.display())), "{err}");
     // Nothing happens after the signal, not even a rollback.
     assert!(!err.contains("n3: stopping") && !err.contains("rolling back"), "{err}");
     cluster.succeed("dkron-fastlog", &["rollback"]);
@@ -735,7 +739,7 @@ fn without_an_api_a_server_is_healthy_if_it_locks_its_log() {
     // `freeze` refuses a running node.
     let (code, _, err) = run(&["freeze"]);
     assert_eq!(code, 11, "{err}");
-    assert!(err.contains("  n1 runs on "), "{err}");
+    assert!(err.contains("  n1 is running on "), "{err}");
     drop(locked);
 }
 
@@ -755,7 +759,7 @@ fn a_server_that_does_not_lock_its_log_is_noticed_because_it_has_the_log_open() 
         server.wait().expect("ended");
     }
     assert_eq!(started, 0, "{running}");
-    assert!(running.contains("n3: runs already"), "{running}");
+    assert!(running.contains("n3: already running"), "{running}");
     assert_eq!(frozen, 11, "{refused}");
     assert!(refused.contains("in use by sleep"), "{refused}");
 }
@@ -875,8 +879,8 @@ fn a_hanging_start_command_is_killed_and_reported() {
     let cluster = Cluster::dkron();
     let (code, _, err) = cluster.run("dkron-fastlog", &[], &[("START", "exec tail -f /dev/null")]);
     assert_eq!(code, 1, "{err}");
-    assert!(err.contains("did not return within 1 s and was ended"), "{err}");
-    assert!(err.contains("n2 does not run. It would open "), "{err}");
+    assert!(err.contains("did not return within 1 s and was killed"), "{err}");
+    assert!(err.contains("n2 is not running. It would open "), "{err}");
     assert!(err.contains("dkron-fastlog.sh' start health\n"), "{err}");
 }
 
@@ -994,7 +998,10 @@ fn switch_asks_which_log_to_keep_if_a_server_was_started_between_its_two_renames
         assert_eq!(code, 12, "{err}");
         assert!(err.contains("KEEP=raft.db.boltdb or KEEP=wal"), "{err}");
         assert!(err.contains(&format!(" {all_remaining}\n")), "{err}");
-        assert!(err.contains("n2 does not run. Do not start it before you chose a log"), "{err}");
+        assert!(
+            err.contains("n2 is not running. Do not start it until you have chosen a log"),
+            "{err}"
+        );
         if keep == "wal" {
             let steps: Vec<&str> = all_remaining.split(' ').collect();
             let (code, _, err) = cluster.run("consul-wal", &steps, &[("KEEP", keep)]);
@@ -1416,7 +1423,7 @@ fn plan_says_that_openbao_cannot_open_its_raft_wal() {
     }
     let (code, _, err) = cluster.run("vault-wal", &["plan"], &[]);
     assert_eq!(code, 15, "{err}");
-    assert!(err.contains("do not start the server before you convert its log: mv "), "{err}");
+    assert!(err.contains("do not start the server until you convert its log: mv "), "{err}");
     assert!(err.contains("Do not start it: ") && err.contains("is opened by nobody"), "{err}");
     assert!(!err.contains("It would open") && !err.contains("leave the log as it is"), "{err}");
     let (_, shown, _) = result_of(&raftlog(["verify", text(&cluster.data(NODES[0]))]));

@@ -269,7 +269,7 @@ fn every_command_treats_a_migrated_log_next_to_the_old_one_as_a_leftover() {
     let (code, report) = run_json(&["inspect", text(&dir)]);
     assert_eq!((code, problem_codes(&report)), (3, vec![LEFTOVER]), "{report:#}");
     assert_eq!(report["source"]["format"], "redb");
-    let opened = "by no released server: this place needs another format";
+    let opened = "by no released server: this path needs another format";
     assert_eq!(report["source"]["layout"]["opened"], opened);
     let (code, _) = run_json(&["verify", "--strict", "--alone", text(&dir)]);
     assert_eq!(code, 0);

@@ -176,7 +176,7 @@ fn compress(input: &[u8], mut output: Vec<u8>, level: Compression) -> io::Result
 }
 
 fn stopped() -> io::Error {
-    io::Error::other("a compressing thread ended")
+    io::Error::other("a compression thread exited")
 }
 
 #[cfg(test)]

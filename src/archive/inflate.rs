@@ -126,7 +126,7 @@ impl Inflater {
                 Ok(())
             }
             Ok(Step::Failed(error)) => Err(io::Error::other(error)),
-            Err(_) => Err(io::Error::other("the inflating thread ended")),
+            Err(_) => Err(io::Error::other("the decompression thread exited")),
         }
     }
 }

@@ -97,16 +97,16 @@ pub enum NameFault {
     #[error("is an absolute path")]
     Absolute,
     /// A path component is `.`, `..` or empty.
-    #[error("has a part that is empty, '.' or '..'")]
+    #[error("has an empty, '.' or '..' component")]
     Climbs,
     /// The name contains a backslash, which is a separator on some systems.
-    #[error("holds a backslash")]
+    #[error("contains a backslash")]
     Backslash,
     /// The name contains a NUL or another control character.
-    #[error("holds a control character")]
+    #[error("contains a control character")]
     Control,
     /// The name does not fit in a ustar header: the limit is 99 bytes, or 155 before a slash and 99
     /// after it.
-    #[error("is longer than a ustar header holds")]
+    #[error("is too long for a ustar header")]
     TooLong,
 }

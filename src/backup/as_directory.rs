@@ -55,7 +55,7 @@ pub fn unpacked_observed(
     overlay
         .remove(path)
         .and_then(|()| overlay.create_dir(path))
-        .map_err(io_error("look into", path))?;
+        .map_err(io_error("unpack", path))?;
     let unpacker = Unpacker::new(input.source, path).map_err(|error| archive_error(path, error))?;
     let mut tree = Tree {
         overlay: &overlay,
@@ -102,7 +102,7 @@ impl Tree<'_, '_> {
         }
         let path = self.root.join(&member.name);
         let dir = if is_file { path.parent().unwrap_or(self.root) } else { &path };
-        self.create_directories(dir).map_err(io_error("look into", self.root))?;
+        self.create_directories(dir).map_err(io_error("unpack", self.root))?;
         self.files += usize::from(is_file);
         // The remaining members cannot be skipped: any of them may belong to the log.
         if self.files + self.directories.len() > NAMES_MAX {
@@ -114,10 +114,8 @@ impl Tree<'_, '_> {
         }
         // If a name occurs twice, the later member wins, as with `tar`.
         let _earlier = self.overlay.remove(&path);
-        let file = self
-            .overlay
-            .open(&path, OpenMode::CreateNew)
-            .map_err(io_error("look into", self.root))?;
+        let file =
+            self.overlay.open(&path, OpenMode::CreateNew).map_err(io_error("unpack", self.root))?;
         let mut offset = 0u64;
         loop {
             let count = match content.next(&mut self.buffer)? {
@@ -135,12 +133,12 @@ impl Tree<'_, '_> {
                     return Err(Error::Foreign { path: self.root.to_owned(), foreign }.into());
                 };
                 self.bytes_left = bytes_left;
-                file.write_at(offset, bytes).map_err(io_error("look into", self.root))?;
+                file.write_at(offset, bytes).map_err(io_error("unpack", self.root))?;
             }
             offset += count as u64;
             self.progress.advance(count as u64)?;
         }
-        Ok(file.set_size(offset).map_err(io_error("look into", self.root))?)
+        Ok(file.set_size(offset).map_err(io_error("unpack", self.root))?)
     }
 
     fn too_many_names(&self, what: String) -> Error {

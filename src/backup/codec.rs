@@ -43,9 +43,8 @@ fn fault(what: &'static str, expected: &str, found: impl Into<String>) -> FaultK
 /// Encodes `manifest`, and stores its checksum both in the returned bytes and in `manifest`.
 pub(super) fn encode(manifest: &mut Manifest) -> Result<Vec<u8>, FaultKind> {
     manifest.manifest_sha256 = "0".repeat(DIGITS);
-    let mut bytes = serde_json::to_vec_pretty(manifest).map_err(|error| {
-        fault("the manifest", "something that can be written", error.to_string())
-    })?;
+    let mut bytes = serde_json::to_vec_pretty(manifest)
+        .map_err(|error| fault("the manifest", "serialisable data", error.to_string()))?;
     bytes.push(b'\n');
     let digits = Sha::of(&[&bytes]).to_string();
     if let Some(field) = bytes.get_mut(OPENING.len()..OPENING.len() + DIGITS) {
@@ -210,7 +209,7 @@ fn check_line_name(name: &str) -> Result<(), FaultKind> {
         Ok(()) if name.strip_prefix(DATA_NAME).is_some_and(|rest| rest.starts_with('/')) => {
             return Ok(());
         }
-        Ok(()) => format!("{name:?}, which lies outside of data"),
+        Ok(()) => format!("{name:?}, which is outside data/"),
         Err(reason) => format!("{name:?}, which {reason}"),
     };
     Err(fault("a name in the manifest", expected, found))
@@ -311,7 +310,7 @@ pub(super) fn encode_end(manifest_bytes: &[u8], manifest: &Manifest) -> Result<V
     let members = 1 + manifest.directories.len() + manifest.files.len();
     let end = End { members, sha256: Sha::of(&parts).to_string() };
     let mut bytes = serde_json::to_vec_pretty(&end).map_err(|error| {
-        fault("the last file of the archive", "something that can be written", error.to_string())
+        fault("the last file of the archive", "serialisable data", error.to_string())
     })?;
     bytes.push(b'\n');
     Ok(bytes)

@@ -59,7 +59,7 @@ pub(super) fn read_through(
         rest if rest != SHA_BYTES as u64 => Some(truncation_fault(size_bytes)),
         _ if found.0 == stored_hash => None,
         _ => {
-            let what = "a snapshot of etcd";
+            let what = "an etcd snapshot";
             let expected = data_encoding::HEXLOWER.encode(stored_hash);
             let kind = FaultKind::Checksum { what, expected, found: found.to_string() };
             Some(Fault::new(Code::R109, kind))

@@ -77,10 +77,10 @@ impl Foreign {
         match self {
             Foreign::Snapshot { index, term, sealed } => {
                 let whose = if *sealed { "Vault or OpenBao" } else { "Consul or Nomad" };
-                format!("a snapshot that {whose} saved, up to index {index} of term {term}")
+                format!("a snapshot saved by {whose}, up to index {index} of term {term}")
             }
             Foreign::Etcd(saved) => {
-                let mut words = "a snapshot that etcd saved".to_owned();
+                let mut words = "a snapshot saved by etcd".to_owned();
                 let saved = saved.as_ref();
                 if let Some(revision) = saved.and_then(|saved| saved.revision) {
                     words.push_str(&format!(", at revision {revision}"));
@@ -96,15 +96,15 @@ impl Foreign {
                 words
             }
             Foreign::Tree { was_backup: true, .. } => {
-                "a backup of raftlog without its MANIFEST.json, which has the checksums of the \
+                "a raftlog backup without its MANIFEST.json, which has the checksums of the \
                  files"
                     .to_owned()
             }
-            Foreign::Tree { .. } => "files packed with tar, not a backup of raftlog".to_owned(),
+            Foreign::Tree { .. } => "files packed with tar, not a raftlog backup".to_owned(),
             Foreign::Other { what, is_compressed: true } => {
-                format!("{what}, compressed with gzip, not a backup of raftlog")
+                format!("{what}, compressed with gzip, not a raftlog backup")
             }
-            Foreign::Other { what, .. } => format!("{what}, not a backup of raftlog"),
+            Foreign::Other { what, .. } => format!("{what}, not a raftlog backup"),
         }
     }
 

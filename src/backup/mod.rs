@@ -235,7 +235,7 @@ pub enum Error {
         reason: String,
     },
     /// A file changed during the backup, because another process is using it without a lock.
-    #[error("{} changed while it was backed up: {what}", path.display())]
+    #[error("{} changed during the backup: {what}", path.display())]
     Changed {
         /// The file.
         path: PathBuf,

@@ -151,7 +151,7 @@ fn refuse_existing(fs: &dyn Fs, path: &Path) -> Result<(), Error> {
         Err(error) => Err(IoError::new("access", path, error).into()),
         Ok(_) => Err(Error::Store(StoreError::Refused {
             path: path.to_owned(),
-            what: "it exists already".to_owned(),
+            what: "it already exists".to_owned(),
             way_out: "name another archive, or move this one away".to_owned(),
         })),
     }

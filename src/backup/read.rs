@@ -546,8 +546,7 @@ fn add_zeros(crc64: &mut Crc64, mut len_bytes: u64) {
 
 /// The fault for a duplicate member name.
 fn duplicate_fault(name: &str) -> FaultKind {
-    let (expected, found) =
-        ("each file once".to_owned(), format!("{name:?}, which is there twice"));
+    let (expected, found) = ("each file once".to_owned(), format!("{name:?}, which occurs twice"));
     FaultKind::Field { what: "a file in the archive", expected, found }
 }
 
@@ -632,7 +631,7 @@ impl ReadResult {
             // Other programs can write longer names.
             let reason = check_name(name).err().filter(|reason| *reason != NameFault::TooLong);
             if let Some(reason) = reason {
-                let expected = "a relative name that stays inside".to_owned();
+                let expected = "a path inside the target directory".to_owned();
                 let found = format!("{name:?}, which {reason}");
                 let kind = FaultKind::Field { what: "a name in the archive", expected, found };
                 self.findings.add(fault_of(name, kind));

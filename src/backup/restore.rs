@@ -154,7 +154,7 @@ impl Job<'_> {
     fn check_space(&self, needed_bytes: u64) -> Result<(), Error> {
         let path = self.target.path();
         let parent = parent_of(path);
-        match self.fs.free_bytes(parent).map_err(io_error("look at the free space of", parent))? {
+        match self.fs.free_bytes(parent).map_err(io_error("check the free space in", parent))? {
             Some(free_bytes) if free_bytes < needed_bytes => {
                 Err(Error::NoSpace { path: path.to_owned(), needed_bytes, free_bytes })
             }

@@ -275,7 +275,7 @@ impl FromStr for ValueBytes {
         });
         match bytes {
             Some(bytes) if (1..=VALUE_BYTES_MAX).contains(&bytes) => Ok(ValueBytes(bytes)),
-            Some(_) => Err(format!("{text:?}: a value has 1 byte to 1MiB")),
+            Some(_) => Err(format!("{text:?}: the value size must be 1 byte to 1MiB")),
             None => Err(format!("{text:?} is not a size such as 128, 4KiB or 1MiB")),
         }
     }
@@ -416,7 +416,7 @@ impl FromStr for Cell {
         };
         let value_bytes: usize = number(value)?;
         if value_bytes > VALUE_BYTES_MAX {
-            return Err(format!("{value:?}: a value has at most 1MiB"));
+            return Err(format!("{value:?}: the value size must be at most 1MiB"));
         }
         let seconds =
             seconds.parse::<f64>().ok().filter(|seconds| (0.001..=3600.0).contains(seconds));
@@ -430,7 +430,7 @@ impl FromStr for Cell {
             batch: number::<u32>(batch)?.max(1),
             writers: number::<u32>(writers)?.max(1),
             extent: number(extent)?,
-            seconds: seconds.ok_or("the seconds are not a number from 0.001 to 3600")?,
+            seconds: seconds.ok_or("the duration must be 0.001 to 3600 seconds")?,
         })
     }
 }

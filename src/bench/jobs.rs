@@ -64,7 +64,7 @@ pub enum Error {
         words: Vec<String>,
     },
     /// The operator stopped the measurement.
-    #[error("measuring was stopped")]
+    #[error("the benchmark was stopped")]
     Cancelled,
 }
 

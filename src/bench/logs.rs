@@ -183,7 +183,7 @@ impl FromStr for LogShape {
         let entries: u64 = entries.parse().map_err(|_| wrong())?;
         let payload_bytes = digits.parse::<usize>().map_err(|_| wrong())?.saturating_mul(unit);
         if entries == 0 || payload_bytes > PAYLOAD_BYTES_MAX {
-            let limits = "a log has at least 1 entry, and an entry at most 1024KiB";
+            let limits = "a log needs at least 1 entry, and entries are limited to 1024KiB";
             return Err(format!("{text:?}: {limits}"));
         }
         Ok(LogShape { entries, payload_bytes })

@@ -51,7 +51,7 @@ pub fn for_io(error: &IoError, context: &Context) -> Box<Failure> {
             failed(Kind::NoSpace).hint(format!("df -h {parent}"))
         }
         ErrorKind::FileTooLarge => {
-            failed(Kind::Io).hint("`ulimit -f` or the file system limits the size of files")
+            failed(Kind::Io).hint("`ulimit -f` or the file system limits the file size")
         }
         ErrorKind::ReadOnlyFilesystem => failed(Kind::Io).hint(format!("findmnt -T {existing}")),
         ErrorKind::PermissionDenied => failed(Kind::Io)
@@ -125,7 +125,7 @@ fn hint_to_stop_server(path: &Path) -> String {
         Some(pid) => format!(
             "process {pid} still has deleted files of this directory open. If somebody deleted \
              them by mistake, do not end the process: pause it with kill -STOP {pid}, and copy \
-             each file that ls -l /proc/{pid}/fd calls deleted"
+             each file that ls -l /proc/{pid}/fd marks as deleted"
         ),
         None => "or stop the server first".to_owned(),
     }
@@ -246,8 +246,8 @@ pub fn for_store(error: StoreError, context: &Context) -> Box<Failure> {
             let without_log = hints_for_etcd_without_log(&context.path);
             if !without_log.is_empty() {
                 failure.seen.push(
-                    "the log may be on a disk that is not mounted, or where the option --wal-dir \
-                     of etcd says: look there before you follow a hint"
+                    "the log may be on a disk that is not mounted, or in the directory set by \
+                     etcd's --wal-dir: look there before you follow a hint"
                         .to_owned(),
                 );
                 return failure.hints(without_log);
@@ -389,7 +389,7 @@ pub fn for_repair(error: repair::Error, context: &Context) -> Box<Failure> {
             failure.hint(NO_LOG_LEFT)
         }
         repair::Error::Mismatch { set_aside, .. } => Failure::new(Kind::Mismatch, message)
-            .hint(format!("what was written is kept in {}", quoted_path(&set_aside))),
+            .hint(format!("the output is kept in {}", quoted_path(&set_aside))),
         repair::Error::Cancelled => Failure::cancelled(context.signal_exit),
     }
 }
@@ -527,7 +527,7 @@ pub fn for_backup(error: backup::Error, context: &Context) -> Box<Failure> {
             );
             let mut failure = Failure::new(Kind::Damaged, message);
             failure.findings = findings;
-            let failure = failure.hint("take another copy of the archive");
+            let failure = failure.hint("use another copy of the archive");
             if !path.is_file() {
                 return failure;
             }

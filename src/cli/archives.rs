@@ -26,7 +26,7 @@ use crate::vfs::Clock;
 
 pub fn backup(session: &Session, arguments: &Backup) -> Result<Exit> {
     if is_stream(&arguments.dest) && session.flags.output.is_json() {
-        let message = "the archive goes to standard output, so there is no place for JSON";
+        let message = "the archive goes to standard output, so JSON cannot go there too";
         let hint = "leave out --json; the SHA-256 is printed on standard error";
         return Err(Failure::new(Kind::Usage, message).hint(hint));
     }
@@ -172,11 +172,11 @@ fn failure_of(
             advice::for_target(error, session, target)
         }
         backup::Error::Io(error) if error.source.kind() == io::ErrorKind::BrokenPipe => {
-            let message = "the program after the pipe ended before it had read the whole archive, \
+            let message = "the receiving program exited before it had read the whole archive, \
                            so there is no backup";
             Failure::new(Kind::Io, message)
                 .cause(&error.source)
-                .hint("find out why that program ended, or write a file first:")
+                .hint("find out why that program exited, or write a file first:")
                 .hint(format!("raftlog backup {} NEW.tar.gz", quoted_path(source)))
         }
         error => advice::for_backup(error, &session.context(source)),

@@ -69,7 +69,7 @@ fn refuse_unfit(opened: &Opened) -> Result<()> {
     if let Some(why) = format.why_not_smaller() {
         let mut failure = Failure::new(Kind::Unsupported, format!("{format}: {why}"));
         if opened.description.product() == Some(Product::Etcd) {
-            failure = failure.hint("to shrink the database member/snap/db of etcd: etcdctl defrag");
+            failure = failure.hint("to shrink etcd's database member/snap/db: etcdctl defrag");
         }
         let inspect = format!("raftlog inspect {}", quoted_path(&opened.description.path));
         return Err(failure.hint(inspect));
@@ -113,8 +113,8 @@ fn replace_in_place(
     let store = behind_link(fs, store).map_err(session.failed("resolve", store))?;
     let old = with_suffix(&store, ".old");
     if fs.symlink_metadata(&old).is_ok() {
-        let message = format!("{}: there is an old file already", words::path(&old));
-        let failure = Failure::new(Kind::Refused, message).hint("if nobody needs it any more:");
+        let message = format!("{}: an old file already exists", words::path(&old));
+        let failure = Failure::new(Kind::Refused, message).hint("if it is no longer needed:");
         return Err(failure.hint(format!("rm {}", quoted_path(&old))));
     }
     let source = migrate.source.as_deref().unwrap_or(&store);
@@ -136,7 +136,7 @@ fn replace_in_place(
     let kept = words::path(&old);
     answer
         .text
-        .push_str(&format!("kept  {kept}, the old file: remove it when the server runs well\n"));
+        .push_str(&format!("kept  {kept}, the old file: remove it once the server is healthy\n"));
     answer.next = vec![format!("raftlog verify {} --alone", quoted_path(&store))];
     Ok(())
 }

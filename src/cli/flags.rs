@@ -230,15 +230,15 @@ pub fn payload_mode() -> impl TypedValueParser<Value = PayloadMode> {
         value.help(match mode {
             PayloadMode::None => "only the size",
             PayloadMode::Digest => "the SHA-256",
-            PayloadMode::Hex => "all bytes in hexadecimal digits",
+            PayloadMode::Hex => "all bytes in hexadecimal",
             PayloadMode::Base64 => "all bytes in base64",
             PayloadMode::Utf8 => {
-                "as text, or base64 if it is not text; requests of etcd are decoded, with values \
+                "as text, or base64 if it is not text; etcd requests are decoded, with values \
                  but without passwords"
             }
             PayloadMode::Auto => {
                 "decoded if raftlog knows the program, else base64; for etcd only the method, the \
-                 key and the size of the value"
+                 key and the size of the value; includes the secrets of Consul and Nomad"
             }
             PayloadMode::Readable => {
                 "for people: decoded with values, or as text; without tokens and passwords of \
@@ -263,7 +263,7 @@ pub fn durability() -> impl TypedValueParser<Value = Durability> {
 
 fn file_pattern(text: &str) -> Result<String, String> {
     match text.contains("{}") {
-        true if text.contains('/') => Err("write the name of a file, without a path".to_owned()),
+        true if text.contains('/') => Err("expected a file name, without a path".to_owned()),
         true => Ok(text.to_owned()),
         false => Err("write {} for the group, as in group-{}.redb".to_owned()),
     }
@@ -305,7 +305,7 @@ pub fn policies<T>(
 pub fn seconds(text: &str) -> Result<f64, String> {
     let is_plain = text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
     let seconds = text.parse().ok().filter(|seconds| is_plain && (0.01..=3600.0).contains(seconds));
-    seconds.ok_or_else(|| "write seconds from 0.01 to 3600, as in 0.25".to_owned())
+    seconds.ok_or_else(|| "expected 0.01 to 3600 seconds, such as 0.25".to_owned())
 }
 
 /// Parses a number followed by `ms`, `s`, `m` or `h`.

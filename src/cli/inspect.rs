@@ -104,7 +104,7 @@ fn entry_options(session: &Session, arguments: &Inspect) -> Result<EntryOptions>
     let resolve = |flag: &str, when: Option<When>, moment: Moment| -> Result<_> {
         let Some(when) = when else { return Ok(None) };
         let Some(time) = moment(when, now) else {
-            let message = format!("{flag} names a year that no log can have");
+            let message = format!("{flag} is out of range");
             return Err(Failure::new(Kind::Usage, message));
         };
         let time = UtcTime::from(time);
@@ -249,7 +249,7 @@ fn search_notes(filter: &Filter, streamed: &Streamed) -> String {
         let commands = words::count(streamed.keyless, "command", "commands");
         text.push_str(&format!(
             "note: left out {commands}, because raftlog does not know which keys they write. \
-             Search them with --grep, or give the data directory, which says whose log this is\n"
+             Search them with --grep, or give the data directory, which identifies the program\n"
         ));
     }
     text

@@ -177,12 +177,12 @@ fn note_about_fastlog(arguments: &Migrate, opened: &Opened) -> Option<String> {
         return None;
     }
     let who_cannot = match product {
-        Product::Hashicorp => "No server with hashicorp/raft can",
+        Product::Hashicorp => "No hashicorp/raft server can",
         Product::Dkron => "Dkron cannot",
         _ => return Some(format!("{} cannot read fastlog", product.server().name)),
     };
     Some(format!(
-        "{who_cannot} read fastlog. Dkron Pro reads raft-fastlog, which is another format: --to \
+        "{who_cannot} read fastlog. Dkron Pro reads raft-fastlog, which is a different format: --to \
          raft-fastlog"
     ))
 }

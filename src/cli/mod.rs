@@ -48,7 +48,7 @@ pub fn run() -> ExitCode {
         let payload = panic.payload();
         let text = payload.downcast_ref::<&str>().copied();
         let text = text.or_else(|| payload.downcast_ref::<String>().map(String::as_str));
-        let message = format!("a defect of raftlog{place}: {}", text.unwrap_or("no message"));
+        let message = format!("a bug in raftlog{place}: {}", text.unwrap_or("no message"));
         let failure = Failure::new(Kind::Internal, message);
         let hint = "please report it, with the command and this message";
         tell(&failure.hint(hint).text(Paint::PLAIN));

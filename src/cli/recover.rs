@@ -39,7 +39,7 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
         let mut recovery = plan(session, arguments, &compared.cluster)?;
         if arguments.write {
             let Some(peers) = &mut recovery.peers else {
-                let message = "this server takes no peers.json: run the command without --write \
+                let message = "this server uses no peers.json: run the command without --write \
                                for the steps";
                 return Err(Failure::new(Kind::Usage, message));
             };

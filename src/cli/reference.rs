@@ -146,7 +146,7 @@ fn write_page(session: &Session, path: &Path, page: &str) -> Result<()> {
             if has_text(session, path, page).map_err(session.failed("read", path))? {
                 return Ok(());
             }
-            let message = format!("{} exists, with other contents", path.display());
+            let message = format!("{} exists with different contents", path.display());
             let hint = format!("rm {}", quoted_path(path));
             return Err(Failure::new(Kind::Refused, message).hint(hint));
         }

@@ -188,7 +188,7 @@ fn next_steps(
             && description.data_dir.is_some()
             && description.server_place.is_none();
         if is_last_resort {
-            next.push("to go on without the missing entries, stop the server and run this:".into());
+            next.push("to continue without the missing entries, stop the server and run:".into());
             next.push(replace());
         }
         return next;

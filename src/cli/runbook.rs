@@ -30,7 +30,7 @@ pub fn run(session: &Session, arguments: &Runbook) -> Result<Exit> {
         return Err(failure.hint("give each node only once"));
     }
     if render == Render::Inventory && arguments.nodes.is_empty() {
-        let failure = Failure::new(Kind::Usage, "an inventory needs the names of the hosts");
+        let failure = Failure::new(Kind::Usage, "an inventory needs host names");
         return Err(failure.hint("--nodes n1,n2,n3"));
     }
     let command = session.context("".as_ref()).without("--render");

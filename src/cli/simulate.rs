@@ -261,7 +261,7 @@ fn replay(
         simulate::keep(&image, &root, session.fs.as_vfs(), dir).map_err(|error| {
             match error.source.kind() {
                 ErrorKind::AlreadyExists => {
-                    let message = format!("{} exists, and is not replaced", dir.display());
+                    let message = format!("{} already exists", dir.display());
                     Failure::new(Kind::Refused, message).hint("use another name")
                 }
                 _ => advice::for_io(&error, &session.context(dir)),

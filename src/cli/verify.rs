@@ -291,7 +291,7 @@ fn judge_tree(
         }
         if is_large {
             failure.message = format!(
-                "{}: the packed files have more than {}, so unpack them before you verify them",
+                "{}: the packed files exceed {}, so unpack them before you verify them",
                 path.display(),
                 words::size(backup::UNPACKED_BYTES_MAX)
             );

@@ -99,7 +99,7 @@ pub enum Refusal {
     /// The program is unknown, or raftlog does not know how its clusters are recovered.
     #[error(
         "raftlog can recover clusters of Dkron, Consul, Nomad, Vault, OpenBao and etcd; the \
-         program of this log is none of them, or is not known"
+         log comes from another program, or an unknown one"
     )]
     UnknownProgram,
     /// The node's id, which the new membership must contain, is unknown.

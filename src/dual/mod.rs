@@ -190,7 +190,7 @@ pub enum Error {
         group: GroupId,
     },
     /// The logs differ. The findings say where.
-    #[error("the logs are not equal; number of differences: {differences}")]
+    #[error("the logs differ (differences found: {differences})")]
     Unequal {
         /// Number of differences.
         differences: u64,

@@ -49,7 +49,7 @@ impl AppendTimeCounts {
     /// Empty if no entry has a time.
     pub(super) fn notes(self) -> Vec<String> {
         let zones = (self.zones_lost > 0)
-            .then(|| format!("append times that are converted to UTC: {}", self.zones_lost));
+            .then(|| format!("append times converted to UTC: {}", self.zones_lost));
         self.readers_note().into_iter().chain(zones).collect()
     }
 

@@ -154,7 +154,7 @@ impl Group {
         } else if longest_bytes > bytes_max {
             self.unfit_reason.get_or_insert_with(|| {
                 format!(
-                    "entry {first} has {longest_bytes} bytes; the target takes at most {bytes_max}"
+                    "entry {first} has {longest_bytes} bytes; the target allows at most {bytes_max}"
                 )
             });
         }
@@ -250,5 +250,5 @@ fn not_covered(hole: IndexRange) -> String {
         true => format!("index {} is missing", hole.first()),
         false => format!("indexes {} to {} are missing", hole.first(), hole.last()),
     };
-    format!("{missing} in the log and in its snapshots, and the target cannot hold holes")
+    format!("{missing} from the log and its snapshots, and the target cannot hold holes")
 }

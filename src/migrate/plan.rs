@@ -145,16 +145,16 @@ losses! {
     AppendedAt "appended-at" "when the leader received the entry; for information only"
     Extensions "extensions" "data that middleware adds to an entry, such as chunk numbers"
     UnknownFields "unknown-fields" "fields of the source's format that are not part of Raft"
-    CommitIndex "commit-index" "how far the log is committed; the leader sends it again"
+    CommitIndex "commit-index" "the commit index; the leader sends it again"
     VoteCandidate "vote-candidate" "whom the node voted for; it still votes only once in that term"
     StableKeys "stable-keys" "state keys that the target cannot hold"
     SnapshotMarker "snapshot-marker" "where the log was compacted, and which snapshot is the newest"
-    EntryKind "entry-kind" "entries of a kind that the target does not know"
-    Term "term" "terms of entries; no Raft library can use the log without them"
+    EntryKind "entry-kind" "entry kinds that the target does not support"
+    Term "term" "entry terms; no Raft library can use the log without them"
     Hole "hole" "entries before the last hole in the log; the target cannot hold holes"
-    Groups "groups" "the name of the group; the target holds one log without a name"
+    Groups "groups" "the group name; the target holds a single unnamed log"
     SupersededRecords "superseded-records" "old records that the log no longer uses; for information only"
-    Payloads "payloads" "encrypted payloads; their entries are written without payload"
+    Payloads "payloads" "encrypted payloads; the entries are written without them"
     OtherTables "other-tables" "tables that are not part of a Raft log"
 }
 
@@ -173,7 +173,7 @@ impl fmt::Display for LossName {
 
 /// The error for a name that is not in the list of losses.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{text:?} is not a loss; the losses are {}", all_names())]
+#[error("{text:?} is not a loss name; valid names are {}", all_names())]
 pub struct NoSuchLoss {
     /// The name that was given.
     pub text: String,

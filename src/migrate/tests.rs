@@ -180,7 +180,7 @@ fn a_hole_that_no_snapshot_covers_is_refused_even_if_all_losses_are_accepted() {
     let (what, _) = refused(test.run(&store));
     assert_eq!(
         what,
-        "indexes 7 to 8 are missing in the log and in its snapshots, and the target cannot hold \
+        "indexes 7 to 8 are missing from the log and its snapshots, and the target cannot hold \
          holes"
     );
 }
@@ -193,7 +193,7 @@ fn a_log_that_the_target_cannot_hold_is_refused() {
     let mut large = sound_log();
     large.unnamed_entry(1).payload = Some(vec![0; 1_001].into());
     let (what, _) = refused(test.run(&large));
-    assert_eq!(what, "entry 2 has 1001 bytes; the target takes at most 1000");
+    assert_eq!(what, "entry 2 has 1001 bytes; the target allows at most 1000");
     let mut two_groups = sound_log();
     two_groups.groups.insert(GroupId::named("b"), (LogState::default(), Vec::new()));
     let (what, _) = refused(test.run(&two_groups));
@@ -227,7 +227,7 @@ fn an_oversized_entry_is_reported_before_a_target_is_created() {
     let mut large = sound_log();
     large.unnamed_entry(2).payload = Some(vec![0; 1_001].into());
     let (what, _) = refused(test.run(&large));
-    assert_eq!(what, "entry 3 has 1001 bytes; the target takes at most 1000");
+    assert_eq!(what, "entry 3 has 1001 bytes; the target allows at most 1000");
     let has_target = |test: &TestMigration| !test.written().groups.is_empty();
     assert!(!has_target(&test) && test.other_files().is_empty(), "something was written");
     let mut largest = sound_log();
@@ -415,7 +415,7 @@ fn overlapping_paths_and_unknown_groups_are_refused() {
         }
     };
     let inside = refuse(&test.path("store/target"), &test.path("store"));
-    assert_eq!(inside, "the target lies inside its source");
+    assert_eq!(inside, "the target is inside its source");
     std::fs::write(test.path("t.partial"), b"a store with an odd name").expect("source");
     let same_name = refuse(&test.path("t"), &test.path("t.partial"));
     assert_eq!(same_name, "the source has the name that the unfinished target needs");
@@ -432,7 +432,7 @@ fn every_loss_has_the_same_name_in_json_and_on_the_command_line() {
     }
     let unknown = "times".parse::<LossName>().expect_err("no loss").to_string();
     assert!(
-        unknown.starts_with("\"times\" is not a loss; the losses are appended-at, "),
+        unknown.starts_with("\"times\" is not a loss name; valid names are appended-at, "),
         "{unknown}"
     );
 }
@@ -450,7 +450,7 @@ fn a_hole_is_reported_before_a_target_that_cannot_hold_it_is_created() {
     let (what, outcome) = refused(test.run(&log_with_hole));
     assert_eq!(
         what,
-        "indexes 7 to 8 are missing in the log and in its snapshots, and the target cannot hold \
+        "indexes 7 to 8 are missing from the log and its snapshots, and the target cannot hold \
          holes"
     );
     assert_eq!(test.other_files(), [""; 0]);

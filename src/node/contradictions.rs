@@ -63,8 +63,8 @@ fn not_a_member(node: &Node, members: &Membership) -> Option<Fault> {
         _ => "",
     };
     let message = format!(
-        "this node is {id}, which is not a member according to its log: it never votes or \
-         leads{unless}"
+        "this node is {id}, which is not a member according to its log: it will never vote or \
+         lead{unless}"
     );
     Some(membership_fault(message, one_of(&members.servers), id))
 }
@@ -88,12 +88,12 @@ fn empty_log(node: &Node, log: &Log) -> Option<Fault> {
     let is_misplaced_log =
         |fault: &Fault| (fault.code, fault.severity) == (Code::R117, Severity::Error);
     let remedy = match node.damage.kept().any(is_misplaced_log) {
-        true => "Its log may be in another place: see R117".to_owned(),
+        true => "Its log may be stored elsewhere: see R117".to_owned(),
         false => rejoin(None, &node.other_logs),
     };
     let message = format!(
         "the log is empty and has no current term, but its snapshot ends at {} of term {}: the \
-         server began an empty log, and has forgotten its vote and all later entries. Do not start \
+         server created a new log and has forgotten its vote and all later entries. Do not start \
          it. {remedy}",
         snapshot.index, snapshot.term
     );
@@ -127,8 +127,8 @@ fn recovery(
     let place = fault.place.clone();
     if let Some(id) = id.filter(|id| !is_named(id)) {
         let message = format!(
-            "peers.json does not name this node, {id}: after the next start it never votes or \
-             leads, and a snapshot replaces its log"
+            "peers.json does not name this node, {id}: after the next start it will never vote or \
+             lead, and a snapshot will replace its log"
         );
         return Some(with_recovery(
             Fault { place, ..membership_fault(message, id.clone(), &ids(servers)) },
@@ -145,8 +145,8 @@ fn recovery(
     }
     let message = format!(
         "peers.json names servers that are not members according to this log: {}. The next start \
-         replaces the members {} with {}. Members that are left out may go on as a cluster of \
-         their own, and new members count for the majority before they have any entry",
+         replaces the members {} with {}. Omitted members may continue as a separate \
+         cluster, and new members count towards the majority before they have any entries",
         ids(&new),
         ids(members),
         ids(servers)

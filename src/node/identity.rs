@@ -75,11 +75,11 @@ pub(super) fn find(
     if let [log] = logs
         && let Some(whose) = Whose::of(&log.state)
     {
-        return (proven(format!("{:x}", whose.member), "its log names it"), Some(whose.cluster));
+        return (proven(format!("{:x}", whose.member), "recorded in its log"), Some(whose.cluster));
     }
     let id_in_file = description.and_then(|description| description.layout.as_ref()?.node.clone());
     if let Some(id) = id_in_file {
-        return (proven(id, "the file node-id names it"), None);
+        return (proven(id, "recorded in the node-id file"), None);
     }
     let Some(dir) = description.and_then(|description| description.data_dir.as_deref()) else {
         return (None, None);
@@ -107,7 +107,7 @@ fn infer_identity(logs: &[Log], dir_names: &[&str]) -> Option<Identity> {
         vote.and_then(|vote| vote.term) <= log.recency().map(|(term, _)| term);
     let (server, evidence, why) = match (servers.as_slice(), dir_names.iter().find_map(named)) {
         (_, Some(server)) if got_vote(server) => {
-            (server, Evidence::Vote, "its directory has this name, and it voted for itself".into())
+            (server, Evidence::Vote, "matches the directory name, and it voted for itself".into())
         }
         ([only], _) if got_vote(only) && knows_members_at_vote => {
             (only, Evidence::Vote, "the only member of its cluster, and it voted for itself".into())
@@ -115,8 +115,7 @@ fn infer_identity(logs: &[Log], dir_names: &[&str]) -> Option<Identity> {
         ([only], _) => (only, Evidence::OnlyMember, "the only member of its cluster".into()),
         (_, Some(server)) => {
             let count = servers.len();
-            let why =
-                format!("only the name of its directory says so; the cluster has {count} members");
+            let why = format!("guessed from the directory name; the cluster has {count} members");
             (server, Evidence::Directory, why)
         }
         (_, None) => return None,

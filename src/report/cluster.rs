@@ -93,7 +93,7 @@ fn agreement(node: &NodeView, lowest_index: Option<LogIndex>) -> String {
     let agrees = match (node.differs_from, node.last_index) {
         (Some(from), _) => format!("{through}, then differs: {}", tail(node, from)),
         (None, Some(_)) if node.agrees_through.is_none() && node.compared_from.is_none() => {
-            return "not comparable: the others have only a snapshot of these entries".to_owned();
+            return "not comparable: the others have these entries only in a snapshot".to_owned();
         }
         (None, Some(last)) if node.agrees_through < Some(last) => {
             format!("{through}, later entries are missing")
@@ -182,7 +182,7 @@ fn possible_leaders(
         return paths.collect::<Vec<_>>().join(", ");
     }
     if joint.is_some() && is_one_history(verdict) {
-        return "none of these, because none that can lead is sure to win a majority of both sets"
+        return "none of these, because no eligible node is sure to win a majority of both sets"
             .to_owned();
     }
     let can_vote = |node: &&&NodeView| {
@@ -213,12 +213,12 @@ fn most_complete(
         [] if verdict.is_majority_given(joint) && verdict.voters.is_some() => {
             "lacks nothing that may be committed".to_owned()
         }
-        [] => "lacks nothing that another node here has".to_owned(),
+        [] => "has every entry that the other given nodes have".to_owned(),
         ranges => format!("lacks {}", ranges_text(ranges)),
     };
     let no_vote = match first.votes || unknown_member_reason(first).is_some() {
         true => "",
-        false => ", but it has no vote and cannot lead",
+        false => ", but it is not a voter and cannot lead",
     };
     format!(
         "{}: {}: {its_log} ends with entry {} of term {term} and {lacks}{no_vote}\n",
@@ -240,8 +240,8 @@ fn missing_voters(
     if verdict.is_majority_given(joint) {
         return match servers.saturating_sub(given) {
             0 if verdict.voters.is_none() => {
-                "nothing says who the voters are, so only these nodes are counted: if the cluster has \
-                 other nodes, give them too\n"
+                "no voter list was found, so only these nodes are counted: if the cluster has \
+                 other nodes, add them to the command\n"
                     .to_owned()
             }
             0 => String::new(),
@@ -266,7 +266,7 @@ fn missing_voters(
         _ => format!("{part} of {servers} voters {was} {verb}, but {majority} must agree"),
     };
     let doubt = match nodes.iter().any(|node| unknown_member_reason(node).is_some()) {
-        true => " (some nodes may be voters too, but their files do not say so)",
+        true => " (other given nodes may be voters, but their files do not prove it)",
         false => "",
     };
     format!(
@@ -326,11 +326,12 @@ fn after_start(node: &NodeView, verdict: &GroupVerdict, damage: &Findings) -> St
                  node starts"
             }
             false => {
-                "no majority has them, so they were never committed, and the next leader removes them"
+                "no majority has them, so they were never committed, and the next leader will \
+                 remove them"
             }
         };
         text.push_str(&format!(
-            "only {path} has {}, and it has no vote: {advice}\n",
+            "only {path} has {}, and it is not a voter: {advice}\n",
             words::range(&alone)
         ));
     }
@@ -368,15 +369,16 @@ fn uncertain_members(nodes: &[&NodeView]) -> String {
     let anonymous: Vec<String> = anonymous.collect();
     if anonymous.len() > 1 {
         text.push_str(&format!(
-            "{}: nothing says which members they are, so they count as different servers. Make sure \
+            "{}: their member ids are unknown, so they count as different servers. Make sure \
              that none is a copy of another\n",
             anonymous.join(", ")
         ));
     }
     for (node, other) in nodes.iter().filter_map(|node| Some((node, node.same_as.as_ref()?))) {
         text.push_str(&format!(
-            "{}: its log has the same bytes as that of {}. Both count as voters, because two followers \
-             can write the same log. If one is a copy, leave it out and compare again\n",
+            "{}: its log has the same bytes as that of {}. Both count as voters, because two \
+             followers can write identical logs. If one is a copy, leave it out and compare \
+             again\n",
             words::harmless(&node.path),
             words::harmless(other)
         ));
@@ -396,8 +398,9 @@ fn log_after_start(node: &NodeView, verdict: &GroupVerdict) -> String {
     if let Some(since) = node.no_member_since.filter(|_| !is_forked) {
         if node.is_left_out_by_file {
             return format!(
-                "{path} is not in the peers.json of the other nodes: after their next start it does not \
-                 vote and gets no entries. If the old cluster can go on, remove that file. {}\n",
+                "{path} is not in the peers.json of the other nodes: after their next start it \
+                 will not vote or receive entries. If the old cluster still works, remove that \
+                 file. {}\n",
                 rejoin()
             );
         }
@@ -418,7 +421,7 @@ fn log_after_start(node: &NodeView, verdict: &GroupVerdict) -> String {
             words::run(Some(from), node.last_index)
         ),
         Some(from) if is_one_history && node.may_lead == Some(true) => format!(
-            "{path} may lead with {}, or drop these entries: the first elected leader decides\n",
+            "{path} may keep or drop {}, depending on which node is elected first\n",
             tail(node, from)
         ),
         None if !node.lacks.is_empty() && !verdict.most_complete.contains(&node.path) => {
@@ -426,7 +429,7 @@ fn log_after_start(node: &NodeView, verdict: &GroupVerdict) -> String {
             let is_after_end = |range: &IndexRange| Some(range.first()) > node.last_index;
             let starts = node.why_not.as_ref().is_none_or(|why| why.kind != WhyNotKind::Fault);
             let is_sent = has_leader && starts && node.lacks.iter().all(is_after_end);
-            let sent = if is_sent { "; the leader will send it" } else { "" };
+            let sent = if is_sent { "; the leader will send the missing entries" } else { "" };
             format!("{path} lacks {}{sent}\n", ranges_text(&node.lacks))
         }
         _ => String::new(),
@@ -439,24 +442,25 @@ fn conflict_text(conflict: &Conflict, paint: Paint) -> String {
     let (path_a, path_b) = (words::harmless(&a.path), words::harmless(&b.path));
     match conflict.kind {
         ConflictKind::Diverged => format!(
-            "{} from index {index} on: term {} in {path_a}, term {} in {path_b}. Raft resolves this when a \
-             leader is elected\n",
+            "{} from index {index} on: term {} in {path_a}, term {} in {path_b}. Raft resolves \
+             this when a leader is elected\n",
             paint.strong("the logs differ"),
             a.term,
             b.term
         ),
         ConflictKind::Forked => format!(
             "{}  at index {index}: term {} in {path_a}, term {} in {path_b}, and each side may have \
-             committed entries that the other lacks. This happens after a forced recovery, with peers.json \
-             or --force-new-cluster, or when nodes were started without their logs. Back up every node, \
-             start no two of them together, and choose a side before you move a data directory away\n",
+             committed entries that the other lacks. This happens after a forced recovery \
+             (peers.json or --force-new-cluster), or when nodes were started without their logs. \
+             Back up every node, do not run any two of them at the same time, and choose a side \
+             before you move a data directory away\n",
             paint.bad("TWO HISTORIES"),
             a.term,
             b.term
         ),
         ConflictKind::Impossible => format!(
             "{}  at index {index}: {path_a} and {path_b} both have an entry of term {}, but their \
-             logs differ here or before. Raft never does this: one of the logs was changed or \
+             logs differ here or before. Raft cannot cause this: one log was modified or \
              belongs to another cluster. Do not start both\n",
             paint.bad("CONFLICT"),
             a.term

@@ -45,7 +45,7 @@ pub fn text(a: &str, b: &str, difference: &Difference, damage: &Findings, paint:
         ));
     }
     if !snapshots.is_empty() {
-        text.push_str("not compared: snapshots beside the logs\n");
+        text.push_str("not compared: snapshots stored outside the logs\n");
     }
     text + &findings::text(damage, paint)
 }
@@ -56,7 +56,7 @@ fn equal_state_words(ignored: &[String]) -> &'static str {
     match ignored.iter().any(|field| field == "state") {
         true => "",
         false if ignored.iter().any(|field| field.starts_with("state:")) => {
-            ", the rest of the state equal"
+            ", remaining state equal"
         }
         false => ", state equal",
     }
@@ -73,7 +73,7 @@ fn first_difference_text(first: &FirstDifference) -> String {
     };
     let side = |value: &Option<String>| words::escaped(value.as_deref().unwrap_or("nothing"));
     let (field, a, b) = (words::escaped(&first.field), side(&first.a), side(&first.b));
-    format!("  first {place}: {field}\n    a  {a}\n    b  {b}\n")
+    format!("  first difference {place}: {field}\n    a  {a}\n    b  {b}\n")
 }
 
 fn groups_text(difference: &Difference, paint: Paint) -> String {

@@ -102,7 +102,7 @@ impl Topic {
                 format!("{}   (usually {})", code.title(), code.severity().as_str())
             }
             Topic::Exit(exit) => format!("exit code {}", exit.code()),
-            Topic::Loss(_) => "something that migrate may lose".to_owned(),
+            Topic::Loss(_) => "data that migrate may lose".to_owned(),
             Topic::Check(check) => format!("{}: {}   (simulate)", check.word(), check.title()),
         };
         let mut text = format!("{}  {about}\n", paint.strong(self.name()));

@@ -92,11 +92,11 @@ impl Formats {
             let limit = format.limits.map_or(String::new(), |limits| {
                 let FormatLimits { index_min, index_usual_min, entry_bytes_max } = limits;
                 let exception = match index_min < index_usual_min {
-                    true => format!(", or from {index_min} on if the source has the same schema"),
+                    true => format!(", or from {index_min} if the source has the same schema"),
                     false => String::new(),
                 };
                 let bytes = words::size(entry_bytes_max);
-                format!("; entries up to {bytes}, indexes from {index_usual_min} on{exception}")
+                format!("; entries up to {bytes}, indexes from {index_usual_min}{exception}")
             });
             let holds = format!("{} can store {}{limit}", format.id, format.holds.join(", "));
             text.push_str(&format!("\n{}\n", wrap(&holds, paint.width).join("\n  ")));
@@ -105,6 +105,6 @@ impl Formats {
         for schema in &self.redb_schemas {
             schemas.row([schema.name, schema.codec, schema.project].map(str::to_owned));
         }
-        text + "\nSchemas of redb files:\n\n" + &schemas.render(paint, "")
+        text + "\nSupported redb schemas:\n\n" + &schemas.render(paint, "")
     }
 }

@@ -24,7 +24,7 @@ pub fn plan_text(plan: &Plan, found: &Findings, paint: Paint) -> String {
     }
     let (target, needed) = (words::harmless(&plan.target), words::size(plan.space_needed_bytes));
     let free = plan.space_free_bytes.map(|free| format!("{} free", words::size(free)));
-    let free = free.unwrap_or("free space not known".to_owned());
+    let free = free.unwrap_or("free space unknown".to_owned());
     line("writes", &format!("{target}, at most {needed}; {free}"));
     for note in &plan.notes {
         line("note", &words::harmless(note));

@@ -123,7 +123,7 @@ fn headline(source: &Source, format: &str) -> String {
     let Some(layout) = &source.layout else { return format!("Raft log in {format}") };
     let node = layout.node.as_ref();
     let node = node.map_or(String::new(), |node| format!(", node {}", words::escaped(node)));
-    let by_name = if layout.node_by_name_only { " (from the name of its directory)" } else { "" };
+    let by_name = if layout.node_by_name_only { " (from the directory name)" } else { "" };
     format!("{} data directory{node}{by_name}", layout.name)
 }
 
@@ -170,7 +170,7 @@ fn members(group: &GroupView) -> Option<String> {
     let Some(membership) = &group.membership else {
         let text = match group.by_kind.keys().any(|kind| kind.starts_with("conf-change")) {
             true => {
-                "not known: the log has only changes of the members, and raftlog cannot read all \
+                "unknown: the log has only membership changes, and raftlog cannot read all \
                  of them"
             }
             false => "not stored in this log",
@@ -201,7 +201,7 @@ fn snapshot(group: &GroupView) -> String {
                 "none, although earlier entries were removed from the log".to_owned()
             }
             (Some(_), Some(applied)) => {
-                format!("none; the database beside the log has the state up to entry {applied}")
+                format!("none; the database next to the log holds the state up to entry {applied}")
             }
             (Some(_), None) => "none: the log is the only copy of the data".to_owned(),
         };
@@ -405,8 +405,7 @@ fn downgrade_note(source: &Source, stats: &Stats) -> String {
     if by_release.is_empty() {
         return String::new();
     }
-    let mut text =
-        "\nbefore a downgrade: a server stops at a request that it does not know\n".to_owned();
+    let mut text = "\nbefore a downgrade: a server stops on an unknown request type\n".to_owned();
     for (release, mut requests) in by_release.into_values().rev() {
         requests.sort_unstable();
         let verb = if requests.len() == 1 { "does not know" } else { "does not know these:" };

@@ -13,11 +13,9 @@ const GROUPS_SHOWN: usize = 10;
 fn unproven_words(repair: &Repair) -> &'static str {
     match repair.format.as_str() {
         "fastlog" | "raft-engine" | "raft-fastlog" => {
-            "not proven, because the damage may have changed this part: compare with the log of another node"
+            "not proven, because the damage may have changed this part: compare with another node's log"
         }
-        _ => {
-            "could not be checked: the checksum of the page is lost, so a wrong bit would not be noticed"
-        }
+        _ => "could not be checked: the page checksum is lost, so corruption would go unnoticed",
     }
 }
 
@@ -31,8 +29,8 @@ pub fn text(source: &str, out: &str, repair: &Repair, found: &Findings, paint: P
     let saved = words::entries_with_payload(repair.entries, repair.payload_bytes);
     line("entries", &format!("{run}   {saved}"));
     for (count, what) in [
-        (repair.from_commit_before, "from the database commit before the newest one"),
-        (repair.from_orphans, "found in pages that the newest database commit no longer reaches"),
+        (repair.from_commit_before, "recovered from the previous database commit"),
+        (repair.from_orphans, "recovered from orphaned pages"),
         (repair.unchecked, unproven_words(repair)),
     ] {
         if count > 0 {
@@ -40,8 +38,8 @@ pub fn text(source: &str, out: &str, repair: &Repair, found: &Findings, paint: P
         }
     }
     if !repair.mended.is_empty() {
-        let count = words::count(repair.mended.len() as u64, "place", "places");
-        line("mended", &format!("{count} with wrong bytes, corrected in the result"));
+        let count = words::count(repair.mended.len() as u64, "location", "locations");
+        line("corrected", &format!("{count} had wrong bytes, which are fixed in the new log"));
     }
     let effect = if repair.misses_entries() { "" } else { "; no entry is missing because of it" };
     for renewed in &repair.renewed {
@@ -53,10 +51,10 @@ pub fn text(source: &str, out: &str, repair: &Repair, found: &Findings, paint: P
     let lost_names = lost_names(repair);
     if let Some(first) = lost_names.first() {
         let groups = match lost_names.len() {
-            1 => format!("a group lost its name and is called {first} now"),
-            count => format!("{count} groups lost their names; the first is called {first} now"),
+            1 => format!("a group lost its name and is now called {first}"),
+            count => format!("{count} groups lost their names; the first is now called {first}"),
         };
-        let effect = "the program does not find a renamed group, so it begins an empty log and \
+        let effect = "the server will not find a renamed group, so it starts an empty log and \
                       forgets its vote";
         line("renamed", &format!("{groups}: {effect}"));
     }
@@ -86,7 +84,7 @@ pub fn text(source: &str, out: &str, repair: &Repair, found: &Findings, paint: P
     if !repair.is_needed() {
         let next = match repair.beside.is_empty() {
             true => "the log needs no repair",
-            false => "the log needs no repair: do what the error says, and verify again",
+            false => "the log needs no repair: follow the error's advice, and verify again",
         };
         line("next", next);
     }
@@ -95,7 +93,7 @@ pub fn text(source: &str, out: &str, repair: &Repair, found: &Findings, paint: P
         let first = words::harmless(first);
         line(
             "set aside",
-            &format!("{count} that do not fit the new log; the server must not find them: {first}"),
+            &format!("{count} not matching the new log; keep them away from the server: {first}"),
         );
     }
     for (name, rows) in &repair.other_contents {
@@ -106,12 +104,12 @@ pub fn text(source: &str, out: &str, repair: &Repair, found: &Findings, paint: P
         let count = words::count(repair.unproven, "copy", "copies");
         line(
             "left out",
-            &format!("{count} of missing entries, because nothing proves that they are right"),
+            &format!("{count} of missing entries, because they could not be verified"),
         );
     }
     if repair.broken_rules > 0 {
         let count = words::count(repair.broken_rules, "error", "errors");
-        let effect = "that the source has too, and that repair cannot correct";
+        let effect = "carried over from the source, which repair cannot correct";
         line("not sound", &format!("{count} {effect}"));
     }
     if repair.dropped_total > 0 {
@@ -123,11 +121,11 @@ pub fn text(source: &str, out: &str, repair: &Repair, found: &Findings, paint: P
 fn verdict(repair: &Repair, paint: Paint) -> String {
     match repair.wholeness() {
         Wholeness::Whole | Wholeness::Noted if !repair.beside.is_empty() => {
-            paint.bad("the log is whole, but the server does not start: see the error")
+            paint.bad("the log is complete, but the server will not start: see the error")
         }
         Wholeness::Whole => paint.good("whole"),
         Wholeness::Noted if !repair.other_contents.is_empty() => {
-            paint.warning("the log is whole, as far as raftlog can tell; other tables are left out")
+            paint.warning("the log appears complete; other tables were left out")
         }
         Wholeness::Noted if repair.is_exact() => {
             paint.warning("whole: the damage did not touch the log")
@@ -166,40 +164,40 @@ fn lost_names(repair: &Repair) -> Vec<&str> {
 fn next_step(repair: &Repair) -> String {
     if !lost_names(repair).is_empty() {
         let advice = rejoin(repair.voters.map(|voters| voters == 1), &repair.other_logs);
-        return format!("start no node with this log, but use it to read the entries. {advice}");
+        return format!("do not start a node on this log; use it only to read entries. {advice}");
     }
     let is_etcd = repair.format == "etcd-wal";
     let advice = match (repair.rejoin, is_etcd, repair.voters) {
         (true, false, voters) => {
             let advice = rejoin(voters.map(|voters| voters == 1), &repair.other_logs);
             return format!(
-                "no server can use this log: hashicorp/raft ends with \"log not found\". {advice}. Use the \
+                "no server can use this log: hashicorp/raft fails with \"log not found\". {advice}. Use the \
                  new log only to read entries from it"
             );
         }
         (true, true, Some(1)) => {
-            "no server can use this log: the key-value store beside it has applied more entries, \
-             and etcd would drop new writes until the log has as many. The store has everything \
-             that was applied, and this is the only member: make a new member from the store"
+            "no server can use this log: etcd's key-value store has applied more entries, \
+             and etcd would drop new writes until the log catches up. The store has everything \
+             that was applied, and this is the only member: create a new member from it"
         }
         (true, true, _) => {
-            "no server can use this log: the key-value store beside it has applied more entries, \
-             and etcd would drop new writes until the log has as many. If the other members have a \
+            "no server can use this log: etcd's key-value store has applied more entries, \
+             and etcd would drop new writes until the log catches up. If the other members have a \
              leader, remove this member and add it again with an empty directory. If not, `etcdutl \
-             snapshot restore` with --skip-hash-check makes a new cluster from the store that \
+             snapshot restore` with --skip-hash-check builds a new cluster from the store that \
              applied the most entries"
         }
         _ if repair.format == "raft-engine" => {
             "TiKV may fail to start with a region that lacks entries. Its other replicas have \
-             them: let PD make a new replica elsewhere, and remove this one with `tikv-ctl \
+             them: let PD create a new replica elsewhere, and remove this one with `tikv-ctl \
              tombstone`"
         }
         (false, _, Some(1)) if repair.holes_covered_to.is_some() => {
             "the snapshot has the entries in the holes. This node is the only voter, so nobody else has \
-             later ones: restore a backup, or go on without them"
+             later ones: restore a backup, or continue without them"
         }
         (false, _, Some(1)) => {
-            "this node is the only voter, so nobody else has the missing entries: restore a backup, or go on \
+            "this node is the only voter, so nobody else has the missing entries: restore a backup, or continue \
              without them"
         }
         (false, true, _) => {
@@ -210,7 +208,7 @@ fn next_step(repair: &Repair) -> String {
             "start this node only when the others have a leader, which sends it the missing entries"
         }
         (false, false, None) => {
-            "start a node of a cluster only when the others have a leader, which sends it the missing \
+            "in a cluster, start this node only when the others have a leader, which sends it the missing \
              entries; a single node needs a backup"
         }
     };
@@ -274,7 +272,7 @@ fn missing_entries(group: &GroupRepair) -> Vec<String> {
     if hidden > 0 {
         lines.push(format!("and {} more holes", words::grouped(hidden)));
     }
-    lines.extend(group.open_begin.then(|| "perhaps entries before the first".to_owned()));
-    lines.extend(group.open_end.then(|| "perhaps entries after the last".to_owned()));
+    lines.extend(group.open_begin.then(|| "possibly entries before the first one".to_owned()));
+    lines.extend(group.open_end.then(|| "possibly entries after the last one".to_owned()));
     lines
 }

@@ -180,7 +180,7 @@ pub fn footer(outcome: &Outcome, paint: Paint) -> String {
     let effects = if is_raft_fastlog(result) {
         let resurrected = words::grouped(sum(|mode| mode.resurrected));
         format!(
-            "the loader refuses {refused} images and brings deleted entries back in {resurrected}; \
+            "the loader rejects {refused} images and resurrects deleted entries in {resurrected}; \
              votes lost in {}",
             words::count(votes, "image", "images")
         )
@@ -222,17 +222,17 @@ fn faults(result: &Simulated, paint: Paint) -> String {
     let modes = &result.modes;
     let calls = match (modes.iter().any(tries_each_call), modes.iter().all(tries_each_call)) {
         (true, true) => "at each call",
-        (true, false) => "at each call at level 1, disk-first, and at random calls elsewhere",
+        (true, false) => "at each call (level 1, disk-first) or at random calls (other modes)",
         (false, _) => "at random calls",
     };
-    let title = format!("faults of the device, {calls}; damage to the closed log");
+    let title = format!("device faults, {calls}; damage to the closed log");
     titled_table(&title, &fault_table(result), paint)
 }
 
 /// The table that shows the state of the target after a power cut in a job such as `migrate`.
 fn job_table(result: &Simulated) -> Grid {
     let mut grid =
-        Grid::new(&["job", ">points", ">images", ">no target", ">whole target", ">partial"]);
+        Grid::new(&["job", ">points", ">images", ">no target", ">complete target", ">partial"]);
     for row in &result.jobs {
         let counts = [row.points, row.images_distinct, row.absent, row.whole, row.partial];
         grid.row([vec![row.job.to_owned()], counts.map(words::grouped).to_vec()].concat());
@@ -246,7 +246,7 @@ fn jobs(result: &Simulated, paint: Paint) -> String {
         true => format!(", under {profile}"),
         false => String::new(),
     };
-    let title = format!("other jobs, the power cut at each of their calls{with_profile}");
+    let title = format!("other jobs, with a power cut at each call{with_profile}");
     titled_table(&title, &job_table(result), paint)
 }
 
@@ -316,14 +316,14 @@ fn levels_text(result: &Simulated) -> String {
     if !is_raft_fastlog(result) {
         let strategy = if has_disk_first { "disk-first" } else { "mem-first" };
         let has_profiles = result.profile.contains(',');
-        let profile = if has_profiles { ", under the worst of the profiles" } else { "" };
+        let profile = if has_profiles { ", under the worst profile" } else { "" };
         return format!(
-            "FastLog, {strategy}{profile}: {cut}.\nDkron's --raft-duration belongs to another log: \
+            "FastLog, {strategy}{profile}: {cut}.\nDkron's --raft-duration is for another format: \
              raftlog simulate --engine raft-fastlog --cluster"
         );
     }
     let refusal = match result.modes.iter().any(|mode| mode.refused > 0) {
-        true => "; a node whose log does not load does not start",
+        true => "; a node cannot start if its log fails to load",
         false => "",
     };
     format!("for Dkron's --raft-duration: {cut}{refusal}")
@@ -337,7 +337,7 @@ pub fn processes(outcome: &Outcome, paint: Paint) -> String {
         _ => "a promise for killed processes was BROKEN",
     };
     format!(
-        "{}   {} acknowledged, {} recovered, {} lost\n{kept}\n{}{}this cannot show a power cut: the \
+        "{}   {} acknowledged, {} recovered, {} lost\n{kept}\n{}{}this does not test power cuts: the \
          system keeps unwritten data when a process dies, so a missing sync never shows here\n",
         paint.strong(words::count(process.rounds, "process killed", "processes killed")),
         words::count(process.acknowledged, "operation", "operations"),
@@ -443,7 +443,7 @@ pub fn replayed(replayed: &Replayed, findings: &[Finding], paint: Paint) -> Stri
     }
     text.push_str(&format!("  verdict:   {}\n", words::escaped(&replayed.verdict)));
     if let Some(bad) = &replayed.first_bad {
-        let heading = format!("cut from here: {} @ {}", bad.file, words::grouped(bad.offset_bytes));
+        let heading = format!("truncated at: {} @ {}", bad.file, words::grouped(bad.offset_bytes));
         text.push_str(&format!("{}\n", paint.strong(heading)));
         // A line shows 16 bytes, with two digits each.
         for line in bad.hex.as_bytes().chunks(32) {

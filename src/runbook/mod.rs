@@ -61,11 +61,11 @@ pub struct Node {
 pub enum NodeError {
     /// The name would be unsafe in a script or in a file name.
     #[error(
-        "a name consists of letters, digits, dots, dashes and underscores, and does not begin with a dot or dash"
+        "a name may contain only letters, digits, dots, dashes and underscores, and must not begin with a dot or dash"
     )]
     Name,
     /// The directory path is empty or contains a control character.
-    #[error("the path of a data directory must not be empty or have control characters")]
+    #[error("a data directory path must not be empty or contain control characters")]
     Data,
 }
 

@@ -107,13 +107,13 @@
         argv: [sh, "{{ script }}", switch]
 
 # Before a server starts, its configuration needs: [[needs]].
-- name: Start one server after the other
+- name: Start the servers one at a time
   hosts: raft
   gather_facts: false
   serial: 1
   any_errors_fatal: true
   tasks:
-    - name: Start it, and wait until it opened its log
+    - name: Start it, and wait for it to open its log
       block:
         - name: Start it
           ansible.builtin.command:
@@ -168,7 +168,7 @@
   environment: "{{ settings }}"
   tags: [never, rollback]
   tasks:
-    - name: Start it, and wait until it opened its log
+    - name: Start it, and wait for it to open its log
       ansible.builtin.command:
         argv: [sh, "{{ script }}", start-old]
 

@@ -11,9 +11,9 @@ use crate::store::{Format, Product};
 /// The name of a procedure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Name {
-    /// Dkron from BoltDB to FastLog.
+    /// Dkron from BoltDB to raft-fastlog.
     DkronFastlog,
-    /// Dkron from FastLog back to BoltDB.
+    /// Dkron from raft-fastlog back to BoltDB.
     DkronBoltdb,
     /// A log in redb to raftlog's FastLog.
     RedbToFastlog,
@@ -214,12 +214,12 @@ impl Procedure {
 /// The value of [`ServerLog::times`] that leaves the encoding of append times unchanged.
 const KEEP_FORM: &str = "";
 const DKRON_BOLTDB_LOG: ServerLog =
-    ServerLog::boltdb("raft/raft.db", "no option --fast", KEEP_FORM);
+    ServerLog::boltdb("raft/raft.db", "no --fast option", KEEP_FORM);
 const DKRON_FASTLOG_LOG: ServerLog = ServerLog {
     format: Format::RaftFastlog,
     ending: "fastlog",
     path: "raft/raft.db",
-    needs: "the option --fast",
+    needs: "the --fast option",
     allow: "appended-at",
     times: KEEP_FORM,
 };
@@ -228,16 +228,16 @@ static DKRON_FASTLOG: Procedure = Procedure {
     program: &DKRON,
     from: DKRON_BOLTDB_LOG,
     to: DKRON_FASTLOG_LOG,
-    title: "Dkron from BoltDB to FastLog",
+    title: "Dkron from BoltDB to raft-fastlog",
     purpose: "\
-Dkron's own switch to FastLog deletes the Raft log, and with it every job that is in no snapshot.
+Dkron's own procedure for this deletes the Raft log, and with it every job not yet in a snapshot.
 This procedure converts the log: entries, terms, votes, membership and snapshots stay, and the
 cluster sees an ordinary restart.",
     before: "Set LOG and NEW_LOG to the path at which Dkron Pro keeps its file.",
     losses: "\
 append times (`appended-at`), which servers do not need. An entry with extensions would stop the
 script with exit code 12, but Dkron writes no such entry",
-    back_losses: "except append times, which a FastLog does not hold",
+    back_losses: "except append times, which raft-fastlog does not hold",
     configure: "From now on the server needs the option `--fast`.",
     unconfigure: "`START_OLD` starts them without `--fast`.",
 };
@@ -246,13 +246,14 @@ static DKRON_BOLTDB: Procedure = Procedure {
     program: &DKRON,
     from: DKRON_FASTLOG_LOG,
     to: DKRON_BOLTDB_LOG,
-    title: "Dkron from FastLog back to BoltDB",
+    title: "Dkron from raft-fastlog back to BoltDB",
     purpose: "\
-The way back. It also converts what the servers wrote since they changed to FastLog. If no server
-has started on its FastLog yet, `sh dkron-fastlog.sh rollback` is shorter and gives the old file back.",
+Undoes the switch, keeping what the servers have written since they moved to raft-fastlog. If no
+server has started on the new log yet, `sh dkron-fastlog.sh rollback` is quicker and restores the
+old file.",
     before: "Set LOG and NEW_LOG if a Dkron Pro server keeps its file elsewhere.",
-    losses: "nothing; append times were lost when the log became a FastLog",
-    back_losses: "except the append times of entries that were written meanwhile",
+    losses: "nothing; append times were lost in the switch to raft-fastlog",
+    back_losses: "except the append times of entries written since the switch",
     configure: "From now on the server must not be given the option `--fast`.",
     unconfigure: "`START_OLD` starts them with `--fast`.",
 };
@@ -280,8 +281,8 @@ static REDB_TO_FASTLOG: Procedure = Procedure {
 For programs that keep their Raft log in redb and can open a FastLog instead. Entries, terms,
 votes, membership and snapshots stay, and the cluster sees an ordinary restart.",
     before: "\
-Prepare the options with which the servers open a FastLog, so that START can put them in place.
-If the log has another name, set LOG. Set HEALTH to a command that reads data of the server.",
+Prepare the options with which the servers open a FastLog, so that START can apply them.
+If the log has another name, set LOG. Set HEALTH to a command that reads data from the server.",
     losses: "nothing",
     back_losses: "nothing is lost on the way back either",
     configure: "From now on the server must open a FastLog: `START` has to make sure of that.",

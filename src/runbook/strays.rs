@@ -252,7 +252,7 @@ pub fn strays(
         if has_lost && keep != Some(&own.name) {
             return Ok(Verdict::Undecided {
                 what: format!(
-                    "{} lacks entries of the old log: it was started empty, or it lost entries",
+                    "{} lacks entries from the old log: it was started empty, or it lost entries",
                     own.path.display()
                 ),
                 sides: vec![kept.summary(lost, &own.name)?],
@@ -341,7 +341,7 @@ fn choose_own(
         _ => {
             return Ok(Err(Verdict::Undecided {
                 what: format!(
-                    "{} and {}: each has writes that the other one lacks",
+                    "{} and {}: each has writes that the other lacks",
                     a.path.display(),
                     b.name
                 ),
@@ -507,7 +507,7 @@ fn refuse_unreadable_format(procedure: Name, log: &FoundLog) -> Result<(), Store
     // If the log already has this format, the server would create an empty log next to it.
     let convert = description.conversion_for_server().filter(|_| description.format == target);
     let way_out = match convert {
-        Some(convert) => format!("do not start the server before you convert its log: {convert}"),
+        Some(convert) => format!("do not start the server until you convert its log: {convert}"),
         None => "leave the log as it is".to_owned(),
     };
     Err(StoreError::Unsupported { path: log.path.clone(), what, way_out })

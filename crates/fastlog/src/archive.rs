@@ -129,8 +129,7 @@ impl ArchiveDir {
             Err(LockError::Io(error)) if error.kind() == ErrorKind::Unsupported => Ok(None),
             Err(LockError::Io(error)) => Err(IoError::new("lock", path, error)),
             Err(LockError::Held(_)) => {
-                let why =
-                    io::Error::other("another process archives the same log, or a copy of it");
+                let why = io::Error::other("another process is archiving this log or a copy of it");
                 Err(IoError::new("lock", path, why))
             }
         }
@@ -348,7 +347,7 @@ pub(super) fn segments_before(
                 (from, to) if from == to => format!("segment {from} is"),
                 (from, to) => format!("segments {from} to {to} are"),
             };
-            format!("{missing} missing in the archive, so earlier entries are not shown")
+            format!("{missing} missing from the archive, so earlier entries are not shown")
         }
         (None, Some(error)) if after_hole.is_empty() && oldest > SegmentNo(1) => {
             format!(

@@ -52,7 +52,7 @@ pub enum Error {
     Refused(#[from] Refusal),
     /// A sync or another necessary step failed, so it is unknown whether writes since the last
     /// successful sync are durable. The log can only be read; opening the store again recovers it.
-    #[error("the log takes no more writes after this error: {cause}")]
+    #[error("the log accepts no more writes after this error: {cause}")]
     Poisoned {
         /// The highest frame sequence number that is known to be durable.
         durable: Sequence,
@@ -60,7 +60,7 @@ pub enum Error {
         cause: Arc<IoError>,
     },
     /// The entry was removed while it was being read.
-    #[error("entry {index} was removed while it was read")]
+    #[error("entry {index} was removed while it was being read")]
     Gone {
         /// The index of the entry.
         index: LogIndex,
@@ -95,7 +95,7 @@ pub enum Refusal {
         group: GroupNo,
     },
     /// A group with this name already exists.
-    #[error("the group exists already, with number {}", group.0)]
+    #[error("the group already exists, with number {}", group.0)]
     GroupExists {
         /// The number of the existing group.
         group: GroupNo,
@@ -122,7 +122,7 @@ pub enum Refusal {
         next: LogIndex,
     },
     /// The log is already compacted up to this index or beyond.
-    #[error("index {index} was compacted already, with all entries up to {compacted}")]
+    #[error("index {index} is already compacted: the log starts after {compacted}")]
     Compacted {
         /// The index that the caller gave.
         index: LogIndex,

@@ -17,7 +17,7 @@ pub(super) fn sector_fault(what: &'static str, error: &SectorError) -> FaultKind
         SectorError::Blank => FaultKind::field(what, "data", "all zeros"),
         SectorError::Magic(magic) => {
             let found = format!("other data, beginning with \"{}\"", magic.escape_ascii());
-            FaultKind::field(what, "the magic number of FastLog", found)
+            FaultKind::field(what, "the FastLog magic number", found)
         }
         SectorError::Checksum { stored, computed } => {
             FaultKind::Checksum { what, expected: hex(*stored), found: hex(*computed) }
@@ -37,7 +37,7 @@ pub(super) fn sector_fault(what: &'static str, error: &SectorError) -> FaultKind
 pub(super) fn frame_fault(found: &Found, next: Sequence, previous: Masked) -> FaultKind {
     match found {
         Found::Nothing | Found::NeedBytes(_) => {
-            FaultKind::field("a frame", "a whole frame", "missing")
+            FaultKind::field("a frame", "a complete frame", "missing")
         }
         Found::Short { len, remaining } => {
             FaultKind::Short { what: "a frame", needed_bytes: *len as u64, found_bytes: *remaining }
@@ -47,15 +47,15 @@ pub(super) fn frame_fault(found: &Found, next: Sequence, previous: Masked) -> Fa
             FaultKind::Checksum { what: "a frame", expected: hex(*stored), found: hex(*computed) }
         }
         Found::Frame(frame) if frame.sequence != next => {
-            FaultKind::field("number of a frame", next.0.to_string(), frame.sequence.0.to_string())
+            FaultKind::field("frame number", next.0.to_string(), frame.sequence.0.to_string())
         }
         Found::Frame(frame) if frame.previous != previous => FaultKind::Checksum {
-            what: "the frame before",
+            what: "the previous frame",
             expected: hex(frame.previous),
             found: hex(previous),
         },
         Found::Frame(frame) => {
-            let what = "place of a frame in its batch";
+            let what = "position of a frame in its batch";
             FaultKind::field(what, "the next number", frame.part.to_string())
         }
         Found::Newer { what, value, .. } => {
@@ -91,14 +91,14 @@ pub(super) fn apply_error(place: &Place, at: usize, error: ApplyError) -> Error 
         ApplyError::Hole { group, expected, found } => {
             let kind = FaultKind::Rule {
                 expected: format!("entry {expected} of group number {}", group.0),
-                found: format!("entry {found} comes where entry {expected} should be"),
+                found: format!("found entry {found} instead of entry {expected}"),
             };
             Fault::new(Code::R115, kind).at_index(found)
         }
         ApplyError::Base { group, bounds, present } => {
             let kind = FaultKind::Rule {
                 expected: format!("entries {bounds} of group number {}", group.0),
-                found: format!("only {present} of the entries {bounds} are there"),
+                found: format!("only {present} of the entries {bounds} are present"),
             };
             Fault::new(Code::R115, kind).at_index(bounds.first())
         }
@@ -118,7 +118,7 @@ pub(super) fn newer_error(path: &Path, what: &str, value: u64) -> Error {
 
 fn unsupported(path: &Path, what: &str) -> Error {
     let what = format!(
-        "{what} comes from a newer version of raftlog; this one knows format version \
+        "{what} comes from a newer version of raftlog; this one supports format version \
          {FORMAT_VERSION}"
     );
     Error::Unsupported { path: path.to_owned(), what }

@@ -190,9 +190,7 @@ impl Opener<'_> {
         let Some(file) = AnchorSlots::open_file(&files, OpenMode::ReadWrite)? else {
             let reason = match self.paths()? {
                 None => "no such directory",
-                Some(_) if files.segments()?.is_empty() => {
-                    "no anchor and no segment of a FastLog store"
-                }
+                Some(_) if files.segments()?.is_empty() => "no FastLog anchor or segment files",
                 Some(_) => return Err(missing_anchor_fault(&files).into()),
             };
             return Err(Error::NotFound { path: self.dir.to_owned(), reason });

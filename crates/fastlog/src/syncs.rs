@@ -112,7 +112,7 @@ impl Syncs {
 
     /// Poisons the log because an accepted batch cannot be applied.
     pub(super) fn apply_failed(&self) -> Error {
-        let why = std::io::Error::other("a batch that was accepted cannot be applied");
+        let why = std::io::Error::other("an accepted batch cannot be applied");
         self.poison(IoError::new("apply", &self.files.dir, why))
     }
 

@@ -210,7 +210,7 @@ impl LogView {
         walk.watch = Some((watch, file_bytes));
         let torn = walk.with_threads(|walk| read_past_damage(walk, newest, &mut faults))?;
         for number in segments.iter().filter(|number| **number < oldest) {
-            let found = "a segment that is not needed any more; the next start removes it";
+            let found = "a segment that is no longer needed; the next start removes it";
             let kind = FaultKind::Note { found: found.to_owned() };
             faults.push(Fault::new(Code::R117, kind).at(files.place(*number, 0, 0)));
         }
@@ -382,7 +382,7 @@ fn identify_log(
         }
     }
     let (Some(uid), Some(first), Some(last)) = (uid, segments.first(), segments.last()) else {
-        let reason = "no anchor and no segment of a FastLog store";
+        let reason = "no FastLog anchor or segment files";
         return Err(Error::NotFound { path: files.dir.clone(), reason });
     };
     faults.push(match slots {

@@ -237,7 +237,7 @@ impl<'f> Walk<'f> {
                     false => {
                         "from another log. This file or anchor.fastlog was replaced: put the right \
                          one back. If only anchor.fastlog is wrong, move it away: `raftlog repair` \
-                         then makes a new one"
+                         then creates a new one"
                     }
                 };
                 FaultKind::field("segment header", expected, found)

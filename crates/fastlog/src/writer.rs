@@ -166,7 +166,7 @@ impl Writer {
             }
             let end = self.end().place;
             if first.place != end {
-                let why = std::io::Error::other("a batch was planned for another place");
+                let why = std::io::Error::other("a batch was assigned a different offset");
                 let path = self.files.segment_path(end.segment);
                 return Err(self.syncs.poison(IoError::new("write", path, why).at(end.offset)));
             }

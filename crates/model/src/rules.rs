@@ -348,7 +348,7 @@ impl<'s> Checker<'s> {
             findings.add(self.fault(Code::R112, message, (expected, found), Some(head)));
         }
         if head.index < self.surroundings.index_usual_min {
-            let message = format!("index {} is too low for the library of this format", head.index);
+            let message = format!("index {} is too low for this format's log library", head.index);
             let expected = format!("at least {}", self.surroundings.index_usual_min);
             let values = (expected, Some(head.index.to_string()));
             findings.add(self.fault(Code::R127, message, values, Some(head)));
@@ -404,7 +404,7 @@ impl<'s> Checker<'s> {
         };
         let message = format!(
             "the log ends at {}, but its snapshot ends at {}: the server would append after the \
-             snapshot, but the library of the log refuses such a hole, so the server never gets a \
+             snapshot, but its log library refuses such a hole, so the server never gets a \
              leader",
             last.index, snapshot.index
         );
@@ -540,10 +540,10 @@ impl<'s> Checker<'s> {
         }
         let message = match self.surroundings.snapshots_in_view {
             true => {
-                "neither the log nor a snapshot says who the members of the cluster are".to_owned()
+                "neither the log nor a snapshot records the membership of the cluster".to_owned()
             }
-            false => "no entry says who the members of the cluster are, and raftlog has read no \
-                      snapshot that could say it"
+            false => "no entry records the membership of the cluster, and raftlog has read no \
+                      snapshot that could record it"
                 .to_owned(),
         };
         let fault = self.fault(Code::R110, message, ("a list of members".to_owned(), None), None);

@@ -56,9 +56,9 @@ impl FromStr for Selection {
         let fail = |reason| SelectionError { text: text.to_owned(), reason };
         let number = |digits: &str| match digits.parse::<u64>() {
             Ok(number) if !digits.starts_with('+') => Ok(number),
-            _ if digits.starts_with('-') => Err(fail("numbers are not negative")),
+            _ if digits.starts_with('-') => Err(fail("numbers cannot be negative")),
             _ if digits.bytes().all(|byte| byte.is_ascii_digit()) && !digits.is_empty() => {
-                Err(fail("a number has at most 64 bits"))
+                Err(fail("a number must fit in 64 bits"))
             }
             _ => Err(fail("one end is not a number")),
         };
@@ -124,8 +124,8 @@ mod tests {
         assert_eq!(reason("~"), "one end is not a number");
         assert_eq!(reason("1..x"), "one end is not a number");
         assert_eq!(reason("+1"), "one end is not a number");
-        assert_eq!(reason("-1"), "numbers are not negative");
-        assert_eq!(reason("1..18446744073709551616"), "a number has at most 64 bits");
+        assert_eq!(reason("-1"), "numbers cannot be negative");
+        assert_eq!(reason("1..18446744073709551616"), "a number must fit in 64 bits");
         let message = "a..b".parse::<Selection>().expect_err("no range").to_string();
         assert!(message.contains("\"a..b\"") && message.contains("~50"), "{message}");
     }

@@ -53,7 +53,7 @@ impl FromStr for Case {
             fault.parse::<DeviceFault>()?;
         }
         parse_case(text).ok_or_else(|| {
-            "write SEED[+FAULT@CALL]:POINT[:IMAGE][/POINT:IMAGE], as a report printed it: \
+            "write SEED[+FAULT@CALL]:POINT[:IMAGE][/POINT:IMAGE], as printed in a report: \
              7f3a:118:37"
                 .to_owned()
         })

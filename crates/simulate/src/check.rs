@@ -47,11 +47,11 @@ checks! {
     S12 "corruption" "damage to synced data is reported, never removed silently"
     S13 "twice" "a second recovery changes nothing, and a crash during recovery \
         loses nothing promised"
-    S14 "alive" "after recovery each group takes the next entry and keeps it"
+    S14 "alive" "after recovery each group accepts the next entry and keeps it"
     S15 "watermark" "what was reported as durable survives a power cut"
     S16 "visible" "at level 1, disk-first, no reader sees an entry that is lost later"
     S17 "quiet" "the traces of a crash are not reported as damage"
-    S18 "whole target" "a target is complete, or not there"
+    S18 "whole target" "a target is either complete or absent"
 }
 
 impl fmt::Display for Check {

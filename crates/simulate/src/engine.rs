@@ -143,7 +143,7 @@ pub fn open_and_read(
     match state_of(&log) {
         Ok(state) => Ok((log, state)),
         Err(error) => {
-            let message = format!("what was recovered cannot be read: {error}");
+            let message = format!("the recovered log cannot be read: {error}");
             Err(Wrong::new(Check::S05, message))
         }
     }
@@ -216,7 +216,7 @@ impl RecoveredLog {
         let message = match recover_on(fs.clone(), options) {
             Err(wrong) => format!("second recovery: {}", wrong.message),
             Ok(again) if again.digest != digest => {
-                "a second recovery gives another result".to_owned()
+                "a second recovery gives a different result".to_owned()
             }
             Ok(_) if fs.calls() != calls => "a second recovery writes to the disk".to_owned(),
             Ok(_) => return None,

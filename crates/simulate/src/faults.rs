@@ -68,8 +68,8 @@ pub enum FaultKind {
 /// Each fault with its name (as written in a [`Case`]) and description, in the order of
 /// [`FaultKind`].
 const KINDS: [(FaultKind, &str, &str); 10] = [
-    (FaultKind::SyncEio, "sync-eio", "sync fails, reads give what was written"),
-    (FaultKind::SyncEioOld, "sync-eio-old", "sync fails, reads give what is on the disk"),
+    (FaultKind::SyncEio, "sync-eio", "sync fails, reads return what was written"),
+    (FaultKind::SyncEioOld, "sync-eio-old", "sync fails, reads return what is on the disk"),
     (FaultKind::SyncEnospc, "sync-enospc", "sync fails (ENOSPC)"),
     (FaultKind::WriteEio, "write-eio", "write fails in the middle (EIO)"),
     (FaultKind::WriteEnospc, "write-enospc", "write fails in the middle (ENOSPC)"),
@@ -175,7 +175,7 @@ impl FromStr for DeviceFault {
         });
         parsed.ok_or_else(|| {
             let words = KINDS.map(|(_, word, _)| word).join(", ");
-            format!("a fault is written as sync-eio@42, and is one of {words}")
+            format!("write a fault as KIND@NUMBER (sync-eio@42); the kinds are {words}")
         })
     }
 }
@@ -383,7 +383,7 @@ fn try_failing_read(disk: &Disk, read: ReadNo, log: &LogOptions) -> Option<Resul
         (Ok(before), Ok(after)) if before == after && is_refused => Ok(Effect::Refused),
         (Ok(before), Ok(after)) if before == after => Ok(Effect::Masked),
         _ => {
-            let message = "an unreadable part is taken for the end of the log";
+            let message = "an unreadable part is mistaken for the end of the log";
             Err(Wrong::new(Check::S12, message))
         }
     })
@@ -403,7 +403,7 @@ pub fn effect_of(damage: &FileDamage, damaged: Disk, record: &Record) -> Result<
             if torn.is_some_and(|torn| torn.ambiguous) {
                 return Ok(Effect::Ambiguous);
             }
-            "damage to synced data is taken for the end of the log".to_owned()
+            "damage to synced data is mistaken for the end of the log".to_owned()
         }
         // An operator must be able to find out why the log is refused.
         Err(wrong) if wrong.check == Check::S17 && faults_shown > 0 => return Ok(Effect::Refused),

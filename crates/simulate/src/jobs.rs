@@ -266,7 +266,7 @@ impl<'a> Judge<'a> {
                 let same =
                     expected.filter(|(path, bytes)| found.get(*path) == Some(*bytes)).count();
                 let all = self.made.as_ref().map_or(0, Picture::len);
-                Err(format!("{name} is incomplete: {same} of {all} parts are as written"))
+                Err(format!("{name} is incomplete: {same} of {all} parts are intact"))
             }
         }
     }
@@ -359,7 +359,7 @@ fn finding(options: &Options, job: &TargetJob, message: String, case: Option<&Ca
 /// When the job has no such moment, or the moment has no such image.
 pub fn replay_job(options: &Options, job: &TargetJob, case: &Case) -> Result<Found, Error> {
     if case.fault.is_some() {
-        return Err(no_such_case("faults of the device are tried with the log alone"));
+        return Err(no_such_case("device faults cannot be combined with a job"));
     }
     let options = &Options { seed: case.seed, ..options.clone() };
     let fs = SimFs::on(prepare_disk(options, job).map_err(no_such_case)?);

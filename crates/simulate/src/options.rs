@@ -180,7 +180,7 @@ impl Options {
                 assumptions.push("the log's directory entry is on the disk".to_owned());
                 let rewrite_kib = self.shape.segment_bytes >> 10;
                 assumptions.push(format!(
-                    "its file is rewritten from {rewrite_kib} KiB on (the default is 64 MiB)"
+                    "its file is rewritten at {rewrite_kib} KiB (the default is 64 MiB)"
                 ));
             }
         }

@@ -256,7 +256,7 @@ impl Rounds {
     /// Records that a child exited before it was killed.
     pub fn ended_early(&mut self, round: &Round, how: &str) {
         self.result.rounds += 1;
-        let message = format!("a process ended by itself: {how}");
+        let message = format!("a process exited before it was killed: {how}");
         self.add_findings(&round.task.mode, vec![Wrong::new(Check::S14, message)]);
     }
 

@@ -216,7 +216,7 @@ pub fn image_of(disk: &Disk, case: &Case, tries: Tries) -> Result<(Disk, Vec<Dec
 fn build_image(disk: &Disk, tries: Tries, no: ImageNo) -> Result<(Disk, Vec<Decision>), Error> {
     let mut images = disk.images(tries);
     if no.0 >= images.len() {
-        return Err(no_such_case("this moment has fewer images"));
+        return Err(no_such_case("this moment has no such image"));
     }
     let mut choice = Choice::default();
     images.choose(no, &mut choice);
@@ -271,7 +271,7 @@ fn judge_fastlog(
     if !matches!(moment, AFTER_APPENDING | AFTER_REPLACING) {
         let moments = moments_of_recovery(disk, log);
         let crash = moments.get(moment);
-        let crash = crash.ok_or_else(|| no_such_case("the recovery has fewer moments"))?;
+        let crash = crash.ok_or_else(|| no_such_case("the recovery has no such moment"))?;
         let (image, _) = build_image(&crash.disk, tries, no)?;
         let verdict = judge_recovery(record, standing, image);
         return Ok(Verdict {

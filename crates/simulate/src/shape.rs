@@ -136,7 +136,7 @@ impl FromStr for StepList {
             (first <= last).then_some(usize::from(first)..usize::from(last) + 1)
         };
         let ranges: Option<Vec<Range<usize>>> = text.split(',').map(range).collect();
-        let ranges = ranges.ok_or_else(|| "write numbers of steps: 3,7-9".to_owned())?;
+        let ranges = ranges.ok_or_else(|| "write step numbers, as in 3,7-9".to_owned())?;
         Ok(StepList(ranges.into_iter().flatten().collect()))
     }
 }

@@ -43,10 +43,10 @@ pub(crate) const SEGMENTS_PROBED: usize = 8;
 /// The message for a path that does not exist.
 pub const NO_SUCH_PATH: &str = "no such file or directory";
 /// The message for renamed etcd segments.
-pub const RENAMED: &str = "these are segments of etcd's WAL under other names; rename each to the \
+pub const RENAMED: &str = "these are renamed etcd WAL segments; rename each to the \
                            name after its arrow";
 /// The message for renamed etcd segments when raftlog cannot reconstruct their original names.
-pub const NAMES_LOST: &str = "these are segments of etcd's WAL, and their names are lost";
+pub const NAMES_LOST: &str = "these are etcd WAL segments whose original names are lost";
 
 /// The program that owns the data directory of a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -118,7 +118,7 @@ impl Layout {
             None if has_usual_name => Some(server.otherwise),
             None => {
                 let needed = self.format_needed_at(store);
-                needed.map(|_| "by no released server: this place needs another format")
+                needed.map(|_| "by no released server: this path needs another format")
             }
         }
     }
@@ -168,9 +168,9 @@ impl Description {
     pub fn is_doubled_by(&self, other: &Description) -> Option<&'static str> {
         let (own, path) = (&self.store, &other.store);
         if own.parent() == path.parent() && self.data_dir.is_some() {
-            return Some("both lie in one data directory");
+            return Some("both are in the same data directory");
         }
-        is_in_copied_folder(own, path).then_some("one directory has the name of a copy")
+        is_in_copied_folder(own, path).then_some("one directory is named like a copy")
     }
 
     /// The files to lock in order to keep the server from opening the store.
@@ -244,7 +244,7 @@ pub(crate) fn unopened_log_fault(description: &Description) -> Option<Fault> {
     };
     let remedy = match description.conversion_for_server() {
         Some(convert) => format!("Move it away first, then convert it: {convert}"),
-        None => "Bring back the log that was here before".to_owned(),
+        None => "Restore the log that was here before".to_owned(),
     };
     let explanation = format!("a {format} log, used {user}. {remedy}");
     let len_bytes = 0;

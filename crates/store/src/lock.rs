@@ -95,7 +95,7 @@ pub fn describe_writers(writers: &Writers) -> String {
         Writers::NoneSeen { hidden } => format!(
             "no visible process has it open for writing; {hidden} processes could not be checked"
         ),
-        Writers::Unknown => "this system does not tell which process has it open".to_owned(),
+        Writers::Unknown => "this system does not report who has it open".to_owned(),
     };
     format!("this format has no lock, so a running server may go unnoticed: {seen}")
 }

@@ -144,7 +144,7 @@ fn message(
         true => {
             let new_name = quoted_path(&unused_name(fs, path, ".older"));
             format!(
-                "If {other} is the log of this node, back up the directory and exchange the two: \
+                "If {other} is this node's log, back up the directory and swap the two: \
                  mv {log} {new_name} && mv {other} {log}. If it is a copy from an earlier time, do \
                  not start a node of a cluster with it"
             )

@@ -27,7 +27,7 @@ pub fn rejoin(is_only_voter: Option<bool>, other_logs: &[PathBuf]) -> String {
         }
         Some(false) => {
             "When the other voters have a leader, move the data directory away and let the node \
-             join again. Until then, keep it in its place"
+             join again. Until then, leave it in place"
         }
         None => {
             "If this is the only voter, restore a backup. If there are other voters, wait until \

@@ -267,14 +267,14 @@ static DKRON: Server = Server {
             format: Format::BoltDb,
             releases: Releases::All,
             opened: "by Dkron (default BoltDB backend)",
-            configure: "to be without `--fast` and `--raft-duration`",
+            configure: "to omit `--fast` and `--raft-duration`",
         },
         LogStore {
             format: Format::RaftFastlog,
             releases: Releases::All,
             opened: "by Dkron Pro with `--fast`",
             configure: "`--fast` and `--raft-duration`, in Dkron Pro only; start one Pro server in \
-                        an empty directory first and look where it keeps the file",
+                        an empty directory first and check where it keeps the file",
         },
     ],
     otherwise: "by nobody: Dkron opens only raft.db, and would start with an empty one",
@@ -297,7 +297,7 @@ static NOMAD: Server = Server {
             releases: Releases::All,
             opened: "by Nomad (default backend); with raft_logstore wal it refuses to start beside \
                      this file",
-            configure: "to be without a `raft_logstore` with backend `wal`",
+            configure: "to omit any `raft_logstore` with backend `wal`",
         },
         LogStore {
             format: Format::RaftWal,
@@ -312,7 +312,7 @@ static NOMAD: Server = Server {
            both are there",
     peers: Some(PeersFile {
         needs_info: true,
-        refuses_addresses: Some("they are taken only with raft_protocol 2"),
+        refuses_addresses: Some("they are accepted only with raft_protocol 2"),
         refuses_nonvoters: None,
     }),
     refuses: &[],
@@ -327,7 +327,7 @@ static CONSUL: Server = Server {
             format: Format::BoltDb,
             releases: Releases::All,
             opened: "by Consul, whatever raft_logstore says",
-            configure: "nothing: `raft.db` wins over every `raft_logstore`",
+            configure: "no change: `raft.db` overrides any `raft_logstore`",
         },
         LogStore {
             format: Format::RaftWal,
@@ -341,7 +341,7 @@ static CONSUL: Server = Server {
     both: "Consul opens raft.db, whatever raft_logstore says",
     peers: Some(PeersFile {
         needs_info: true,
-        refuses_addresses: Some("they are taken only with raft_protocol 2"),
+        refuses_addresses: Some("they are accepted only with raft_protocol 2"),
         refuses_nonvoters: None,
     }),
     refuses: &[
@@ -349,7 +349,7 @@ static CONSUL: Server = Server {
         Refusal {
             trouble: Trouble::TruncatedWal,
             releases: Releases::Between(Release(1, 15, 0), Release(1, 16, EVERY_PATCH)),
-            effect: "ends with \"sealed segment has no index block\"",
+            effect: "exits with \"sealed segment has no index block\"",
         },
     ],
     lock_wait_s: None,
@@ -364,7 +364,7 @@ static VAULT: Server = Server {
             format: Format::BoltDb,
             releases: Releases::All,
             opened: "by Vault, whatever raft_wal says",
-            configure: "nothing: `raft.db` wins over `raft_wal`",
+            configure: "no change: `raft.db` overrides `raft_wal`",
         },
         LogStore {
             format: Format::RaftWal,
@@ -378,14 +378,14 @@ static VAULT: Server = Server {
     peers: Some(PeersFile {
         needs_info: false,
         refuses_addresses: Some("it needs the ids"),
-        refuses_nonvoters: Some("only Vault Enterprise takes members that do not vote"),
+        refuses_nonvoters: Some("only Vault Enterprise accepts non-voting members"),
     }),
     refuses: &[
         refuses_times(TimeForm::Old, Releases::Before(Release(1, 16, 0))),
         Refusal {
             trouble: Trouble::TruncatedWal,
             releases: Releases::Through(Release(1, 21, 4)),
-            effect: "ends with \"sealed segment has no index block\"",
+            effect: "exits with \"sealed segment has no index block\"",
         },
     ],
     lock_wait_s: Some(1),
@@ -448,7 +448,7 @@ static ETCD: Server = Server {
         Refusal {
             trouble: Trouble::RecordPastEnd,
             releases: Releases::Between(Release(3, 5, 5), Release(3, 5, 6)),
-            effect: "ends with \"max entry size limit exceeded\"",
+            effect: "exits with \"max entry size limit exceeded\"",
         },
         Refusal {
             trouble: Trouble::ShortRecord,

@@ -61,7 +61,7 @@ impl Target {
         if !replace_partial && target.exists(&partial)? {
             return Err(StoreError::Refused {
                 path: partial,
-                what: "this exists already; an interrupted run may have left it".to_owned(),
+                what: "this already exists; an interrupted run may have left it".to_owned(),
                 way_out: "remove it, or replace it with --yes".to_owned(),
             });
         }
@@ -99,16 +99,16 @@ impl Target {
         } else if source.starts_with(&partial) {
             "the source has the name that the unfinished target needs"
         } else if path.starts_with(&source) {
-            "the target lies inside its source"
+            "the target is inside its source"
         } else if source.starts_with(&path) {
-            "the source lies inside the target"
+            "the source is inside the target"
         } else {
             return Ok(());
         };
         Err(StoreError::Refused {
             path: self.path.clone(),
             what: what.to_owned(),
-            way_out: "name a target beside the source".to_owned(),
+            way_out: "name a target next to the source".to_owned(),
         })
     }
 

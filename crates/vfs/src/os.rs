@@ -164,7 +164,7 @@ impl Fs for OsFs {
         let file = File::from(openat(CWD, path, flags, Mode::empty())?);
         let found = file.metadata()?;
         if !found.is_dir() && (!found.is_file() || found.nlink() > 1) {
-            let message = "neither a directory nor a file with a single name";
+            let message = "not a directory or a regular file with one hard link";
             return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
         }
         std::os::unix::fs::fchown(&file, Some(owner.uid), Some(owner.gid))?;

@@ -179,7 +179,7 @@ pub(super) fn open(setup: &Setup<'_>) -> Opened<dyn Log> {
         #[cfg(feature = "bench-peers")]
         _ => return peers::open(setup),
         #[cfg(not(feature = "bench-peers"))]
-        _ => return Ok(Err("built without the feature bench-peers".to_owned())),
+        _ => return Ok(Err("built without the bench-peers feature".to_owned())),
     }))
 }
 

@@ -126,7 +126,7 @@ fn measure_reads(log: &dyn Log, setup: &Setup<'_>) -> Result<Outcome, Error> {
         let found = range.map_or(Ok(0), |range| log.read(range))?;
         let wanted = operations.saturating_mul(cell.value.0 as u64);
         if found != wanted {
-            return Err(wrong_answer(setup, format!("it read {found} bytes of {wanted}")));
+            return Err(wrong_answer(setup, format!("it read {found} bytes, expected {wanted}")));
         }
         Ok(Some(Step { operations, bytes: 0 }))
     })
@@ -143,7 +143,7 @@ fn measure_opening(setup: &Setup<'_>) -> Result<Outcome, Error> {
     };
     let wanted = setup.cell.extent;
     if found != wanted {
-        let message = format!("it found {found} entries in a log of {wanted}");
+        let message = format!("it found {found} entries, expected {wanted}");
         return Err(wrong_answer(setup, message));
     }
     let mut histogram = Histogram::default();

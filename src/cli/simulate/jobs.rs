@@ -77,7 +77,7 @@ const ALL: [TargetJob; 10] = [
 pub fn job_or_none(text: &str) -> Result<Option<TargetJob>, String> {
     let found = ALL.into_iter().find(|job| job.name == text);
     if found.is_none() && text != "none" {
-        return Err(format!("write none, or some of {}", ALL.map(|job| job.name).join(",")));
+        return Err(format!("expected none, or any of {}", ALL.map(|job| job.name).join(",")));
     }
     Ok(found)
 }

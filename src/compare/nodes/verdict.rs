@@ -199,7 +199,7 @@ fn why_not(hindrance: &Hindrance, cluster: &Cluster) -> WhyNot {
         Hindrance::Copy => (
             WhyNotKind::UnknownMember,
             "nothing says which member it is, so it may be a copy of another of these nodes and \
-             does not count. If it is another server, give its directory the name of its member"
+             does not count. If it is another server, name its directory after its member id"
                 .to_owned(),
         ),
         Hindrance::Empty => (

@@ -27,7 +27,7 @@ pub fn html(result: &BenchResult, command: &str) -> String {
         body.push_str(&workloads::table(&rows, repeats_subject).html());
     }
     body.push_str(&format!(
-        "<h2>What was assumed</h2>\n<p>{}</p>\n<p>{}</p>\n\
+        "<h2>Method</h2>\n<p>{}</p>\n<p>{}</p>\n\
          <p>Made by</p>\n<pre>{}</pre>\n",
         escaped(workloads::LEGEND),
         escaped(ASSUMED),
@@ -36,11 +36,11 @@ pub fn html(result: &BenchResult, command: &str) -> String {
     page("raftlog bench", &body)
 }
 
-const ASSUMED: &str = "Every figure is the median of the rounds, with the smallest and the largest \
-                       beside it. Each measurement had a new process and a new directory. Engines \
-                       and jobs that are compared took turns within each round, and ratios were \
-                       computed round by round. A write that is acknowledged early counts only \
-                       when the operating system has it.";
+const ASSUMED: &str = "Every figure is the median of all rounds, followed by the minimum and \
+                       maximum. Each measurement ran in a new process and a new directory. The \
+                       engines and jobs being compared took turns within each round, and ratios \
+                       were computed per round. A write that is acknowledged early counts only \
+                       once it has reached the operating system.";
 
 /// The page's headline: how fast FastLog is on this machine, in one sentence.
 fn headline(result: &BenchResult) -> String {
@@ -59,8 +59,8 @@ fn headline(result: &BenchResult) -> String {
     let Some(fastlog) = ratio_of("fastlog") else { return format!("{verdict}.") };
     let redb = ratio_of("redb").map_or(String::new(), |redb| format!(", redb {redb}"));
     format!(
-        "{verdict}; with an entry of 1 KiB per sync it reaches {fastlog} of what bare writes and \
-         syncs reach{redb}."
+        "{verdict}; with an entry of 1 KiB per sync it reaches {fastlog} of the rate of bare \
+         writes and syncs{redb}."
     )
 }
 
@@ -91,11 +91,9 @@ fn chart(heading: &str, rows: &[&Row], engines: &[&str]) -> String {
     }
     let compares_sizes = rows.iter().any(|row| row.ratio_to_smallest.is_some());
     let (what, mark) = match (shows_ratios, compares_sizes) {
-        (true, true) => {
-            ("rate divided by the rate with the smallest log", Some((1.0, "the smallest log")))
-        }
-        (true, false) => ("rate divided by the rate of the limit", Some((1.0, "the limit"))),
-        (false, _) => ("entries a second", None),
+        (true, true) => ("rate relative to the smallest log", Some((1.0, "the smallest log"))),
+        (true, false) => ("rate relative to the limit", Some((1.0, "the limit"))),
+        (false, _) => ("entries per second", None),
     };
     format!(
         "<figure>\n{}<figcaption>{}; longer is better</figcaption>\n</figure>\n",

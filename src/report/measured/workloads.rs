@@ -7,9 +7,9 @@ use crate::report::table::{Grid, wrap};
 use crate::report::{Paint, words};
 
 /// Explains the engine names in the tables.
-pub const LEGEND: &str = "limit: the same bytes with bare system calls, one write for each call to \
-    the engine. At level 1 it syncs after each write, and writes into blocks that were written \
-    before; each writer has its own thread. limit-joined: one thread writes and syncs the data of \
+pub const LEGEND: &str = "limit: writes the same bytes with bare system calls, one write per \
+    engine call. At level 1 it syncs after each write, and overwrites previously written \
+    blocks; each writer has its own thread. limit-joined: one thread writes and syncs the data of \
     all writers. limit-direct: bypasses the page cache, and writes whole blocks. fastlog: \
     disk-first and immediate, unless the table says otherwise.";
 
@@ -51,7 +51,7 @@ fn heading(workload: Workload, row: &Row) -> String {
     match workload {
         Workload::A | Workload::B | Workload::C | Workload::D => {
             let entries = words::count(u64::from(row.batch), "entry", "entries");
-            format!("{title}: level {}, {entries} a call", row.durability)
+            format!("{title}: level {}, {entries} per call", row.durability)
         }
         Workload::G => title,
         _ => format!("{title}: level {}", row.durability),

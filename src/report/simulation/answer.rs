@@ -28,7 +28,7 @@ pub fn table(result: &Simulated, each_mode: bool) -> Grid {
     // Levels are numbers and are right-aligned. Mode names are left-aligned.
     let level = if each_mode { "level" } else { ">level" };
     let headings =
-        [level, "a power cut may take", "a kill may take", "may vote twice", ">entries/s"];
+        [level, "a power cut may lose", "a kill may lose", "may vote twice", ">entries/s"];
     let mut grid = Grid::new(&headings).compact();
     for mode in shown_modes(result, each_mode) {
         let loss = |bound| loss_words(bound, mode, result.workload.busiest_second);
@@ -61,7 +61,7 @@ fn loss_words(bound: &Bound, mode: &ModeResult, busiest_second: Option<u64>) -> 
             let entries_max = entries_max.map(|count| format!(", up to {}", entries(count)));
             format!("the last {}{}", words::duration(ms), entries_max.unwrap_or_default())
         }
-        (None, None) => "all since the last sync".to_owned(),
+        (None, None) => "everything since the last sync".to_owned(),
     }
 }
 
@@ -80,10 +80,10 @@ pub fn advice(outcome: &Outcome, each_mode: bool) -> &'static str {
     match (modes.iter().any(loses_nothing), modes.iter().all(loses_nothing)) {
         (_, true) => "Acknowledged entries survive every power cut.",
         (true, false) => {
-            "Take level 1, disk-first: in every other mode a power cut can take committed entries."
+            "Use level 1, disk-first: in every other mode a power cut can lose committed entries."
         }
         (false, false) => {
-            "A power cut can take committed entries. Level 1, disk-first, keeps them."
+            "A power cut can lose committed entries. Level 1, disk-first, keeps them."
         }
     }
 }

@@ -16,7 +16,7 @@ pub fn page(outcome: &Outcome, each_mode: bool, command: &str) -> String {
     let result = &outcome.result;
     let stopped = if result.complete { "" } else { ", stopped before the end" };
     let mut body = format!(
-        "<h1>What a power cut may take of a {} log</h1>\n{}<p><strong>{}</strong></p>\n\
+        "<h1>What a power cut may lose from a {} log</h1>\n{}<p><strong>{}</strong></p>\n\
          <p>{}{stopped}.</p>\n",
         result.engine,
         answer::table(result, each_mode).html(),
@@ -31,8 +31,8 @@ pub fn page(outcome: &Outcome, each_mode: bool, command: &str) -> String {
     section("Loss and speed", loss_and_speed(result));
     section("Age of the oldest lost operation", loss_windows(result));
     section("Every mode", mode_table(result));
-    section("Faults of the device, in every mode, and damage at rest", fault_table(result).html());
-    section("Other jobs, the power cut at each of their calls", job_table(result).html());
+    section("Device faults in every mode, and damage at rest", fault_table(result).html());
+    section("Other jobs, with a power cut at each call", job_table(result).html());
     if result.modes.iter().any(|mode| mode.cluster.is_some()) {
         let text = escaped(&levels_text(result).replace('\n', " "));
         section("Several nodes", format!("<p>{text}.</p>\n"));
@@ -41,17 +41,17 @@ pub fn page(outcome: &Outcome, each_mode: bool, command: &str) -> String {
     let disk = &result.disk;
     let assumed = result.assumptions.iter().map(|text| escaped(text)).chain([
         format!(
-            "simulated disk {}: a write takes {} us, a sync {} us; speeds are those of {}",
+            "simulated disk {}: a write takes {} us, a sync {} us; speeds are for {}",
             disk.model,
             disk.write_us,
             disk.sync_us,
             callers_text(result)
         ),
-        "losses are counted over different states of the disk: they show what may happen, not how \
+        "losses are counted over distinct disk states: they show what may happen, not how \
          likely it is"
             .to_owned(),
     ]);
-    section("Assumed", list(assumed));
+    section("Assumptions", list(assumed));
     section("Made by", format!("<pre>{}</pre>\n", escaped(command)));
     html::page(&format!("raftlog simulate, seed {}", result.seed), &body)
 }

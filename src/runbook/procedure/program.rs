@@ -42,19 +42,19 @@ impl Program {
 }
 
 /// [`Program::sign_of_health`] of programs whose API reports the applied index.
-const APPLIED: &str = "its API names a leader, and it applied every entry that all nodes had";
+const APPLIED: &str = "its API reports a leader and it has applied every entry that all nodes had";
 
 pub(super) static DKRON: Program = Program {
     product: Some(Product::Dkron),
     data: "/var/lib/dkron",
     service: "dkron",
     address: "http://127.0.0.1:8080",
-    sign_of_health: "its API names a leader and lists jobs",
+    sign_of_health: "its API reports a leader and lists jobs",
     health: r#"    curl -fsS -m 5 "$3/v1/leader" > /dev/null 2>&1 || return 1
     job_list=$(curl -fsS -m 5 "$3/v1/jobs" 2> /dev/null) || return 1
     case $job_list in *'"name":'*) return 0 ;; esac
     advice="a server that lists no jobs does not count as healthy, because it may have lost them.
-If the cluster should have jobs, create none before you know from the output of the server why they
+If the cluster should have jobs, do not create any until the server's output has shown you why they
 are missing. If the cluster has no jobs, set HEALTH to a command that only asks for the leader:
 HEALTH='curl -fsS -m 5 \"http://\$NODE:8080/v1/leader\"'"
     return 1"#,

@@ -38,7 +38,7 @@ pub(super) static CONSUL_WAL: Procedure = Procedure {
     to: CONSUL_WAL_LOG,
     title: "Consul from BoltDB to the write-ahead log",
     purpose: "\
-Consul opens `raft.db` as long as it is there, whatever `raft_logstore` says. Without a conversion,
+Consul opens `raft.db` as long as it exists, whatever `raft_logstore` says. Without a conversion,
 each server would have to join again and get its log from the others. This procedure converts the
 log: entries, terms, votes, membership and snapshots stay, and the cluster sees an ordinary
 restart.",
@@ -57,7 +57,7 @@ pub(super) static CONSUL_BOLTDB: Procedure = Procedure {
     to: CONSUL_BOLTDB_LOG,
     title: "Consul from the write-ahead log back to BoltDB",
     purpose: "\
-The way back. It also converts what the servers wrote since they changed to the write-ahead log.",
+Undoes the switch, keeping what the servers have written since they moved to the write-ahead log.",
     before: "",
     losses: "nothing",
     back_losses: NOTHING_BACK,
@@ -90,7 +90,7 @@ pub(super) static NOMAD_BOLTDB: Procedure = Procedure {
     to: NOMAD_BOLTDB_LOG,
     title: "Nomad servers from the write-ahead log back to BoltDB",
     purpose: "\
-The way back. It also converts what the servers wrote since they changed to the write-ahead log.",
+Undoes the switch, keeping what the servers have written since they moved to the write-ahead log.",
     before: "",
     losses: "nothing",
     back_losses: NOTHING_BACK,
@@ -104,7 +104,7 @@ pub(super) static VAULT_WAL: Procedure = Procedure {
     to: VAULT_WAL_LOG,
     title: "Vault from BoltDB to the write-ahead log",
     purpose: "\
-Vault opens `raft.db` as long as it is there, whatever `raft_wal` says. This procedure converts
+Vault opens `raft.db` as long as it exists, whatever `raft_wal` says. This procedure converts
 the log: entries, terms, votes and membership stay, `vault.db` is not touched, and the cluster sees
 an ordinary restart.",
     before: UNSEAL,
@@ -121,7 +121,7 @@ pub(super) static VAULT_BOLTDB: Procedure = Procedure {
     to: VAULT_BOLTDB_LOG,
     title: "Vault from the write-ahead log back to BoltDB",
     purpose: "\
-The way back. It also converts what the servers wrote since they changed to the write-ahead log.
+Undoes the switch, keeping what the servers have written since they moved to the write-ahead log.
 Append times are written in the form that Vault reads.",
     before: UNSEAL,
     losses: "nothing",

@@ -68,9 +68,9 @@ impl fmt::Display for TooLarge {
         let TooLarge { what, len, limit } = self;
         match *what {
             TooLarge::NANOSECONDS => {
-                write!(f, "an append time has {len} {what}, but at most {limit} are possible")
+                write!(f, "an append time has {len} {what}, but the limit is {limit}")
             }
-            what => write!(f, "{what} has {len} bytes, but at most {limit} are possible"),
+            what => write!(f, "{what} has {len} bytes, but the limit is {limit}"),
         }
     }
 }

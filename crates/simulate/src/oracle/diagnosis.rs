@@ -141,7 +141,7 @@ fn add_missing_operations(
     add(Check::S15, standing.by_watermark, "the log reported a lost operation as durable");
     add(Check::S16, standing.by_sight, "a reader saw an operation that is gone");
     if failed_checks.is_empty() {
-        let message = format!("{} operations are there, more than were written", kept.0);
+        let message = format!("{} operations survive, more than were written", kept.0);
         failed_checks.push(Wrong::new(Check::S05, message));
     }
 }
@@ -166,8 +166,7 @@ fn inconsistent_groups(history: &History, matches: &[(&GroupId, RangeInclusive<u
     } else {
         (Check::S03, "a later operation survives without an earlier one")
     };
-    let message =
-        format!("{what}: one group is as after {early} operations, another as after {late}");
+    let message = format!("{what}: one group is at operation {early}, another at operation {late}");
     Wrong::new(check, message).of(early_group)
 }
 
@@ -219,7 +218,7 @@ impl Group<'_> {
         let through = compacted.index;
         if first.index <= through {
             let message = format!(
-                "entry {} is there, but the log is compacted through {through}",
+                "entry {} is present, but the log is compacted through {through}",
                 first.index
             );
             failed_checks.push(self.wrong(Check::S10, message).at(first.index, Some(first.term)));

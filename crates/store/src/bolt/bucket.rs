@@ -41,7 +41,7 @@ impl Bucket {
         }
         if value.len() != BUCKET_BYTES {
             return Err(fault(FaultKind::Field {
-                what: "value of a bucket that has a page",
+                what: "value of a non-inline bucket",
                 expected: format!("{BUCKET_BYTES} bytes"),
                 found: format!("{} bytes", value.len()),
             }));

@@ -31,11 +31,11 @@ pub fn read_freelist(pages: &Pages, page: PageId) -> Result<Freelist, StoreError
     let field = |what, expected, found| Err(fault(FaultKind::Field { what, expected, found }));
     if header.flags != FREELIST {
         let (expected, found) = (format!("{FREELIST:#x}"), format!("{:#x}", header.flags));
-        return field("type of the freelist page", expected, found);
+        return field("freelist page type", expected, found);
     }
     if header.id != page {
         let (expected, found) = (page.to_string(), header.id.to_string());
-        return field("number of the freelist page", expected, found);
+        return field("freelist page number", expected, found);
     }
     let extent = pages.locate(page, header.overflow).map_err(fault)?;
     let mut start = extent.0.saturating_add(HEADER_BYTES as u64);
@@ -46,7 +46,7 @@ pub fn read_freelist(pages: &Pages, page: PageId) -> Result<Freelist, StoreError
     }
     let limit = (extent.0 + extent.1).saturating_sub(start) / NUMBER_BYTES;
     if count > limit {
-        let what = "count of the freelist";
+        let what = "freelist length";
         return Err(fault(FaultKind::Bounds { what, value: count, limit }));
     }
     Ok(Freelist { extent, count, start })

@@ -126,7 +126,7 @@ pub fn check_header(header: &PageHeader, id: PageId) -> Result<(), FaultKind> {
         return field("number of a page", id.to_string(), header.id.to_string());
     }
     if header.flags == BRANCH && header.count == 0 {
-        return field("number of children of a branch", "at least 1".to_owned(), "0".to_owned());
+        return field("child count of a branch", "at least 1".to_owned(), "0".to_owned());
     }
     Ok(())
 }
@@ -164,7 +164,7 @@ fn check_elements(
     let array = array_bytes(header) as u64;
     let limit = extent_bytes.min(bytes.len() as u64);
     if array > limit {
-        return bounds("end of the elements of a page", array, limit);
+        return bounds("end of the element array", array, limit);
     }
     let (mut end, mut first_gap) = (array, None);
     for (n, raw) in

@@ -92,7 +92,7 @@ impl Pages {
         let last = page.0.saturating_add(overflow.into());
         if page < FIRST_PAGE || last >= self.geometry.end.0 {
             return Err(FaultKind::Field {
-                what: "page that another page refers to",
+                what: "referenced page",
                 expected: format!("{FIRST_PAGE} or more, below {}", self.geometry.end),
                 found: format!("{page} (overflow pages: {overflow})"),
             });

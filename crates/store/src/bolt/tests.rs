@@ -201,14 +201,14 @@ fn each_kind_of_damage_has_its_own_message() {
     let cases: [(&str, usize, &[u8], &str); 10] = [
         ("type", 8, &[1, 1], "type of a page is 0x101"),
         ("number", 0, &[9], "number of a page is 9"),
-        ("count", 10, &[0xff, 0xff], "end of the elements of a page"),
-        ("overflow", 12, &[0xff; 4], "page that another page refers to"),
+        ("count", 10, &[0xff, 0xff], "end of the element array"),
+        ("overflow", 12, &[0xff; 4], "referenced page"),
         ("overlap", 12, &[1], "page 6 twice"),
         ("flags", 16, &[2], "flag of an element is 2"),
         ("distance", 20, &[0xff; 4], "end of an element"),
         ("key size", 24, &[0; 4], "size of a key is 0"),
         ("value size", 28, &[0xff; 4], "end of an element"),
-        ("bucket", 16, &[1], "value of a bucket"),
+        ("bucket", 16, &[1], "value of a non-inline bucket"),
     ];
     for (field, at, new, message) in cases {
         let change = |bytes: &mut [u8]| bytes[at..at + new.len()].copy_from_slice(new);

@@ -28,7 +28,7 @@ pub const NEW_TRANSACTION: u64 = 2;
 pub fn unfit_key(key: &[u8]) -> Option<String> {
     let bytes = key.len() as u64;
     let fits = (1..=KEY_BYTES_MAX).contains(&bytes);
-    (!fits).then(|| format!("a state key of {bytes} bytes; BoltDB takes 1 to {KEY_BYTES_MAX}"))
+    (!fits).then(|| format!("a state key of {bytes} bytes; BoltDB allows 1 to {KEY_BYTES_MAX}"))
 }
 
 /// Buffers pages and writes them sequentially.

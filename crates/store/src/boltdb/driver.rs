@@ -104,7 +104,7 @@ fn recognise_by_buckets(start: &FileStart<'_>) -> Result<Option<Content>, StoreE
     let FileStart { fs, path, size_bytes, head, .. } = *start;
     let is_little_endian = has_usual_byte_order(head);
     if is_little_endian == Some(false) {
-        let words = "a BoltDB file of a machine with the other byte order (big-endian)".to_owned();
+        let words = "a BoltDB file written on a big-endian machine".to_owned();
         return Ok(Some(Content::Unreadable(Format::BoltDb, words)));
     }
     let file = fs.open(path, OpenMode::Read).map_err(io_error("open", path))?;
@@ -112,11 +112,11 @@ fn recognise_by_buckets(start: &FileStart<'_>) -> Result<Option<Content>, StoreE
     let meta = match read_metas(file.as_ref(), &name, size_bytes) {
         Ok(metas) => metas.used,
         Err(StoreError::Fault(_)) if is_little_endian.is_some() => {
-            let words = "the magic number of BoltDB, but no sound meta page".to_owned();
+            let words = "BoltDB's magic number, but no sound meta page".to_owned();
             return Ok(Some(Content::Store(Format::BoltDb, words)));
         }
         Err(StoreError::Fault(_)) if has_pages(file.as_ref(), path, size_bytes)? => {
-            let words = "pages of BoltDB without a meta page".to_owned();
+            let words = "BoltDB pages without a meta page".to_owned();
             return Ok(Some(Content::Store(Format::BoltDb, words)));
         }
         Err(StoreError::Fault(_)) => return Ok(None),
@@ -133,7 +133,7 @@ fn recognise_by_buckets(start: &FileStart<'_>) -> Result<Option<Content>, StoreE
     } else if has_similar_bucket(&list, LOGS) && has_similar_bucket(&list, CONF) {
         Content::Store(Format::BoltDb, words)
     } else if is_etcd_database(&pages, &list)? {
-        Content::Archive("the key-value store of etcd, as `etcdctl snapshot save` saves it".into())
+        Content::Archive("etcd's key-value store, as saved by `etcdctl snapshot save`".into())
     } else if !faults.is_empty() {
         Content::Store(Format::BoltDb, words)
     } else {

@@ -97,9 +97,9 @@ impl BoltDbStore {
                          are missing"
                     )
                 }
-                Some(_) => format!(
-                    "; what the newest commit wrote is missing: entries from {next} on, or a vote"
-                ),
+                Some(_) => {
+                    format!("; the newest commit is lost: entries from {next} on, or a vote")
+                }
             };
             // R123 reports that an older commit is used. Append the loss to its message.
             for fault in faults.iter_mut().filter(|fault| fault.code == Code::R123) {
@@ -128,7 +128,7 @@ impl BoltDbStore {
         let mut store = BoltDbStore::open(mended.fs().as_ref(), path, lock)?;
         store.faults.extend(mended.places().iter().map(|place| {
             let found = "one byte of a meta page is wrong. Its checksum proves the right value, so \
-                         the newest entries are used; a server would go back to the commit before";
+                         the newest entries are used; a server would use the previous commit";
             note(Code::R123, found).at(place.clone())
         }));
         Ok(store)
@@ -300,10 +300,7 @@ impl Store for BoltDbStore {
         let is_new = |fault: &&Fault| !known.has(fault);
         checked.faults.extend(found.faults.iter().filter(is_new).cloned());
         if found.unreported_faults > 0 {
-            let found = format!(
-                "{} more faults in how the pages refer to each other",
-                found.unreported_faults
-            );
+            let found = format!("{} more faults in the page structure", found.unreported_faults);
             let all = self.pages.place(0, self.pages.size_bytes());
             checked.faults.push(Fault::new(Code::R119, FaultKind::Note { found }).at(all));
         }

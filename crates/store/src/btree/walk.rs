@@ -302,7 +302,7 @@ impl<T: Tree> Walk<T> {
         let keys: &dyn Keys = match node {
             Node::Leaf(leaf) if leaf.key_count() == 0 => {
                 return (!self.stack.is_empty()).then(|| FaultKind::Field {
-                    what: "number of elements in a leaf below a branch",
+                    what: "element count of a non-root leaf",
                     expected: "at least 1".to_owned(),
                     found: "0".to_owned(),
                 });

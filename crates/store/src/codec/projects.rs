@@ -141,7 +141,7 @@ pub(super) fn blixard_hard_state(value: &[u8]) -> Option<HardState> {
 pub(super) fn d_engine(value: &[u8]) -> Result<ParsedEntry, FaultKind> {
     let found = Head::read(value, value.len() as u64);
     let Head { index, term, kind, payload_bytes } = found.ok_or_else(|| {
-        FaultKind::field("encoded entry", "an entry of d-engine", "another kind of message")
+        FaultKind::field("encoded entry", "a d-engine entry", "another kind of message")
     })?;
     let payload_bytes = usize::try_from(payload_bytes).unwrap_or(usize::MAX);
     let payload = value.len().checked_sub(payload_bytes).map(|start| start..value.len());

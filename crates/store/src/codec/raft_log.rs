@@ -271,7 +271,7 @@ fn unsigned(reader: &mut Reader<'_>, what: &'static str) -> Result<u64, FaultKin
         Token::Unsigned(number) => Ok(number),
         // Go decodes nil as zero.
         Token::Nil => Ok(0),
-        other => Err(FaultKind::field(what, "a number that is not negative", other.describe())),
+        other => Err(FaultKind::field(what, "a non-negative number", other.describe())),
     }
 }
 

@@ -36,7 +36,7 @@ fn crc64(bytes: &[u8]) -> u64 {
 
 /// Reads an entry and verifies its checksum.
 pub(super) fn entry(value: &[u8]) -> Result<ParsedEntry, FaultKind> {
-    let expected = "an entry of SOFAJRaft";
+    let expected = "a SOFAJRaft entry";
     if value.len() == POINTER_BYTES && value.starts_with(&POINTER_MAGIC) {
         return Err(FaultKind::field(
             "an entry",

@@ -24,7 +24,7 @@ impl Driver for DEngineDriver {
     }
 
     fn recognised_by(&self) -> &'static str {
-        "logs/log.data, in which each entry follows its length, beside meta/hard_state.bin"
+        "logs/log.data, with length-prefixed entries, next to meta/hard_state.bin"
     }
 
     fn profile(&self, _options: &SinkOptions) -> Option<&'static Profile> {
@@ -37,7 +37,7 @@ impl Driver for DEngineDriver {
 
     fn recognise_file(&self, file: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
         let is_part = file.path.ends_with(LOG_FILE) && is_log(file.head);
-        let evidence = || "begins with an entry of d-engine".to_owned();
+        let evidence = || "begins with a d-engine entry".to_owned();
         Ok(is_part.then(|| Content::Part(Format::DEngine, evidence())))
     }
 
@@ -53,7 +53,7 @@ impl Driver for DEngineDriver {
         let state = source::saved_state_in(fs, dir)?.and_then(|bytes| SavedState::read(&bytes));
         let mut evidence = Vec::new();
         if is_log(&start) {
-            evidence.push("logs/log.data begins with an entry of d-engine".to_owned());
+            evidence.push("logs/log.data begins with a d-engine entry".to_owned());
         }
         // An empty log, or one whose start is damaged, is recognised by its state file.
         evidence.extend(state.map(|_| "meta/hard_state.bin holds term and vote".to_owned()));

@@ -65,18 +65,18 @@ pub(crate) fn content(fs: &dyn Fs, path: &Path) -> Result<Content, StoreError> {
         }
     }
     if head.starts_with(&GZIP) {
-        return Ok(Content::Archive("gzip data, like a backup of raftlog".to_owned()));
+        return Ok(Content::Archive("gzip data, possibly a raftlog backup".to_owned()));
     }
     // Browsers and proxies sometimes unpack a .tar.gz during a download. A tar file has its magic
     // number at offset 257.
     if head.get(257..262) == Some(b"ustar") {
-        let description = "a tar file, like the inside of a backup of raftlog";
+        let description = "a tar file, possibly a decompressed raftlog backup";
         return Ok(Content::Archive(description.to_owned()));
     }
     let source = Source { file: Arc::new(file), path: Arc::from(path), size_bytes: size };
     if let Some((index, term)) = snapshots::etcd::recognise(&source)? {
         let description =
-            format!("a snapshot of etcd up to entry {index} of term {term}, not its log");
+            format!("an etcd snapshot up to entry {index} of term {term}, not its log");
         return Ok(Content::Other(description));
     }
     Ok(Content::Other(describe_unknown(head)))

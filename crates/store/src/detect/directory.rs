@@ -253,7 +253,7 @@ fn renamed_segments_error(fs: &dyn Fs, path: &Path, segments: &[PathBuf]) -> Sto
         Ok(Some(names)) => names,
         Ok(None) => {
             let line = format!(
-                "{} segments, but raftlog works out lost names for at most {NAMELESS_MAX}",
+                "{} segments, but raftlog can recover the names of at most {NAMELESS_MAX}",
                 segments.len()
             );
             return not_found(path, NAMES_LOST, vec![line]);

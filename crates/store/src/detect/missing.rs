@@ -93,10 +93,10 @@ fn surviving_state(fs: &Arc<dyn Fs>, log: &Path) -> String {
     let newest = snapshots.and_then(check).and_then(|checked| Some(checked.newest?.index));
     match (is_vault, newest) {
         (true, Some(index)) => {
-            format!("vault.db beside it holds the state up to entry {index}, and ")
+            format!("vault.db next to it holds the state up to entry {index}, and ")
         }
-        (true, None) => "vault.db beside it holds the server's state, and ".to_owned(),
-        (false, Some(index)) => format!("the snapshots beside it reach index {index}, and "),
+        (true, None) => "vault.db next to it holds the server's state, and ".to_owned(),
+        (false, Some(index)) => format!("the snapshots next to it reach index {index}, and "),
         (false, None) => String::new(),
     }
 }

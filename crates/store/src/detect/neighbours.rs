@@ -30,7 +30,7 @@ pub(super) fn link_fault(
     if !is_lost_group(store, link, schema) {
         return leftover_fault(link, 0, explanation);
     }
-    let explanation = "a broken link with the name of a group's file; the file is missing";
+    let explanation = "a broken link named like a group's file; the file is missing";
     leftover_fault(link, 0, explanation).as_severity(Severity::Error)
 }
 

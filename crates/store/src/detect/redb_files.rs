@@ -248,7 +248,7 @@ fn family_store(
     {
         return alone;
     }
-    combine(dir, files, &others, "files whose names differ in a number")
+    combine(dir, files, &others, "files whose names differ only by a number")
 }
 
 /// Combines `files` and `others` into one store. `description` explains why they belong together.

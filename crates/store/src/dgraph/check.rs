@@ -197,8 +197,8 @@ pub(super) fn stray_file_faults(fs: &dyn Fs, dir: &Path) -> Vec<Fault> {
         let effect = match (is_numbered(&path), path.parent() == Some(dir)) {
             // A regular log file.
             (true, true) => return None,
-            (true, false) => "Dgraph takes it for a part of the log, or does not start",
-            (false, _) => "Dgraph does not start beside a .wal file whose name is not a number",
+            (true, false) => "Dgraph treats it as part of the log, or does not start",
+            (false, _) => "Dgraph does not start with a .wal file whose name is not a number",
         };
         let message = format!("{}: {effect}; move it away", path.display());
         let place = Place { file: Arc::from(&*path), offset_bytes: 0, len_bytes: found.size_bytes };

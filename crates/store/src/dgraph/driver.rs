@@ -37,7 +37,7 @@ impl Driver for DgraphDriver {
     fn recognise_file(&self, file: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
         let is_log = Slot::read(file.head).is_some_and(|slot| slot.can_be_first());
         let evidence = if is_log && is_numbered(file.path) {
-            "begins with a slot whose contents lie at 1 MiB"
+            "begins with a slot whose contents start at 1 MiB"
         } else if file.path.ends_with(META_FILE) && source::is_meta(file.fs, file.path)? {
             "the state of a Raft log"
         } else {
@@ -58,7 +58,7 @@ impl Driver for DgraphDriver {
             let first = bytes_at(fs, path, 0, SLOT_BYTES)?.and_then(|slot| Slot::read(&slot));
             if first.is_some_and(|slot| slot.can_be_first()) {
                 let name = path.file_name().unwrap_or_default().to_string_lossy();
-                let found = format!("the contents of the first entry of {name} lie at 1 MiB");
+                let found = format!("the contents of the first entry of {name} start at 1 MiB");
                 let beside = if meta.is_some() { "wal.meta beside it" } else { "no wal.meta" };
                 return Ok(Some(vec![found, beside.to_owned()]));
             }
@@ -72,7 +72,7 @@ impl Driver for DgraphDriver {
             // This lets raftlog report the loss.
             None if names.is_empty() && self.has_usual_name(dir) => {
                 let data = fs.list(&parent_of(dir).join("p")).unwrap_or_default();
-                let evidence = || vec!["an empty directory beside the data of an Alpha".to_owned()];
+                let evidence = || vec!["an empty directory next to an Alpha's data".to_owned()];
                 Ok((!data.is_empty()).then(evidence))
             }
             _ => Ok(None),

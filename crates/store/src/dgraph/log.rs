@@ -245,28 +245,28 @@ impl Log {
             EntryState::Misnumbered => rule(
                 Code::R115,
                 "the index that follows",
-                format!("the slot where entry {index} should be has another index"),
+                format!("the slot where entry {index} should be has a different index"),
             ),
             EntryState::UnknownKind => {
                 rule(Code::R115, "kind 0, 1 or 2", format!("the kind of entry {index} is damaged"))
             }
             EntryState::Zeroed => rule(
                 Code::R115,
-                "a message of Dgraph",
+                "a Dgraph message",
                 format!("the contents of entry {index} are lost: there are zeros in their place"),
             ),
             EntryState::Foreign => rule(
                 Code::R122,
-                "a message of Dgraph",
+                "a Dgraph message",
                 format!(
-                    "the contents of entry {index} are not a message of Dgraph: another program \
+                    "the contents of entry {index} are not a Dgraph message: another program \
                      wrote them, or they are damaged"
                 ),
             )
             .as_severity(Severity::Info),
             EntryState::Undecodable => rule(
                 Code::R122,
-                "a message of Dgraph",
+                "a Dgraph message",
                 format!("the contents of entry {index} do not decode, and are not shown"),
             ),
         };

@@ -278,10 +278,8 @@ impl Database {
         };
         faults.extend(found.faults.into_iter().filter(|fault| !self.faults.contains(fault)));
         if found.unreported_faults > 0 {
-            let found = format!(
-                "{} more faults in how the pages refer to each other",
-                found.unreported_faults
-            );
+            let found =
+                format!("{} more faults in the references between pages", found.unreported_faults);
             faults.push(note(Code::R119, found).at(self.pages.place(0, self.size_bytes())));
         }
         Ok(Some(found.used_bytes))
@@ -318,7 +316,7 @@ impl Database {
         let message = format!(
             "the key-value store {} belongs to another cluster: member {id}, which wrote this log, \
              was never part of it. Restore the store that belongs here. If there is none, move \
-             this one away; `raftlog verify` then says how to go on",
+             this one away; `raftlog verify` then says what to do next",
             self.path().display()
         );
         let fault = broken(Code::R110, message, format!("member {id}"), Some(ids.join(", ")));
@@ -335,7 +333,7 @@ impl Database {
             true => {
                 let message = format!(
                     "the key-value store applied entries up to {applied}, but the log ends at \
-                     {last}; missing: {}. `raftlog repair` says how to go on",
+                     {last}; missing: {}. `raftlog repair` says what to do next",
                     indexes(last + 1, applied)?.words()
                 );
                 (message, last, Severity::Error)
@@ -343,7 +341,7 @@ impl Database {
             false => {
                 let message = format!(
                     "the key-value store applied entries up to {applied}, but the log records a \
-                     commit index of {commit}; this is usual, because etcd does not sync a \
+                     commit index of {commit}; this is normal, because etcd does not sync a \
                      record that only changes the commit index"
                 );
                 (message, commit, Severity::Info)

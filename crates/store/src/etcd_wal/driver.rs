@@ -38,7 +38,7 @@ impl Driver for EtcdWalDriver {
     }
 
     fn why_not_smaller(&self) -> Option<&'static str> {
-        Some("etcd removes the files of its log by itself")
+        Some("etcd removes old log files by itself")
     }
 
     fn recognise_file(&self, file: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
@@ -61,7 +61,7 @@ impl Driver for EtcdWalDriver {
             }
         }
         let evidence =
-            || "the names are those of etcd's segments, but no file begins like one".to_owned();
+            || "the files are named like etcd segments, but none begins like one".to_owned();
         Ok(has_data.then(|| vec![evidence()]))
     }
 

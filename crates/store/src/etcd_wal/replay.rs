@@ -477,7 +477,7 @@ impl Replayer {
             }
             METADATA => return self.process_metadata(data),
             SNAPSHOT => {
-                let marker = Marker::read(data).map_err(|_| no_message("marker of a snapshot"))?;
+                let marker = Marker::read(data).map_err(|_| no_message("snapshot marker"))?;
                 self.replay.counts.markers += 1;
                 let reached = &mut self.reached.entry_or_snapshot;
                 *reached = (*reached).max(Some(marker.index));
@@ -488,7 +488,7 @@ impl Replayer {
             }
             other => {
                 return Err(FaultKind::Field {
-                    what: "type of a record",
+                    what: "record type",
                     expected: "1 to 5".to_owned(),
                     found: other.to_string(),
                 });
@@ -581,7 +581,7 @@ impl Replayer {
     fn report_empty(&mut self, segment: &Segment, at: u64) {
         let found = "the newest segment lacks the records with which every segment begins. etcd \
                      never leaves a segment like this, so its records are lost: entries, perhaps a \
-                     vote. etcd would open the log and go on without them";
+                     vote. etcd would open the log and continue without them";
         let fault = note(Code::R116, found).at(segment.source.rest(at));
         self.add_fault(fault.as_severity(Severity::Warning));
     }
@@ -611,7 +611,7 @@ fn too_many_pieces(path: &Path) -> StoreError {
     StoreError::Unsupported {
         path: path.to_owned(),
         what: format!(
-            "the entries are scattered over more than {PIECES_MAX} places, and a list of them \
+            "the entries are scattered over more than {PIECES_MAX} ranges, and an index of them \
              would take too much memory"
         ),
         way_out: "use the log of another member".to_owned(),
@@ -629,7 +629,7 @@ fn contradiction(before: &State, now: &State) -> Option<FaultKind> {
                     "a later record withdraws the vote of term {}; a node never does that",
                     now.term
                 ),
-                _ => format!("two votes in term {}: a node votes once in a term", now.term),
+                _ => format!("two votes in term {}: a node votes once per term", now.term),
             },
             expected: format!("the vote for {:x}", before.vote),
             found: Some(match now.vote {

@@ -215,7 +215,7 @@ impl AfterSnapshot {
         let found = format!(
             "{segments} {are} not copied, because the snapshot up to {} covers all entries in \
              {them}. Replace the whole directory with the copy: from 3.4.8 on etcd reads every \
-             segment when it starts, and ends with \"crc mismatch\" while a damaged one is there",
+             segment when it starts, and fails with \"crc mismatch\" while a damaged one is there",
             self.start
         );
         let fault = note(Code::R117, found).at(Place { file, offset_bytes: 0, len_bytes: 0 });
@@ -393,7 +393,7 @@ impl Reader<'_, '_> {
         let last = sound.as_ref().and_then(EtcdWalStore::bounds).map(IndexRange::last);
         if let Some(last) = last.filter(|last| fault.index.is_some_and(|index| index <= *last)) {
             let found = format!(
-                "{}. It had replaced older entries, up to {last}, and the result has these again",
+                "{}. It had replaced older entries, up to {last}, which the result contains again",
                 fault.kind
             );
             fault.kind = FaultKind::Note { found };

@@ -45,7 +45,7 @@ pub fn open_segments(
     if names.is_empty() {
         return Err(StoreError::NotFound {
             path: dir.to_owned(),
-            reason: "no segment of etcd's WAL in this directory".to_owned(),
+            reason: "no etcd WAL segment in this directory".to_owned(),
             seen: Vec::new(),
         });
     }
@@ -223,7 +223,7 @@ fn describe_log_dir_file(name: &str) -> Option<(String, Severity)> {
     let (words, severity) = if name.ends_with(".wal.broken") {
         ("the copy that etcd's repair made before it cut the segment", Severity::Warning)
     } else if name.ends_with(".tmp") {
-        ("a segment that etcd prepared and did not use yet", Severity::Info)
+        ("a segment that etcd has prepared but not yet used", Severity::Info)
     } else if SegmentName::read(name).is_some() {
         return None;
     } else if let Some(needed) = name_inside(name) {
@@ -245,9 +245,9 @@ fn describe_snap_dir_file(name: &str) -> Option<(String, Severity)> {
     } else if name.ends_with(".broken") {
         ("a snapshot that etcd could not read, and renamed", Severity::Warning)
     } else if name.starts_with("db.tmp") {
-        ("left by a defragmentation that was interrupted", Severity::Info)
+        ("left by an interrupted defragmentation", Severity::Info)
     } else if name.starts_with("tmp") {
-        ("left by a transfer that was interrupted; etcd removes it", Severity::Info)
+        ("left by an interrupted transfer; etcd removes it", Severity::Info)
     } else {
         return None;
     };

@@ -275,7 +275,7 @@ impl Member<'_> {
         let complete_after = self.complete_after().max(self.log.replaced_up_to()?);
         if newer.is_empty() || newer.len() > NAMES_MAX || complete_after > start_index {
             return Ok(format!(
-                "; restore the key-value store from a backup of the same time as this log{}",
+                "; restore the key-value store from a backup as recent as this log{}",
                 self.advice_without_backup(start)
             ));
         }
@@ -303,7 +303,7 @@ impl Member<'_> {
                 self.applied()
             ),
             None if is_alone => {
-                ". This is the only member, so no other one has the data".to_owned()
+                ". This is the only member, so no other node has the data".to_owned()
             }
             _ => ", or remove the member from the cluster and let it join again".to_owned(),
         }

@@ -344,7 +344,7 @@ fn mention_snapshot(fault: &mut Fault, covered: &[Segment]) {
     if covered.iter().any(|segment| Some(&segment.source.path) == file) {
         let message = format!(
             "{}; a snapshot holds all entries of this segment, but etcd reads every segment when \
-             it starts, and ends with \"crc mismatch\" while this segment is there",
+             it starts, and fails with \"crc mismatch\" while this segment is there",
             fault.kind
         );
         let expected = fault.kind.expected().unwrap_or_default();

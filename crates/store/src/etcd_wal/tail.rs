@@ -30,7 +30,7 @@ const HEAD_BYTES: usize = 32;
 /// Frame alignment in bytes. Only etcd 2 wrote unaligned frames.
 const ALIGNMENT: usize = 8;
 
-const ETCD_WOULD_CUT: &str = "etcd would remove the log from here on, and report nothing";
+const ETCD_WOULD_CUT: &str = "etcd would silently truncate the log here";
 
 /// A callback that receives the reader's current offset. `Break` stops the reader.
 type Progress<'p> = dyn FnMut(u64) -> ControlFlow<()> + 'p;
@@ -167,7 +167,7 @@ fn incomplete_end(
     let kind = match stop {
         Stop::Zero | Stop::End => {
             let found = format!(
-                "bytes other than zero from {} on, after the last record; they hold no complete \
+                "non-zero bytes from {} on, after the last record; they hold no complete \
                  record, and etcd erases them",
                 nonzero_at.unwrap_or(at)
             );
@@ -208,7 +208,7 @@ fn describe(stop: Stop) -> String {
             format!("ends inside a record, which would need {needed_bytes} bytes")
         }
         Stop::TooLarge { record_bytes } => {
-            format!("has a record with the implausible length of {record_bytes} bytes")
+            format!("has a record with an implausible length of {record_bytes} bytes")
         }
         Stop::NoRecord { .. } => "has bytes that are not a record".to_owned(),
     }
@@ -248,7 +248,7 @@ fn describe_record(kind: u64, data: &[u8]) -> String {
         (STATE, _, Ok(State { term, vote, .. })) => {
             format!("a state of term {term} with the vote for {vote:x}")
         }
-        (SNAPSHOT, ..) => "the marker of a snapshot".to_owned(),
+        (SNAPSHOT, ..) => "a snapshot marker".to_owned(),
         _ => "a record".to_owned(),
     }
 }

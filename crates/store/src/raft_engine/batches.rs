@@ -165,8 +165,8 @@ impl<'s> Batches<'s> {
                 true => "zeros".to_owned(),
                 false => format!("{begin:02x?}"),
             };
-            let expected = "length, and where the items begin".to_owned();
-            return Ok(Err(FaultKind::Field { what: "head of a batch", expected, found }));
+            let expected = "a length and a footer offset".to_owned();
+            return Ok(Err(FaultKind::Field { what: "batch header", expected, found }));
         };
         self.read_as(at, head)
     }

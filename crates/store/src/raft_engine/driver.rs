@@ -74,9 +74,9 @@ impl Driver for RaftEngineDriver {
         }
         let is_empty = names.iter().all(|path| path.ends_with(LOCK_FILE));
         let evidence = match has_nonempty_file {
-            true => "the names are those of raft-engine's files, but no file begins like one",
+            true => "raft-engine file names, but no file has a raft-engine header",
             false if is_empty && is_log_of_tikv(fs, dir) => {
-                "an empty directory beside the data of a TiKV"
+                "an empty directory next to TiKV's data"
             }
             false => return Ok(None),
         };
@@ -146,7 +146,7 @@ impl Driver for RaftEngineDriver {
             Some(what) => Err(StoreError::Refused {
                 path: target.to_owned(),
                 what,
-                way_out: "write it to fastlog, which keeps names".to_owned(),
+                way_out: "write it to fastlog, which keeps group names".to_owned(),
             }),
         }
     }

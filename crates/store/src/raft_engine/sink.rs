@@ -72,9 +72,7 @@ fn number_of(group: &GroupId) -> Option<u64> {
 /// Why raft-engine cannot hold a group with this name; `None` if it can.
 pub fn refused_group(group: &GroupId) -> Option<String> {
     let name = group.name().filter(|_| number_of(group).is_none())?;
-    Some(format!(
-        "in raft-engine, the name of a group is a number, but this group is called {name:?}"
-    ))
+    Some(format!("raft-engine group names must be numbers, but this group is called {name:?}"))
 }
 
 impl RaftEngineSink {
@@ -224,7 +222,7 @@ impl LogSink for RaftEngineSink {
         };
         self.has_unnamed |= *group == GroupId::Unnamed;
         if self.has_unnamed && group.name().is_some() && number == 1 {
-            let what = "the group without a name would become region 1, which exists already";
+            let what = "the unnamed group would become region 1, which already exists";
             return Err(self.partial.refused(what.to_owned()));
         }
         self.end_group()?;

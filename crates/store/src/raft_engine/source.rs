@@ -75,8 +75,8 @@ fn select_valid(all_files: &[StoreFile]) -> (Vec<(FileName, PathBuf)>, Vec<Fault
         };
         let missing = FileName { queue, number: before.saturating_add(1) }.text();
         let message = format!(
-            "{missing} is missing: the server ignores all files with this ending up to number \
-             {before}. The missing file may lie in the spill-dir of the server"
+            "{missing} is missing: the server ignores all files with this suffix up to number \
+             {before}. The missing file may be in the server's spill-dir"
         );
         let found = Some(FileName { queue, number: *after }.text());
         let fault = broken(Code::R116, message, missing, found);
@@ -333,17 +333,17 @@ pub(super) fn is_log_of_tikv(fs: &dyn Fs, dir: &Path) -> bool {
 
 /// The fault for a TiKV node that has a log in `dir`, but no data (R118).
 pub(super) fn missing_data(fs: &dyn Fs, dir: &Path) -> Option<Fault> {
-    let message = "the data of this TiKV, db, is not here, and TiKV does not start without it \
+    let message = "this TiKV's database (db) is missing, and TiKV does not start without it \
                    (\"Found raft data set when it should not exist\"). If it is on a disk of its \
                    own, mount it";
     let place = Place { file: Arc::from(parent_of(dir).join("db")), offset_bytes: 0, len_bytes: 0 };
-    let fault = || broken(Code::R118, message, "the database of TiKV", None).at(place);
+    let fault = || broken(Code::R118, message, "TiKV's database", None).at(place);
     (is_in_tikv(fs, dir) && !has_data(fs, dir)).then(fault)
 }
 
 /// The fault for a TiKV node whose log is missing from `dir` (R118).
 pub(crate) fn missing_log(dir: &Path) -> Fault {
-    let message = "the log of this TiKV is not here, and TiKV does not start without it (\"Cannot \
+    let message = "this TiKV's log is missing, and TiKV does not start without it (\"Cannot \
                    find raft data set\"). If the log is on a disk of its own, mount it. Also look \
                    at raft-engine.dir in last_tikv.toml. Only if the log is lost for good, remove \
                    this store from the cluster, one store at a time: PD then makes new replicas";
@@ -378,7 +378,7 @@ fn refuse_unsupported_files(fs: &dyn Fs, dir: &Path, files: &[LogFile]) -> Resul
             true => missing_log(dir).into(),
             false => StoreError::NotFound {
                 path: dir.to_owned(),
-                reason: "no file of raft-engine in this directory".to_owned(),
+                reason: "no raft-engine files in this directory".to_owned(),
                 seen: Vec::new(),
             },
         });

@@ -125,7 +125,7 @@ impl TikvDatabase {
             StoreError::Fault(fault) => *fault,
             StoreError::Unsupported { path, what, .. } => {
                 let found = format!(
-                    "{}: {what}. So raftlog could not check all that TiKV needs to start",
+                    "{}: {what}. raftlog could not run all the startup checks of TiKV",
                     path.display()
                 );
                 note(Code::R128, found).as_severity(Severity::Warning)
@@ -241,7 +241,7 @@ fn failed_check(
     let term = local.hard.term.unwrap_or_default();
     if term < recorded.term {
         let why = format!(
-            "its term {term} is below that of its commit index, {} (\"term of raft state < commit \
+            "its term {term} is below its commit term {} (\"term of raft state < commit \
              term of apply state\")",
             recorded.term
         );

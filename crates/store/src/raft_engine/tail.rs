@@ -37,7 +37,7 @@ pub fn end_fault(file: &LogFile, stop: &Stop, is_newest: bool) -> Result<Fault, 
         // The server writes and syncs the header before any batch.
         let (found, severity) = match (source.size_bytes, stop.at) {
             (0, _) => (
-                "the newest file is empty: the server was interrupted just after it created it",
+                "the newest file is empty: the server was interrupted just after creating it",
                 Severity::Info,
             ),
             (_, 0) => (
@@ -55,7 +55,7 @@ pub fn end_fault(file: &LogFile, stop: &Stop, is_newest: bool) -> Result<Fault, 
     }
     if !is_newest {
         let message = format!(
-            "{kind}: the server refuses to start, and entries after this place are not shown"
+            "{kind}: the server refuses to start, and entries after this point are not shown"
         );
         return Ok(fault(Code::R115, message));
     }
@@ -66,7 +66,7 @@ pub fn end_fault(file: &LogFile, stop: &Stop, is_newest: bool) -> Result<Fault, 
     Ok(match next {
         Some(next) => {
             let message = format!(
-                "{kind}, and whole batches follow at byte {next}: damage. The server would cut the \
+                "{kind}, and valid batches follow at byte {next}: damage. The server would cut the \
                  file here when it starts, and lose them"
             );
             fault(Code::R115, message)

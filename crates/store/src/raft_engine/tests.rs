@@ -279,7 +279,7 @@ fn a_damaged_batch_before_complete_ones_is_not_a_torn_write() {
     dir.change("1.raftlog", |bytes| bytes[MAGIC.len() + 16 + 5] ^= 1);
     let store = dir.open();
     assert_eq!(codes(&store), [(Code::R115, Severity::Error)]);
-    assert!(store.opening_faults()[0].to_string().contains("whole batches follow"));
+    assert!(store.opening_faults()[0].to_string().contains("valid batches follow"));
 }
 
 #[test]

@@ -22,7 +22,7 @@ impl Driver for RaftFastlogDriver {
     }
 
     fn recognised_by(&self) -> &'static str {
-        "records of raft-fastlog from the first byte on"
+        "raft-fastlog records starting at the first byte"
     }
 
     fn profile(&self, _options: &SinkOptions) -> Option<&'static Profile> {

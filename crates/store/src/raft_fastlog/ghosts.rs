@@ -36,7 +36,7 @@ pub fn faults(
         let ghost = ghost?;
         let (index, term) = (LogIndex(ghost.index), Term(ghost.term));
         let message = format!(
-            "a deleted entry that a server has again after a restart: {}",
+            "a deleted entry that reappears after a restart: {}",
             consequence(index, term, bounds, ghosts)
         );
         let fault = broken(Code::R104, message, expected.clone(), None);
@@ -49,8 +49,7 @@ pub fn faults(
     }
     let unreported = ghosts.entry_count().saturating_sub(faults.len() as u64);
     if unreported > 0 {
-        let found =
-            format!("{unreported} more deleted entries that a server has again after a restart");
+        let found = format!("{unreported} more deleted entries that reappear after a restart");
         let fault = note(Code::R104, found).in_group(&GroupId::Unnamed);
         // The unreported ghosts have the highest indexes. If the last is harmless, all of them are.
         faults.push(match ghosts.bounds().is_some_and(|ghosts| is_harmless(ghosts.last())) {
@@ -76,7 +75,7 @@ fn consequence(
 ) -> String {
     let Some((first, last)) = bounds.map(|bounds| (bounds.first(), bounds.last())) else {
         return format!(
-            "the log is empty, but a server sees entry {index} and takes its term {term} for the \
+            "the log is empty, but a server sees entry {index} and uses its term {term} as the \
              term of its last entry"
         );
     };
@@ -88,7 +87,7 @@ fn consequence(
     }
     let Some(missing) = indexes(last.0 + 1, index.0 - 1) else {
         return format!(
-            "a server takes it, with its term {term}, for its last entry, although it was deleted; \
+            "a server treats it (term {term}) as its last entry, although it was deleted; \
              the real log ends at {last}"
         );
     };
@@ -98,7 +97,7 @@ fn consequence(
     };
     let last_ghost = ghosts.bounds().map_or(index, IndexRange::last);
     format!(
-        "a server that opens this file takes {last_ghost} for the last index, finds {missing} \
+        "a server that opens this file uses {last_ghost} as the last index, finds {missing} \
          missing, and stops (\"panic: log not found\"); the real log ends at {last}"
     )
 }

@@ -46,9 +46,9 @@ pub(super) fn recognise(source: &Source) -> Result<Option<String>, StoreError> {
         is_typical = records.entry_head()?.is_some_and(|entry| is_usual(&entry));
     }
     let found = match complete_records {
-        0 => "a record of raft-fastlog",
-        1 => "1 whole record of raft-fastlog",
-        _ => "whole records of raft-fastlog",
+        0 => "a raft-fastlog record",
+        1 => "1 complete raft-fastlog record",
+        _ => "complete raft-fastlog records",
     };
     Ok(is_typical.then(|| match stop {
         Some(Stop::End) => format!("{found} from the first byte to the last"),

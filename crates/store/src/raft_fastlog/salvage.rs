@@ -103,7 +103,7 @@ impl RaftFastlogSalvage {
             salvaged.add_dropped(fault.clone());
         }
         let ghosts = store.replay.ghosts.entry_count();
-        let found = format!("deleted entries that a server has again after a restart: {ghosts}");
+        let found = format!("deleted entries that reappear after a restart: {ghosts}");
         let fault = note(Code::R104, found).as_severity(Severity::Warning);
         let renewed = if ghosts > 0 { vec![fault.in_group(&GroupId::Unnamed)] } else { Vec::new() };
         Ok(RaftFastlogSalvage { store, salvaged, mended: mended_places, renewed })

@@ -48,7 +48,7 @@ pub fn tail_fault(
             None => torn_fault(incomplete, needed_bytes),
             Some(Next { at, .. }) => {
                 let message = format!(
-                    "this record would end after the end of the file, but the next record or entry \
+                    "this record extends past the end of the file, but the next record or entry \
                      begins at {at}: a length or a count was changed; nothing from here on is \
                      read; {REFUSED}"
                 );
@@ -62,7 +62,7 @@ pub fn tail_fault(
 fn zeros_fault(incomplete: &Incomplete, zero_bytes: u64) -> Fault {
     let what = match incomplete.entries {
         Some((_, count)) => format!(
-            "{} of the {count} entries in the last record are certainly whole; {}",
+            "{} of the {count} entries in the last record are known to be intact; {}",
             incomplete.intact_entry_count(),
             left_out(incomplete)
         ),
@@ -75,13 +75,13 @@ fn zeros_fault(incomplete: &Incomplete, zero_bytes: u64) -> Fault {
 fn left_out(incomplete: &Incomplete) -> &'static str {
     match incomplete.intact_entry_count() {
         0 => "the record is left out",
-        _ => "the record is left out, but `raftlog repair` saves its whole entries",
+        _ => "the record is left out, but `raftlog repair` saves its complete entries",
     }
 }
 
 fn torn_fault(incomplete: &Incomplete, needed_bytes: u64) -> Fault {
     let what = match incomplete.entries {
-        Some((complete, count)) => format!("{complete} of its {count} entries are whole"),
+        Some((complete, count)) => format!("{complete} of its {count} entries are complete"),
         None => format!("it would need {needed_bytes} bytes"),
     };
     let left_out = left_out(incomplete);

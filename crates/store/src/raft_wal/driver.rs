@@ -21,7 +21,7 @@ impl Driver for RaftWalDriver {
     }
 
     fn recognised_by(&self) -> &'static str {
-        "wal-meta.db beside .wal segments with their magic number"
+        "wal-meta.db next to .wal segments with their magic number"
     }
 
     fn profile(&self, _options: &SinkOptions) -> Option<&'static Profile> {

@@ -243,7 +243,7 @@ impl MetaDb {
         }
         let place = self.list_at.clone().unwrap_or_else(|| self.place());
         self.list_corrections.extend(wrong.into_iter().map(|wrong| {
-            let found = format!("the list of segments is damaged: it says that {wrong}");
+            let found = format!("the segment list is damaged: it says that {wrong}");
             note(Code::R116, found).at(place.clone())
         }));
         self.state.segments = Some(infos);

@@ -117,7 +117,7 @@ impl Segment {
             (Some(_), _) => Fault::new(Code::R116, FaultKind::Missing { what: "segment", name }),
             (None, true) => {
                 let found = format!(
-                    "the last segment {name} is missing, because a crash came before it was \
+                    "the last segment {name} is missing, because of a crash before it was \
                      created; no entry is lost"
                 );
                 note(Code::R116, found).as_severity(Severity::Warning)
@@ -176,8 +176,8 @@ impl Segment {
                 format!("its file ends with entry {last}")
             });
             let found = format!(
-                "the last segment held entries from {first} on, but {left}. raft-wal would go \
-                 on from there and report nothing"
+                "the last segment held entries from {first} on, but {left}. raft-wal would \
+                 continue from there and report nothing"
             );
             (found, Severity::Error)
         } else if let Some(previous) = previous {
@@ -221,7 +221,7 @@ impl Segment {
                 {
                     return Err(StoreError::Unsupported {
                         path: self.path.to_path_buf(),
-                        what: format!("a segment of raft-wal in version {version} of its format"),
+                        what: format!("a raft-wal segment in format version {version}"),
                         way_out: "raftlog knows only version 0; read the log with the server that \
                                   wrote it"
                             .to_owned(),

@@ -364,13 +364,11 @@ fn stray_files(
         let (code, words) = match (SegmentName::parse(&name), &advice) {
             (Some(found), _) if segments.iter().any(|one| one.name == found) => continue,
             (Some(found), _) if newer.contains(&found) => continue,
-            (Some(_), _) => {
-                (Code::R117, "a segment that the list does not name; raft-wal removes it")
-            }
+            (Some(_), _) => (Code::R117, "a segment that is not in the list; raft-wal removes it"),
             (None, Some(advice)) => (Code::R117, advice.as_str()),
             (None, None) if name.ends_with(SUFFIX) => (
                 Code::R121,
-                "raft-wal takes this for the name of a damaged segment, and refuses to open the \
+                "raft-wal treats this as a malformed segment name, and refuses to open the \
                  log",
             ),
             (None, None) if name == format!("{META_FILE}.tmp") => {

@@ -271,7 +271,7 @@ impl Surveyor<'_> {
         let end = index.at.saturating_add(listed_bytes.min(index.len_bytes.into()));
         let has_right_offsets = frames.checksum(index.at, end)? == self.offsets_checksum;
         if !has_right_offsets || u64::from(index.len_bytes) != listed_bytes {
-            let found = "the segment's index points to wrong places: raft-wal reads wrong \
+            let found = "the segment's index has wrong offsets: raft-wal reads wrong \
                          entries, or none";
             self.add_misread(found.to_owned(), index.at, index.len_bytes.into());
         }
@@ -372,7 +372,7 @@ impl Surveyor<'_> {
         let reason = match end.map(|end| end.stop) {
             Some(Stop::UnknownType(kind)) => format!("no frame begins here (unknown type {kind})"),
             Some(Stop::PastEnd(bytes)) => {
-                format!("a frame of {bytes} bytes begins here, but the file ends before its end")
+                format!("a frame of {bytes} bytes begins here, but the file is too short")
             }
             Some(Stop::Unwritten) => "nothing is written here".to_owned(),
             None => "the segment is sealed here".to_owned(),

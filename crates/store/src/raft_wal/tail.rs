@@ -167,7 +167,7 @@ fn incomplete_copy_fault(segment: &Segment, next: u64) -> Fault {
     let message = format!(
         "the file ends at byte {size_bytes}, inside entry {next}. wal-meta.db records {recorded} \
          bytes, which raft-wal always allocates, so the file may be an incomplete copy. Later \
-         entries are missing, and raft-wal would go on from {next} and report nothing. (Logs \
+         entries are missing, and raft-wal would resume at {next} and report nothing. (Logs \
          that early versions of raftlog wrote are always shorter. In such a log, a crash may have \
          torn the last write.)"
     );

@@ -362,7 +362,7 @@ fn a_later_version_of_the_format_is_unsupported_and_not_damage() {
     let crc = crc32c_resumed(0, &bytes[..commit_at]);
     bytes[commit_at..commit_at + 8].copy_from_slice(&FrameHeader::Commit(crc).bytes());
     let refused = open(&bytes).err().expect("refused").to_string();
-    assert!(refused.contains("version 1 of its format"), "{refused}");
+    assert!(refused.contains("format version 1"), "{refused}");
 }
 
 #[test]

@@ -40,8 +40,8 @@ pub fn lost_list_fault(
     }
     let beside = match segments_with_data(fs, dir, FIRST_ID)?.len() {
         0 => return Ok(meta.list_fault.clone()),
-        1 => "a segment with entries lies beside it".to_owned(),
-        count => format!("{count} segments with entries lie beside it"),
+        1 => "the directory holds a segment with entries".to_owned(),
+        count => format!("the directory holds {count} segments with entries"),
     };
     let why = match &meta.list_fault {
         Some(Fault { kind: FaultKind::Missing { .. }, .. }) => "is gone".to_owned(),
@@ -49,7 +49,7 @@ pub fn lost_list_fault(
         None => "is empty".to_owned(),
     };
     let found = format!(
-        "the list of segments in {META_FILE} {why}, but {beside}. Do not start the server: \
+        "the segment list in {META_FILE} {why}, but {beside}. Do not start the server: \
          raft-wal may begin an empty log and delete all entries. `raftlog repair` recovers them. \
          It recovers term and vote only if {META_FILE} still has them; otherwise take them from a \
          backup of that file"
@@ -121,7 +121,7 @@ pub fn newer_segments(
             }
         };
         let found = format!(
-            "{META_FILE} is older than the segments beside it. Entries {first} to {last} are in \
+            "{META_FILE} is older than the segment files. Entries {first} to {last} are in \
              {segments}. Do not start the server: raft-wal deletes such segments. `raftlog \
              repair` recovers their entries"
         );

@@ -93,8 +93,8 @@ pub fn header_faults(header: &Header, pages: &Pages) -> Vec<Fault> {
     let geometry = &header.geometry;
     // These two fields follow the page size. Each of the three has 4 bytes.
     for (what, pages, at, least) in [
-        ("header pages of a region", geometry.region_header_pages, PAGE_SIZE_AT + 4, 0),
-        ("data pages of a region", geometry.region_max_pages, PAGE_SIZE_AT + 8, 1),
+        ("header pages per region", geometry.region_header_pages, PAGE_SIZE_AT + 4, 0),
+        ("data pages per region", geometry.region_max_pages, PAGE_SIZE_AT + 8, 1),
     ] {
         if !(least..=REGION_PAGES_MAX).contains(&pages) {
             field(what, format!("{least} to {REGION_PAGES_MAX}"), pages.to_string(), at, 4);
@@ -112,7 +112,7 @@ pub fn header_faults(header: &Header, pages: &Pages) -> Vec<Fault> {
         faults.push(slot_fault(pages, !is_second, &other).as_severity(Severity::Warning));
     } else if is_closed && primary.has_valid_checksum() && other.transaction > primary.transaction {
         let kind = FaultKind::Field {
-            what: "commit slot that a closed file names",
+            what: "primary commit slot of a closed file",
             expected: format!("the slot of transaction {}, the newest", other.transaction),
             found: format!("the slot of transaction {}", primary.transaction),
         };
@@ -129,7 +129,7 @@ fn size_fault(header: &Header, pages: &Pages) -> Option<Fault> {
     let fault = |kind, offset, len| Some(Fault::new(Code::R119, kind).at(pages.place(offset, len)));
     let field = |expected| {
         let found = format!("{found} bytes");
-        FaultKind::Field { what: "size of the file", expected, found }
+        FaultKind::Field { what: "file size", expected, found }
     };
     if header.recovery_required() {
         // The recorded size is unreliable in a file that was not closed, but there must be page 0,
@@ -145,7 +145,7 @@ fn size_fault(header: &Header, pages: &Pages) -> Option<Fault> {
         let kind = FaultKind::Short { what: "file", needed_bytes: recorded, found_bytes: found };
         return fault(kind, found, recorded - found);
     }
-    let kind = field(format!("{recorded} bytes, as its header says"));
+    let kind = field(format!("{recorded} bytes, as its header records"));
     let fault = fault(kind, recorded, found - recorded)?;
     Some(if is_whole { fault.as_severity(Severity::Warning) } else { fault })
 }

@@ -18,7 +18,7 @@ use raftlog_vfs::{FileKind, Fs, Held};
 
 /// Error message for a file whose groups do not match its file name.
 pub const HOLDS_OTHER_GROUPS: &str =
-    "this file holds other groups than its name says; run the command on this file alone";
+    "the groups in this file do not match its name; run the command on this file alone";
 
 /// The name pattern of a file whose stem ends in a number, such as `group-{}.redb` for
 /// `group-7.redb`. Files with the same pattern are groups of one store.

@@ -177,7 +177,7 @@ fn advice(maybe_logs: &[(Table, ValueCodec, Doubt)]) -> Vec<String> {
             "raftlog tried these encodings on each table whose keys are numbers or 8 bytes: {}",
             names.join(", ")
         ),
-        "to say where the log is: --redb-schema, or --redb-logs-table, --redb-conf-table, \
+        "to specify the log: --redb-schema, or --redb-logs-table, --redb-conf-table, \
          --redb-codec, --redb-group-pattern"
             .to_owned(),
     ];

@@ -130,7 +130,7 @@ impl Driver for RedbDriver {
     fn target_notes(&self, options: &SinkOptions) -> Vec<String> {
         let schema = schemas::of_target(options);
         let format = match (options.redb_format, &options.redb_files) {
-            (None, Some(_)) => "each file in the file format, 2 or 3, in which its group was read",
+            (None, Some(_)) => "each file keeps the file format (2 or 3) of its source",
             (Some(RedbFormat::V2), _) => {
                 "file format 2: for programs on redb 2; redb 3 and newer refuse it"
             }

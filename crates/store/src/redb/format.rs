@@ -97,7 +97,7 @@ pub fn recognise(head: &[u8]) -> Option<String> {
     let header = Header::read(head)?;
     let slot =
         header.slots.iter().position(|slot| slot.has_valid_checksum() && slot.version > 0)?;
-    Some(format!("no magic number, but redb's checksum of commit slot {slot} fits"))
+    Some(format!("no magic number, but redb commit slot {slot} has a valid checksum"))
 }
 
 /// The checksum that redb computes for slots and pages.

@@ -124,7 +124,7 @@ fn is_branch(bytes: &[u8]) -> Result<bool, FaultKind> {
     }
     if u16_at(bytes, KEY_COUNT_AT) == Some(0) {
         return Err(FaultKind::Field {
-            what: "number of keys in a page",
+            what: "key count of a page",
             expected: "at least 1".to_owned(),
             found: "0".to_owned(),
         });

@@ -49,7 +49,7 @@ impl Pages {
     pub fn locate(&self, page: PageNumber) -> Result<u64, FaultKind> {
         let bounds = |what, value, limit| Err(FaultKind::Bounds { what, value, limit });
         if page.order() > ORDER_MAX {
-            return bounds("order of a page", page.order().into(), ORDER_MAX.into());
+            return bounds("page order", page.order().into(), ORDER_MAX.into());
         }
         let offset = self.geometry.offset_bytes(page);
         let end = offset.saturating_add(page.size_bytes());

@@ -160,11 +160,11 @@ impl RedbSalvage {
                 root.is_some_and(|root| pages.node(root, &log.table.shape(LOG_PAGE_NAME)).is_ok())
             });
             if is_proven {
-                found.faults = vec![lost(": an older list of tables still names the log")];
+                found.faults = vec![lost(": an older table list still names the log")];
                 return RedbSalvage::of(pages, &unknown, found, has_last_commit, lock);
             }
         }
-        Err(lost(", and no list of tables names a log").into())
+        Err(lost(", and no table list names a log").into())
     }
 
     /// Searches `pages` for everything that is left of the logs in the `found` tables. `newest` is

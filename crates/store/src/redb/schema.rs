@@ -230,7 +230,7 @@ fn has_types(table: &Table, value: ValueForm, fits_key: impl Fn(KeyForm) -> bool
 /// `advice` for the operator.
 pub fn no_log(path: &Path, tables: &[Table], advice: Vec<String>) -> StoreError {
     let reason = match tables {
-        [] => "a redb database without any table",
+        [] => "a redb database with no tables",
         _ => {
             "a redb database without a Raft log: no table has entries whose index is the key of \
              their row"

@@ -118,7 +118,7 @@ pub static KNOWN: [&Schema; 12] = [
         &RAFT_META,
     ),
     &schema(
-        ("blixard", "blixard: raft-rs, entries of its own"),
+        ("blixard", "blixard: raft-rs with custom entries"),
         (ValueCodec::Blixard, RedbFormat::V2),
         log_by_index("raft_log"),
         &RAFT_RS,

@@ -206,7 +206,7 @@ impl LogSink for RedbSink {
 
     fn begin_group(&mut self, group: &GroupId, state: &LogState) -> Result<(), StoreError> {
         if self.log.as_ref().is_some_and(|before| before.group >= *group) {
-            return Err(self.target_schema().out_of_order("groups do not ascend".to_owned()));
+            return Err(self.target_schema().out_of_order("groups are out of order".to_owned()));
         }
         let target = TargetSchema { schema: self.schema, path: self.partial.target().path() };
         let layout = target.layout(group, state)?;
@@ -229,7 +229,7 @@ impl LogSink for RedbSink {
             if self.last.is_some_and(|last| last >= entry.index) {
                 return Err(self
                     .target_schema()
-                    .out_of_order(format!("indexes do not ascend at {}", entry.index)));
+                    .out_of_order(format!("indexes are out of order at {}", entry.index)));
             }
             self.put(entry)?;
             self.last = Some(entry.index);

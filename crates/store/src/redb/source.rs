@@ -282,10 +282,7 @@ fn evidence(commit: &Slot, closing: String, assigned: &AssignedTables) -> Vec<St
     if !std::ptr::eq(schema, schemas::default()) {
         lines.push(match schema.known {
             true => format!("schema {}: {}", schema.name(), schema.project),
-            false => format!(
-                "entries are encoded in {}, and their index is the key of their row",
-                schema.name()
-            ),
+            false => format!("entries are encoded in {} and keyed by their index", schema.name()),
         });
     }
     // Several groups may share one table, which is listed once.

@@ -132,9 +132,9 @@ impl Driver for RocksDbDriver {
             is_numbered && file.path.extension().is_some_and(|end| end == "log" || end == "sst");
         let current = file.path.with_file_name(CURRENT);
         let evidence = match (is_current, is_part) {
-            (true, _) => "names the MANIFEST of a database of RocksDB",
+            (true, _) => "names the MANIFEST of a RocksDB database",
             (_, true) if has_bytes_at(file.fs, &current, 0, MANIFEST.as_bytes())? => {
-                "data beside CURRENT of RocksDB"
+                "data next to RocksDB's CURRENT file"
             }
             _ => return Ok(None),
         };
@@ -149,16 +149,16 @@ impl Driver for RocksDbDriver {
     ) -> Result<Option<Vec<String>>, StoreError> {
         let groups = groups_in(fs, names);
         if groups.len() > 1 {
-            return Ok(Some(vec![format!("{} Raft groups of SOFAJRaft", groups.len())]));
+            return Ok(Some(vec![format!("{} SOFAJRaft groups", groups.len())]));
         }
         if !is_database(names) {
             let is_lost = is_sofa_log(fs, dir) || missing_log(fs, dir, names).is_some();
-            return Ok(is_lost.then(|| vec!["meta-data of SOFAJRaft, but not its log".to_owned()]));
+            return Ok(is_lost.then(|| vec!["SOFAJRaft's meta-data, but no log".to_owned()]));
         }
         let found = match sample(fs, dir) {
             Ok(sample) => match layouts::of(&sample) {
                 None if layouts::is_unsupported_log(&sample, tikv_data_dir(dir).is_some()) => {
-                    let evidence = "a database of RocksDB with the column families of a Raft log";
+                    let evidence = "a RocksDB database with the column families of a Raft log";
                     return Ok(Some(vec![evidence.to_owned()]));
                 }
                 found => found,
@@ -169,10 +169,10 @@ impl Driver for RocksDbDriver {
         };
         Ok(match found {
             Some((layout, _)) => {
-                Some(vec![format!("a database of RocksDB with a Raft log of {}", layout.project)])
+                Some(vec![format!("a RocksDB database with a Raft log of {}", layout.project)])
             }
             None => is_sofa_log(fs, dir)
-                .then(|| vec!["a database of RocksDB beside meta-data of SOFAJRaft".to_owned()]),
+                .then(|| vec!["a RocksDB database next to SOFAJRaft's meta-data".to_owned()]),
         })
     }
 

@@ -101,7 +101,7 @@ pub static ALL: [Layout; 4] = [
     },
     Layout {
         profile: profile("openraft", ONE_GROUP, 0),
-        project: "openraft's stores for RocksDB",
+        project: "openraft's RocksDB stores",
         families: &["default", "logs", "meta"],
         may_have_more: true,
         logs: "logs",

@@ -159,7 +159,7 @@ impl RocksDbStore {
         let lost: Vec<String> = entries.into_iter().chain(snapshot).collect();
         if lost.is_empty() && !self.database.is_refused() {
             let found = format!(
-                "a server on SOFAJRaft, such as Nacos, {behaviour}. Do not start it or delete \
+                "a SOFAJRaft server, such as Nacos, {behaviour}. Do not start it or delete \
                  anything before you know that the log is lost for good"
             );
             return Some(note(Code::R121, found).in_group(&GroupId::Unnamed));
@@ -169,7 +169,7 @@ impl RocksDbStore {
             false => lost.join(" and "),
         };
         let found = format!(
-            "a server on SOFAJRaft, such as Nacos, {behaviour}. Deleting the directory, as is \
+            "a SOFAJRaft server, such as Nacos, {behaviour}. Deleting the directory, as is \
              often advised, loses {lost}. Without meta-data the node also forgets its vote and may \
              vote twice. Back the directory up first, and delete it only if other members have the \
              whole log"
@@ -295,7 +295,7 @@ impl RocksDbStore {
                         None => {
                             let group = GroupId::named(&region.to_string());
                             let kind = FaultKind::Field {
-                                what: "state of a region",
+                                what: "region state",
                                 expected: "a RaftLocalState".to_owned(),
                                 found: format!(
                                     "{} bytes that raftlog cannot read",
@@ -506,8 +506,8 @@ fn layout_in(fs: &dyn Fs, dir: &Path) -> Result<(&'static Layout, ValueCodec), S
         return Err(error);
     }
     let reason = match is_tikv_data {
-        true => "the data of a TiKV store; its Raft log lies beside it, in raft-engine or raft",
-        false => "a database of RocksDB without a Raft log of a known layout",
+        true => "the data of a TiKV store; its Raft log is next to it, in raft-engine or raft",
+        false => "a RocksDB database without a Raft log in a known layout",
     };
     let words = |name: &String| format!("column family {}", name.escape_debug());
     Err(StoreError::NotFound {

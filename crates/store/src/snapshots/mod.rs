@@ -315,7 +315,7 @@ impl Snapshots {
         self.list.retain(|one| {
             let is_known = known(LogId { index: one.index, term: one.term });
             if !is_known {
-                let what = "a snapshot that no marker in the log names";
+                let what = "a snapshot without a marker in the log";
                 faults.push(ignored(&dir.join(&one.id), what).as_severity(Severity::Info));
             }
             is_known
@@ -417,7 +417,7 @@ impl Snapshots {
     fn with_advice_for_vault(&self, broken: &FaultKind) -> FaultKind {
         let remedy = match self.first_log_index {
             Some(LogIndex(0 | 1)) => format!(
-                "The log has every entry from 1 on: move {} away, and the server builds it again \
+                "The log has every entry from 1 on: move {} away, and the server rebuilds it \
                  from the log",
                 self.dir.join(vault::STATE).display()
             ),
@@ -443,7 +443,7 @@ impl Snapshots {
             None => rejoin(None, &self.other_logs),
         };
         let found = format!(
-            "{broken}. No other snapshot is whole, so the server ends with \"failed to load any \
+            "{broken}. No other snapshot is intact, so the server exits with \"failed to load any \
              existing snapshots\". {remedy}"
         );
         match broken.expected() {
@@ -521,7 +521,7 @@ impl Snapshots {
             let kind = match id_is_file_name {
                 true => FaultKind::Note {
                     found: format!(
-                        "the directory of snapshot {} has another name, so the server does not \
+                        "the directory of snapshot {} was renamed, so the server does not \
                          find it. Put it back: mv {} {}",
                         meta.id,
                         quoted_path(path),

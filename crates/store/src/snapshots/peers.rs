@@ -84,7 +84,7 @@ pub(super) fn pending_recovery(
                 let voters = servers.iter().filter(|one| one.suffrage == Suffrage::Voter).count();
                 let found = format!(
                     "the next start takes its membership from peers.json (servers: {}, voters: \
-                     {voters}), applies the whole log and replaces it by a snapshot",
+                     {voters}), applies the whole log and replaces it with a snapshot",
                     servers.len()
                 );
                 match replaced_bytes_warning(&servers) {
@@ -134,7 +134,7 @@ fn read(bytes: &[u8], rules: &PeersFile) -> Result<Vec<Server>, String> {
             return Err("it lists a server without id or address".to_owned());
         }
         if !ids.insert(&server.id) || !addresses.insert(&server.address) {
-            return Err(format!("{} or {} is in the list twice", server.id, server.address));
+            return Err(format!("{} or {} is listed twice", server.id, server.address));
         }
     }
     if !servers.iter().any(|server| server.suffrage == Suffrage::Voter) {

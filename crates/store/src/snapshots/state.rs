@@ -80,7 +80,7 @@ impl StateDescription {
                     });
                 }
                 let name = path.display().to_string();
-                return Ok(failed(FaultKind::Missing { what: "state of a snapshot", name }));
+                return Ok(failed(FaultKind::Missing { what: "snapshot state", name }));
             }
             Err(error) => return Err(io_error("open", path)(error)),
         };
@@ -115,7 +115,7 @@ impl StateDescription {
         let found = crc.value();
         let fault = (found != expected).then(|| {
             self.fault(FaultKind::Checksum {
-                what: "the state of a snapshot",
+                what: "the snapshot state",
                 expected: format!("crc64 {expected:016x}"),
                 found: format!("crc64 {found:016x}"),
             })

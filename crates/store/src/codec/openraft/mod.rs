@@ -123,7 +123,7 @@ impl<'v> Input<'v> {
         }
         match missing.iter().flatten().next() {
             None => Ok(()),
-            Some(_) => Err(FaultKind::field(what, "every field", "without one of its fields")),
+            Some(_) => Err(FaultKind::field(what, "every field", "missing a field")),
         }
     }
 
@@ -137,7 +137,7 @@ impl<'v> Input<'v> {
         let found = read(&mut cursor).ok_or_else(|| {
             FaultKind::field(
                 what,
-                "a number, or text after its length",
+                "a number or length-prefixed text",
                 format!("{} bytes", self.reader.rest().len()),
             )
         })?;
@@ -149,9 +149,7 @@ impl<'v> Input<'v> {
         match self.encoding {
             Encoding::Msgpack => match self.reader.token()? {
                 Token::Unsigned(number) => Ok(number),
-                other => {
-                    Err(FaultKind::field(what, "a number that is not negative", other.describe()))
-                }
+                other => Err(FaultKind::field(what, "a non-negative number", other.describe())),
             },
             Encoding::Bincode => self.plain(what, |cursor| cursor.u64_le(what).ok()),
             _ => self.plain(what, |cursor| cursor.varint(what, Overlong::Refuse).ok()),
@@ -337,7 +335,7 @@ fn read_any(encoding: Encoding, leader: Leader, value: &[u8]) -> Result<ParsedEn
         Ok(())
     })?;
     let (Some(id), Some((kind, kind_code, payload))) = (id, payload) else {
-        return Err(FaultKind::field("encoded entry", "every field", "without one of its fields"));
+        return Err(FaultKind::field("encoded entry", "every field", "missing a field"));
     };
     let end = input.reader.consumed();
     Ok(ParsedEntry { index: id.index.0, term: id.term.0, kind, kind_code, payload, end })

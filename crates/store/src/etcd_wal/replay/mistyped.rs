@@ -53,7 +53,7 @@ fn check_suspicious(parts: &EntryParts, previous: State, last_index: u64) -> Opt
             format!("an entry of term {term} and index {index}, which etcd never writes")
         }
         _ if code == CONF_CHANGE_V2 && !can_be_state => return None,
-        _ if code == CONF_CHANGE => "a change of members without a member".to_owned(),
+        _ if code == CONF_CHANGE => "a membership change that names no member".to_owned(),
         _ => format!("an entry of type {code} without contents"),
     };
     Some(wrong_type("an entry as etcd writes it", &found))
@@ -91,8 +91,8 @@ pub fn harmless_wrong_type(frame: &Frame, data: &[u8], replay: &Replay) -> Optio
             _ => false,
         };
     is_harmless.then(|| FaultKind::Field {
-        what: "type of a record without information, which etcd ignores,",
-        expected: "a checksum or the marker of a snapshot".to_owned(),
+        what: "type of an empty record, which etcd ignores,",
+        expected: "a checksum or a snapshot marker".to_owned(),
         found: frame.kind.to_string(),
     })
 }

@@ -315,7 +315,7 @@ fn sectors_of_zeros_distinguish_torn_writes_from_damage() {
     followed.state(1, 4);
     let store = followed.open();
     assert_eq!(faults(&store), [DAMAGE]);
-    assert!(store.opening_faults()[0].kind.to_string().contains("etcd would remove"));
+    assert!(store.opening_faults()[0].kind.to_string().contains("etcd would silently truncate"));
     // A flipped bit does not create a sector of zeros.
     let (mut flipped, _) = build();
     flipped.bytes()[3000] ^= 1;

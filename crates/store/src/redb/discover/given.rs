@@ -67,7 +67,7 @@ impl Given<'_> {
         if schema.codec != ValueCodec::Raw && self.has_no_entry(&assigned)? {
             let codec = schema.codec.as_str();
             return Err(self.not_found(format!(
-                "no row of the log table is an entry in {codec} whose index is the key of the row"
+                "no row of the log table is an entry in {codec} whose index matches the row key"
             )));
         }
         Ok(assigned)
@@ -75,11 +75,8 @@ impl Given<'_> {
 
     /// Finds the log tables. Returns their schema, and a layout that names them.
     fn find_logs(&self) -> Result<(&'static Schema, Layout), StoreError> {
-        let not_found = || {
-            self.not_found(
-                "no table with this name has keys and values of the types that a log has",
-            )
-        };
+        let not_found =
+            || self.not_found("no table with this name has the key and value types of a log");
         let (codec, names) = match (&self.logs, self.project, self.codec) {
             (Some(names), None, None) => (self.find_codec(names)?, Some(names.clone())),
             (Some(names), _, codec) => (codec, Some(names.clone())),
@@ -114,8 +111,8 @@ impl Given<'_> {
         let table = self.table_named(&names);
         let forms = table.and_then(|table| KeyForm::of(table).zip(ValueForm::of(table)));
         let Some((key, value)) = forms else {
-            let reason = "no table with this name has keys and values of the types that votes and \
-                          terms have";
+            let reason = "no table with this name has key and value types that can hold votes and \
+                          terms";
             return Err(self.not_found(reason));
         };
         let has_one_record = matches!(key, KeyForm::Unit | KeyForm::Group);

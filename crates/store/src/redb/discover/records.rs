@@ -130,7 +130,7 @@ fn too_many_records(pages: &Pages) -> StoreError {
     StoreError::Ambiguous {
         path: pages.path().to_path_buf(),
         what: format!(
-            "more than {RECORDS_MAX} tables hold votes or other records of Raft; name the table of \
+            "more than {RECORDS_MAX} tables hold votes or other Raft records; name the table of \
              the log with --redb-logs-table and the table of its vote with --redb-conf-table"
         ),
         candidates: Vec::new(),

@@ -322,8 +322,8 @@ pub fn groups(found: &FoundTables) -> BTreeSet<GroupId> {
 /// The fault for tables that were not found (R119).
 pub fn lost_tables_fault(count: u64) -> Fault {
     let found = match count {
-        1 => "damage in the list of tables hides one table and its name".to_owned(),
-        count => format!("damage in the list of tables hides {count} tables and their names"),
+        1 => "damage in the table list hides one table and its name".to_owned(),
+        count => format!("damage in the table list hides {count} tables and their names"),
     };
     note(Code::R119, found)
 }

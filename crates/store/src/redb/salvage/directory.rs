@@ -160,7 +160,7 @@ fn state_without_entry(
         ..Salvaged::default()
     };
     salvaged.add_dropped(error.in_group(group));
-    let found = format!("nothing can be read of {}", file.path.display());
+    let found = format!("nothing can be read from {}", file.path.display());
     salvaged.add_dropped(note(Code::R119, found).in_group(group));
     Ok((state, salvaged))
 }

@@ -161,7 +161,7 @@ impl Search<'_> {
                 let kind = FaultKind::Field {
                     what: "value of an entry",
                     expected: "an entry whose index is its key".to_owned(),
-                    found: "unreadable, or has another index".to_owned(),
+                    found: "unreadable, or has a different index".to_owned(),
                 };
                 let fault = Fault::new(Code::R122, kind).at_index(index).in_group(group);
                 salvaged.add_dropped(fault.at(place));

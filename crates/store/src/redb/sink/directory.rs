@@ -85,7 +85,7 @@ impl LogSink for RedbDirectorySink {
 
     fn begin_group(&mut self, group: &GroupId, state: &LogState) -> Result<(), StoreError> {
         if self.current.as_ref().is_some_and(|(before, _)| before >= group) {
-            return Err(self.target_schema().out_of_order("groups do not ascend".to_owned()));
+            return Err(self.target_schema().out_of_order("groups are out of order".to_owned()));
         }
         self.finish_file()?;
         let note = RedbNote::read(&state.note);

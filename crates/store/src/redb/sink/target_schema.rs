@@ -42,7 +42,7 @@ pub fn refuse_group(
     let is_new = RedbNote::read(&state.note).layout.is_none();
     if is_new && !schema.known && state.bounds.is_none() {
         let schema = schema.name();
-        let what = format!("the log has no entry, so nothing would show that it is in {schema}");
+        let what = format!("the log is empty, so nothing would identify its schema as {schema}");
         return Err(target.refused(what, USE_DEFAULT_SCHEMA));
     }
     let (format, mut unused) = (RedbFormat::default(), Transaction::default());
@@ -147,7 +147,7 @@ impl TargetSchema<'_> {
         let from =
             from.map_or("no schema".to_owned(), |from| format!("schema {}", from.escape_debug()));
         let what = format!(
-            "{whose} has {from}; schema {} can hold only logs that have this schema already",
+            "{whose} has {from}; schema {} can hold only logs that already use it",
             self.schema.name()
         );
         self.refused(what, USE_DEFAULT_SCHEMA)

@@ -147,7 +147,7 @@ fn unsupported_method(compression: u8) -> Option<&'static str> {
         2 => Some("zlib"),
         3 => Some("bzip2"),
         6 => Some("xpress"),
-        _ => Some("a method that RocksDB 10 does not name"),
+        _ => Some("a method unknown to RocksDB 10"),
     }
 }
 
@@ -155,14 +155,13 @@ fn unsupported_method(compression: u8) -> Option<&'static str> {
 /// LZ4, and 7 is Zstandard.
 fn decompress(compression: u8, packed: &[u8]) -> Result<Vec<u8>, FaultKind> {
     let invalid = |found: String| FaultKind::Field {
-        what: "a packed block",
-        expected: "a block that can be unpacked".to_owned(),
+        what: "a compressed block",
+        expected: "a block that can be decompressed".to_owned(),
         found,
     };
     let check_len = |len: u64, ratio: u64| {
         let limit = (packed.len() as u64).saturating_mul(ratio).min(DECOMPRESSED_BYTES_MAX);
-        let too_large =
-            FaultKind::Bounds { what: "length of an unpacked block", value: len, limit };
+        let too_large = FaultKind::Bounds { what: "decompressed block length", value: len, limit };
         usize::try_from(len).ok().filter(|_| len <= limit).ok_or(too_large)
     };
     if compression == 1 {
@@ -172,7 +171,7 @@ fn decompress(compression: u8, packed: &[u8]) -> Result<Vec<u8>, FaultKind> {
         return unpacked.map_err(|error| invalid(error.to_string()));
     }
     let mut cursor = Cursor::new(packed, 0);
-    let len = cursor.varint("length of an unpacked block", Overlong::Accept)?;
+    let len = cursor.varint("decompressed block length", Overlong::Accept)?;
     let mut bytes = Vec::new();
     if compression == 7 {
         // Zstandard has no maximum compression ratio, so memory is only allocated for bytes that

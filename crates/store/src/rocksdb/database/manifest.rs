@@ -150,7 +150,7 @@ pub fn current(fs: &dyn Fs, dir: &Path) -> Result<PathBuf, StoreError> {
                     bytes.get(..bytes.len().min(40)).unwrap_or_default().escape_ascii().to_string()
                 }
             };
-            let expected = "MANIFEST-, a number and the end of the line".to_owned();
+            let expected = "MANIFEST-, a number and a newline".to_owned();
             let kind = FaultKind::Field { what: CURRENT, expected, found };
             Err(Fault::new(Code::R119, kind).at(place(bytes.len())).into())
         }

@@ -415,7 +415,7 @@ fn missing_logs_fault(manifest: &Manifest, files: &Files) -> Fault {
             dir.display()
         ),
         (_, true) => {
-            "no write-ahead log (*.log) beside the tables. In a checkpoint that is usual; \
+            "no write-ahead log (*.log) next to the tables. That is normal for a checkpoint; \
              otherwise the newest entries are missing"
                 .to_owned()
         }
@@ -457,7 +457,7 @@ fn open_table(
         Err(StoreError::Io(error)) if error.source.kind() == std::io::ErrorKind::NotFound => {
             let name = path.file_name().unwrap_or_default().display();
             let name = match file.is_elsewhere {
-                true => format!("{name}, which lies in another directory (db_paths),"),
+                true => format!("{name}, which is in another directory (db_paths),"),
                 false => name.to_string(),
             };
             let place = Place { file: Arc::from(path), offset_bytes: 0, len_bytes: 0 };
@@ -485,10 +485,9 @@ fn unsupported(place: &Place, what: &str, expected: &str, found: &str) -> StoreE
             "unsupported {what} at byte {}: expected {expected}, found {found}",
             place.offset_bytes
         ),
-        way_out:
-            "the checksum is valid, so this is no sign of damage. Read this database with the \
+        way_out: "the checksum is valid, so this is not damage. Read this database with the \
                   program that wrote it"
-                .to_owned(),
+            .to_owned(),
     }
 }
 
@@ -496,11 +495,11 @@ fn unsupported_key_order(dir: &Path, family: &Family) -> StoreError {
     StoreError::Unsupported {
         path: dir.to_owned(),
         what: format!(
-            "the keys of the column family {} are in the special order {}",
+            "the keys of the column family {} use the custom comparator {}",
             family.name.escape_debug(),
             family.comparator.as_deref().unwrap_or_default().escape_debug()
         ),
-        way_out: "raftlog reads only databases whose keys are in the order of their bytes. Read \
+        way_out: "raftlog reads only databases whose keys are sorted bytewise. Read \
                   this one with the program that wrote it"
             .to_owned(),
     }

@@ -127,8 +127,8 @@ impl<'s> Records<'s> {
             let piece = self.next_piece()?;
             let record_start = record.as_ref().map(|record| record.offset_bytes);
             let unexpected_type = |code: u8| FaultKind::Field {
-                what: "type of a piece of a record",
-                expected: if record_start.is_some() { "the next piece" } else { "the first piece" }
+                what: "record fragment type",
+                expected: if record_start.is_some() { "a continuation" } else { "a new record" }
                     .to_owned(),
                 found: code.to_string(),
             };
@@ -341,7 +341,7 @@ impl<'s> Records<'s> {
 fn compressed(path: &Path) -> StoreError {
     StoreError::Unsupported {
         path: path.to_owned(),
-        what: "a write-ahead log of RocksDB that is compressed".to_owned(),
+        what: "a compressed RocksDB write-ahead log".to_owned(),
         way_out: "let its program open the database once with wal_compression off, and flush it"
             .to_owned(),
     }

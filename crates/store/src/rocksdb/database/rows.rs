@@ -199,7 +199,7 @@ impl<'d> Rows<'d> {
             Kind::Other(17) => "a value in a blob file".to_owned(),
             Kind::Other(code) => format!("type {code}"),
         };
-        Some(Err(unsupported(&place, "type of a row", "a value or a deletion", &found)))
+        Some(Err(unsupported(&place, "row type", "a value or a deletion", &found)))
     }
 }
 

@@ -71,7 +71,7 @@ impl Table {
         let wrong = |kind| StoreError::from(Fault::new(Code::R119, kind).at(place.clone()));
         let footer = Footer::read(footer.get(..read).unwrap_or_default(), at).map_err(wrong)?;
         if !VERSIONS.contains(&footer.version) {
-            let (what, found) = ("format version of a table", footer.version.to_string());
+            let (what, found) = ("table format version", footer.version.to_string());
             return Err(footer.checksums.unknown_feature(place, what, "2 to 6", &found));
         }
         let mut table = Table {
@@ -104,7 +104,7 @@ impl Table {
                 b"rocksdb.properties" => table.read_properties(&source, handle)?,
                 b"rocksdb.range_del" => deletions = table.read_deleted_ranges(&source, handle)?,
                 b"rocksdb.compression_dict" => {
-                    let (place, what) = (handle.place(&source), "compression of a table");
+                    let (place, what) = (handle.place(&source), "table compression");
                     let (expected, found) = ("no dictionary", "a dictionary");
                     return Err(table.checksums.unknown_feature(place, what, expected, found));
                 }
@@ -237,7 +237,7 @@ impl Footer {
     fn read(bytes: &[u8], offset: u64) -> Result<Footer, FaultKind> {
         let (needed_bytes, found_bytes) = (FOOTER_BYTES as u64, bytes.len() as u64);
         if found_bytes < needed_bytes {
-            return Err(FaultKind::Short { what: "footer of a table", needed_bytes, found_bytes });
+            return Err(FaultKind::Short { what: "table footer", needed_bytes, found_bytes });
         }
         let invalid = |what, expected: &str, found: String| FaultKind::Field {
             what,
@@ -247,34 +247,30 @@ impl Footer {
         let magic = u64_at(bytes, FOOTER_BYTES - 8).unwrap_or(0);
         if magic != MAGIC {
             let expected = "that of a block-based table, 88e241b785f4cff7";
-            return Err(invalid("magic number of a table", expected, format!("{magic:016x}")));
+            return Err(invalid("table magic number", expected, format!("{magic:016x}")));
         }
         let version = u32_at(bytes, FOOTER_BYTES - 12).unwrap_or(0);
         // From version 6 on, the footer has a checksum, which distinguishes a newer version from
         // damage.
         let may_be_newer = version > *VERSIONS.end() && u32_at(bytes, 1) == Some(FOOTER_MARK);
         if !VERSIONS.contains(&version) && !may_be_newer {
-            return Err(invalid("format version of a table", "2 to 6", version.to_string()));
+            return Err(invalid("table format version", "2 to 6", version.to_string()));
         }
         let mut cursor = Cursor::new(bytes, 0);
-        let code = cursor.u8("type of checksum")?;
-        let unknown = || invalid("type of checksum", "0 to 4", code.to_string());
+        let code = cursor.u8("checksum type")?;
+        let unknown = || invalid("checksum type", "0 to 4", code.to_string());
         let checksum = Checksum::of(code).ok_or_else(unknown)?;
         if version < 6 {
             let checksums = BlockChecksums { checksum, context: 0 };
             let (meta, index) = (Handle::read(&mut cursor)?, Handle::read(&mut cursor)?);
             return Ok(Footer { version, checksums, meta, index });
         }
-        let mark = cursor.u32_le("mark of a footer")?;
+        let mark = cursor.u32_le("footer marker")?;
         if mark != FOOTER_MARK {
-            return Err(invalid(
-                "mark of a footer",
-                "3e007a00",
-                format!("{:08x}", mark.swap_bytes()),
-            ));
+            return Err(invalid("footer marker", "3e007a00", format!("{:08x}", mark.swap_bytes())));
         }
-        let stored = cursor.u32_le("checksum of a footer")?;
-        let context = cursor.u32_le("context of the checksums")?;
+        let stored = cursor.u32_le("footer checksum")?;
+        let context = cursor.u32_le("checksum context")?;
         let checksums = BlockChecksums { checksum, context };
         // The checksum covers the footer with the checksum field zeroed.
         let mut plain = bytes.to_vec();
@@ -282,13 +278,12 @@ impl Footer {
         let found = checksums.of(&plain, offset);
         if found != stored && checksum != Checksum::None {
             let (expected, found) = (format!("{stored:08x}"), format!("{found:08x}"));
-            return Err(FaultKind::Checksum { what: "footer of a table", expected, found });
+            return Err(FaultKind::Checksum { what: "table footer", expected, found });
         }
-        let len_bytes = u64::from(cursor.u32_le("length of the meta index")?);
+        let len_bytes = u64::from(cursor.u32_le("meta index length")?);
         let len_with_trailer = len_bytes.saturating_add(TRAILER_BYTES);
         let limit = offset.saturating_sub(TRAILER_BYTES);
-        let too_long =
-            FaultKind::Bounds { what: "length of the meta index", value: len_bytes, limit };
+        let too_long = FaultKind::Bounds { what: "meta index length", value: len_bytes, limit };
         let offset_bytes = offset.checked_sub(len_with_trailer).ok_or(too_long)?;
         let meta = Handle { offset_bytes, len_bytes };
         Ok(Footer { version, checksums, meta, index: Handle::default() })
@@ -396,7 +391,7 @@ impl<'t> TableRows<'t> {
                             return Ok(Some(Found::Version(version)));
                         }
                         None => {
-                            let (what, needed_bytes) = ("key in a table", 8);
+                            let (what, needed_bytes) = ("table key", 8);
                             let found_bytes = rows.key.len() as u64;
                             let kind = FaultKind::Short { what, needed_bytes, found_bytes };
                             let fault = Fault::new(Code::R119, kind).at(rows.block.place.clone());
