@@ -1,5 +1,5 @@
 // Reads and writes etcd logs with etcd's own packages, as a reference for raftlog. Prints what it
-// reads as JSON lines. tests/interop_etcd.rs and tests/follow.rs run it.
+// reads as JSON lines. tests/go_libraries/etcd.rs and tests/inspect/follow.rs run it.
 package main
 
 import (

@@ -2,7 +2,7 @@
 //!
 //! `FORMAT.md`, included below, explains the format and its terms, such as anchor, sync slot and
 //! filler. If a constant here or the layout changes, existing logs can no longer be read, and
-//! `tests/layout.rs` fails.
+//! `tests/fastlog/file_format.rs` fails.
 #![doc = include_str!("FORMAT.md")]
 
 use raftlog_model::bytes::Crc32;

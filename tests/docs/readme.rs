@@ -1,6 +1,6 @@
 //! Checks the README and the pages in `docs/`: their commands parse, their tables are correct, and
 //! their links are not broken. Also runs the README examples and the scripts in `docs/migrate.md`
-//! verbatim. `doc_examples.rs` runs the examples in `docs/`.
+//! verbatim. `examples.rs` runs the examples in `docs/`.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use crate::readme::{blocks, without_time};
+use crate::docs::readme::{blocks, without_time};
 use crate::support::{bolt, result_of};
 
 const PAGES: [&str; 6] = ["backup", "clusters", "inspect", "migrate", "repair", "trouble"];

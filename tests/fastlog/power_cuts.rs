@@ -20,7 +20,7 @@ use raftlog::store::{LogSink, LogSource, Store, unwatched};
 use raftlog::vfs::sim::{CallNo, Disk, Fault, FaultPlan, Profile, Refusal, SimClock, SimFs, Tries};
 use raftlog::vfs::{Fs, OpenMode, Vfs};
 
-use crate::fastlog_archive as archive;
+use crate::fastlog::archive;
 use crate::support::ci_or_deep;
 
 fn entries() -> Vec<Entry> {

@@ -832,7 +832,7 @@ fn a_segment_that_a_live_etcd_has_locked_is_not_touched() {
     let segment = wal.join("0000000000000001-000000000000005d.wal");
     let locked = fs::OpenOptions::new().read(true).write(true).open(segment).expect("opened");
     // This is a per-process `fcntl` lock. etcd uses open file description locks, which
-    // `tests/interop_etcd.rs` tests with etcd itself.
+    // `tests/go_libraries/etcd.rs` tests with etcd itself.
     fcntl_lock(&locked, FlockOperation::LockExclusive).expect("locked");
     let target = dir.path().join("target");
     for arguments in [

@@ -1,0 +1,6 @@
+//! Tests of backups and other archives: `backup`, `verify` and `restore`.
+
+mod commands;
+mod foreign_archives;
+mod library;
+mod malformed_archives;

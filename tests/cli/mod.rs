@@ -1,0 +1,12 @@
+//! Tests of the command line, and of commands that do not depend on a format.
+
+mod bad_input;
+mod bench;
+mod compact;
+mod conventions;
+mod generated;
+mod json;
+mod migrate;
+mod signals;
+mod simulate;
+mod simulate_edges;

@@ -1,0 +1,6 @@
+//! Tests of FastLog's files. The engine's behaviour under load is tested in
+//! `tests/engine.rs`.
+
+pub mod archive;
+mod file_format;
+mod power_cuts;

@@ -1,0 +1,6 @@
+//! Tests of `inspect --entries`: decoding, searching and following a live log.
+
+mod follow;
+mod follow_replaced;
+mod payloads;
+mod search;

@@ -1,0 +1,10 @@
+//! Tests of `repair`.
+
+mod advice;
+mod boltdb;
+mod fastlog;
+mod raft_wal;
+mod real_cases;
+mod redb_files;
+mod redb_lost_tables;
+mod single_bytes;
