@@ -14,7 +14,7 @@ use crate::bench::job_limits::{
     compressor, copy_and_sync, files_at, io_error, prepare_machine, read_and_crc, tar_and_compress,
 };
 use crate::bench::jobs::list::{Job, Limit, PeerTarget, archive_path, choose_jobs};
-use crate::bench::rounds::{Measured, check_free_space, repeat, tell};
+use crate::bench::rounds::{Measured, check_free_space, notify, repeat};
 use crate::bench::{BenchResult, JobRow, LogShape, Machine, Pace, Peer, Spread};
 use crate::event::{Event, Observer};
 use crate::model::IoError;
@@ -172,12 +172,12 @@ impl Run<'_, '_> {
     ) -> Result<(), Error> {
         let mut times: Vec<Times> = jobs.iter().map(|_| Times::default()).collect();
         let message = format!("making a log of {}", shape.words());
-        let noted = tell(observer, &Event::Noted { message });
+        let noted = notify(observer, &Event::Noted { message });
         let ended = noted.and_then(|()| self.make_logs(shape, jobs)).and_then(|()| {
             repeat(observer, rounds, jobs.len(), &mut |observer, round, number| {
                 let (job, times) = (&jobs[number], &mut times[number]);
                 let message = format!("round {round} of {rounds}: {}, {}", job.name, shape.words());
-                tell(observer, &Event::Noted { message })?;
+                notify(observer, &Event::Noted { message })?;
                 self.measure_once(job, times)
             })
         });

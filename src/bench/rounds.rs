@@ -226,7 +226,7 @@ pub(super) fn repeat(
     let phase = Phase::Measuring;
     // Progress events count each measurement as one entry.
     let total_entries = Some(rounds.saturating_mul(count as u64));
-    tell(observer, &Event::Started { phase, total_bytes: None, total_entries })?;
+    notify(observer, &Event::Started { phase, total_bytes: None, total_entries })?;
     let mut entries = 0;
     for round in 1..=rounds {
         for number in 0..count {
@@ -234,16 +234,16 @@ pub(super) fn repeat(
             entries += 1;
             // Check for cancellation before returning the error. Stopping `bench` also stops the
             // measured process, and that should not be reported as a failure.
-            tell(observer, &Event::Advanced { phase, bytes: 0, entries })?;
+            notify(observer, &Event::Advanced { phase, bytes: 0, entries })?;
             ended?;
         }
     }
-    tell(observer, &Event::Finished { phase })
+    notify(observer, &Event::Finished { phase })
 }
 
 /// Sends an event to the observer. Returns [`Error::Cancelled`] if the observer stops the
 /// measurement.
-pub(super) fn tell(observer: &mut dyn Observer, event: &Event) -> Result<(), Error> {
+pub(super) fn notify(observer: &mut dyn Observer, event: &Event) -> Result<(), Error> {
     match observer.on(event) {
         ControlFlow::Continue(()) => Ok(()),
         ControlFlow::Break(()) => Err(Error::Cancelled),

@@ -110,7 +110,7 @@ fn replace_in_place(
 ) -> Result<()> {
     let fs = session.fs.as_ref();
     let store = &opened.description.store;
-    let store = behind_link(fs, store).map_err(session.failed("resolve", store))?;
+    let store = resolve_link(fs, store).map_err(session.failed("resolve", store))?;
     let old = with_suffix(&store, ".old");
     if fs.symlink_metadata(&old).is_ok() {
         let message = format!("{}: an old file already exists", words::path(&old));
@@ -168,7 +168,7 @@ fn exchange(session: &Session, store: &Path, copy: &Path, source: &Path) -> Resu
 
 /// Resolves `store` if it is a symbolic link. Callers replace the link's target, which may be on
 /// another disk, and keep the link, because the server finds the log through it.
-pub fn behind_link(fs: &dyn Fs, store: &Path) -> io::Result<PathBuf> {
+pub fn resolve_link(fs: &dyn Fs, store: &Path) -> io::Result<PathBuf> {
     // Strip any trailing slash, which would make the OS follow the link.
     let store = store.components().as_path();
     let is_link = fs.symlink_metadata(store).is_ok_and(|found| found.kind == FileKind::Link);
@@ -178,10 +178,10 @@ pub fn behind_link(fs: &dyn Fs, store: &Path) -> io::Result<PathBuf> {
 /// Instructions for replacing the log with its copy `out`.
 pub fn steps_to_replace(fs: &dyn Fs, opened: &Opened, out: &Path) -> Vec<String> {
     let description = &opened.description;
-    if is_in_server_place(fs, description, out) || is_old_copy(description) {
+    if is_at_server_log_path(fs, description, out) || is_old_copy(description) {
         return Vec::new();
     }
-    let Ok(store) = behind_link(fs, &description.store) else { return Vec::new() };
+    let Ok(store) = resolve_link(fs, &description.store) else { return Vec::new() };
     let commands = replacement_commands(fs, (&store, out), parent_of(&store), ".old");
     let mut steps = vec!["stop the server, and then run this:".to_owned(), commands];
     steps.extend(steps_to_move_back(description));
@@ -189,7 +189,7 @@ pub fn steps_to_replace(fs: &dyn Fs, opened: &Opened, out: &Path) -> Vec<String>
 }
 
 /// Whether `new` was written where the server looks for its log, while the source log is elsewhere.
-pub fn is_in_server_place(fs: &dyn Fs, description: &Description, new: &Path) -> bool {
+pub fn is_at_server_log_path(fs: &dyn Fs, description: &Description, new: &Path) -> bool {
     let place = description.server_place.as_ref().and_then(|place| fs.canonicalize(place).ok());
     place.is_some() && place == fs.canonicalize(new).ok()
 }

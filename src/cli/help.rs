@@ -57,7 +57,7 @@ fn examples(command: &str) -> String {
 }
 
 /// The arguments, with `help COMMAND` replaced by `COMMAND --help`.
-pub(super) fn without_help_command(arguments: &[OsString]) -> Vec<OsString> {
+pub(super) fn rewrite_help_command(arguments: &[OsString]) -> Vec<OsString> {
     match arguments.split_first() {
         Some((first, rest)) if first == "help" => {
             rest.iter().cloned().chain([OsString::from("--help")]).collect()

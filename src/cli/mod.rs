@@ -66,7 +66,7 @@ fn run_with(arguments: Vec<OsString>) -> Exit {
     let program = std::iter::once(OsString::from("raftlog"));
     let parsed = command()
         .color(ColorChoice::Never)
-        .try_get_matches_from(program.chain(help::without_help_command(&arguments)))
+        .try_get_matches_from(program.chain(help::rewrite_help_command(&arguments)))
         .and_then(|matches| Arguments::from_arg_matches(&matches));
     let color = color_before_parsing(&arguments);
     let mut session = Session::new(arguments, color);

@@ -4,7 +4,7 @@
 use crate::cli::advice;
 use crate::cli::arguments::Repair as Arguments;
 use crate::cli::compact::{
-    behind_link, is_in_server_place, is_old_copy, replacement_commands, steps_to_move_back,
+    is_at_server_log_path, is_old_copy, replacement_commands, resolve_link, steps_to_move_back,
 };
 use crate::cli::failure::{Kind, Result};
 use crate::cli::opening::{is_locked, source_of};
@@ -157,7 +157,7 @@ fn next_steps(
         return vec![format!("raftlog backup {source} {archive}")];
     }
     let fs = session.fs.as_ref();
-    let is_in_place = is_in_server_place(fs, description, &arguments.out);
+    let is_in_place = is_at_server_log_path(fs, description, &arguments.out);
     if is_in_place || !repair.is_needed() {
         return vec![format!("raftlog verify {source}{flags}")];
     }
@@ -175,7 +175,7 @@ fn next_steps(
     let should_replace_source =
         (depends_on_snapshots || depends_on_database || is_complete) && !is_old_copy(description);
     let verify_out = format!("raftlog verify {out}{flags}");
-    let Ok(store) = behind_link(fs, &description.store) else { return vec![verify_out] };
+    let Ok(store) = resolve_link(fs, &description.store) else { return vec![verify_out] };
     let logs = (store.as_path(), arguments.out.as_path());
     let replace = || replacement_commands(fs, logs, parent_of(&arguments.out), ".damaged");
     if !should_replace_source || description.store.file_name().is_none() {

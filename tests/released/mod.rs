@@ -2,7 +2,7 @@
 //! with every later version, so never adapt them to a library change.
 
 #[allow(deprecated)]
-mod earlier_names;
+mod deprecated_names;
 mod guide;
 #[allow(unused_imports)]
 mod paths;

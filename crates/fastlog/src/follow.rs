@@ -17,7 +17,7 @@ use crate::read::{Lookup, PlacedEntry, RangeReader, Source};
 use crate::scan::{Scan, StepOp};
 use crate::segment::{Files, FramePlace, NamedFile};
 use crate::view::LogView;
-use crate::walk::{Head, Point};
+use crate::walk::{ChainHead, Point};
 use raftlog_model::{GroupId, IoError, LogIndex, Place};
 use raftlog_vfs::OpenMode;
 
@@ -103,7 +103,7 @@ impl Follower {
                 None => None,
             };
             let header = header.filter(|known| (known.uid, known.number) == (self.uid, number));
-            let head = header.as_ref().map(Head::before);
+            let head = header.as_ref().map(ChainHead::before);
             if head == Some(self.next.head) {
                 self.next.place = FramePlace { segment: number, offset: FRAMES_OFFSET };
                 self.bytes_before = None;

@@ -53,7 +53,7 @@ impl GroupCommit {
     /// The time until which a flush that has `batches` batches waits for more. It waits at most as
     /// long as the previous flush took. `None` if all expected batches have arrived, so a single
     /// thread never waits.
-    pub(super) fn collects_until(&self, batches: usize) -> Option<Duration> {
+    pub(super) fn wait_for_batches_until(&self, batches: usize) -> Option<Duration> {
         (batches < self.threads).then(|| self.ended.saturating_add(self.took))
     }
 

@@ -25,6 +25,7 @@ mod bulk;
 mod cache;
 mod cache_bypass;
 mod core;
+mod damage_search;
 mod error;
 mod fault;
 mod follow;
@@ -47,7 +48,6 @@ mod state;
 mod syncs;
 mod tables;
 mod tail;
-mod tail_search;
 #[cfg(test)]
 mod tests;
 mod threads;

@@ -18,8 +18,8 @@ use crate::recovery::{Case, TornTail, Verdict, judge};
 use crate::segment::{Files, NamedFile};
 use crate::syncs::{Syncs, Unsynced};
 use crate::tables::Tables;
-use crate::walk::{Head, Walk};
-use crate::writer::{Active, Syncing, Writer, WriterOptions};
+use crate::walk::{ChainHead, Walk};
+use crate::writer::{Active, RotationSync, Writer, WriterOptions};
 use crate::{Error, Options};
 use raftlog_model::{Code, Fault, FaultKind, IoError};
 use raftlog_vfs::{Clock, Held, LockMode, OpenMode, Vfs, parent_of};
@@ -90,10 +90,10 @@ impl Opener<'_> {
             unsynced_max: self.half_of_file_limit(),
             past_cache: self.options.past_cache(),
             syncing: match settings.level {
-                _ if self.bulk => Syncing::AtTheEnd,
-                Durability::High => Syncing::Always,
-                Durability::Mid => Syncing::Later,
-                Durability::Low => Syncing::OnRequest,
+                _ if self.bulk => RotationSync::AtTheEnd,
+                Durability::High => RotationSync::Always,
+                Durability::Mid => RotationSync::Later,
+                Durability::Low => RotationSync::OnRequest,
             },
         }
     }
@@ -173,13 +173,13 @@ impl Opener<'_> {
         file.write(first.offset(), &first.encode())?;
         file.sync()?;
         files.sync_dir()?;
-        let head = Head { next: Sequence(1), previous: Masked(0) };
+        let head = ChainHead { next: Sequence(1), previous: Masked(0) };
         let anchor = AnchorFile::new(file, first);
         let syncs = Arc::new(Syncs::new(Arc::clone(&files), anchor, head.last()));
         let mut writer = Writer::new(files, syncs, head, None, self.writer_options(&settings));
         writer.rotate(self.clock.monotonic())?;
         let mut tables = Tables::new(SegmentNo(1));
-        tables.is_whole = true;
+        tables.is_complete = true;
         let report = RecoveryReport { clean: true, ..RecoveryReport::default() };
         Ok(Opened { writer, tables, settings, report, lock })
     }
@@ -217,7 +217,7 @@ impl Opener<'_> {
         if !verdict.case.may_end_here() {
             return Err(verdict.fault(&files).into());
         }
-        if !walk.tables.is_whole && !walk.walked.is_empty() {
+        if !walk.tables.is_complete && !walk.walked.is_empty() {
             // The first segments were purged. A purge first writes a base (a batch with the state
             // of every group), so a log without one is damaged.
             let kind = FaultKind::Missing { what: "record", name: "base".to_owned() };

@@ -20,7 +20,7 @@ use crate::format::{
 use crate::index::{Span, spans_of};
 use crate::segment::{Files, FramePlace, NamedFile, SegmentReader};
 use crate::tables::ApplyError;
-use crate::walk::{Head, Point};
+use crate::walk::{ChainHead, Point};
 use raftlog_model::{FaultKind, IndexRange, IoError};
 
 /// Several threads are used only if the segments total at least this many bytes.
@@ -84,7 +84,7 @@ pub(super) struct Scan {
 #[derive(Default)]
 struct Batches {
     /// The sequence and the previous checksum that the next frame must have.
-    head: Head,
+    head: ChainHead,
     /// Number of frames of the incomplete batch that were read so far.
     frames: u16,
     frame_bytes: u64,
@@ -145,7 +145,7 @@ impl Scan {
     }
 
     fn end_at(&self, found: Result<Found, Error>) -> Result<(FaultKind, bool), Error> {
-        let Head { next, previous } = self.batches.head;
+        let ChainHead { next, previous } = self.batches.head;
         match found? {
             Found::Newer { what, value, .. } => {
                 Err(newer_error(&self.reader.file().path, what, value))
@@ -182,7 +182,7 @@ impl Batches {
             self.frames = frame.part;
         }
         self.frame_bytes += frame.len_bytes() as u64;
-        self.head = Head { next: frame.sequence.next(), previous: frame.checksum };
+        self.head = ChainHead { next: frame.sequence.next(), previous: frame.checksum };
         if frame.kind == FrameType::Part {
             return Ok(());
         }
@@ -347,7 +347,7 @@ fn scan_of(files: &Files, uid: LogUid, number: SegmentNo) -> Option<Scan> {
         return None;
     }
     let place = FramePlace { segment: number, offset: FRAMES_OFFSET };
-    Scan::starting(file, uid, Point { place, head: Head::before(&header) }).ok()
+    Scan::starting(file, uid, Point { place, head: ChainHead::before(&header) }).ok()
 }
 
 #[cfg(test)]

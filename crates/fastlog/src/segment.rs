@@ -42,7 +42,7 @@ pub struct FramePlace {
 pub(super) struct NamedFile {
     pub(super) path: Arc<Path>,
     pub(super) file: Box<dyn VfsFile>,
-    /// The byte ranges of [`Files::split_places`] in this file, in ascending order.
+    /// The byte ranges of [`Files::broken_batches`] in this file, in ascending order.
     split_ranges: Vec<Range<u64>>,
 }
 
@@ -141,7 +141,7 @@ pub(super) struct Files {
     pub(super) archived: BTreeMap<SegmentNo, PathBuf>,
     /// Byte ranges in which each frame is treated as a batch of its own, because other frames of
     /// its batch were lost. The ranges are in log order.
-    pub(super) split_places: Vec<Place>,
+    pub(super) broken_batches: Vec<Place>,
 }
 
 impl Files {
@@ -153,7 +153,7 @@ impl Files {
             open_max: OPEN_MAX,
             oldest: AtomicU64::new(0),
             archived: BTreeMap::new(),
-            split_places: Vec::new(),
+            broken_batches: Vec::new(),
         }
     }
 
@@ -195,9 +195,9 @@ impl Files {
         let path = self.segment_path(number);
         let opened = archive::open(self.vfs.as_ref(), &path);
         let file = opened.map_err(|error| IoError::new("open", &path, error))?;
-        let split_places = self.split_places.iter().filter(|place| *place.file == *path);
+        let broken_batches = self.broken_batches.iter().filter(|place| *place.file == *path);
         let end = |place: &Place| place.offset_bytes.saturating_add(place.len_bytes);
-        let split_ranges = split_places.map(|place| place.offset_bytes..end(place)).collect();
+        let split_ranges = broken_batches.map(|place| place.offset_bytes..end(place)).collect();
         let file = Arc::new(NamedFile { path: Arc::from(path), file, split_ranges });
         while open.len() >= self.open_max {
             open.pop_first();

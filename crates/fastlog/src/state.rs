@@ -600,7 +600,7 @@ impl State {
 
     /// The time until which a due flush should wait for more batches; `None` to flush now.
     pub(super) fn batches_deadline(&mut self) -> Option<Duration> {
-        let until = self.group_commit.collects_until(self.waiting.len());
+        let until = self.group_commit.wait_for_batches_until(self.waiting.len());
         until.filter(|until| self.clock.now() < *until)
     }
 

@@ -114,7 +114,7 @@ pub(super) struct Tables {
     oldest: SegmentNo,
     /// Whether the state is complete, that is, replayed from the first record or from a base. If
     /// not, earlier records are missing, so holes and unknown groups are accepted.
-    pub(super) is_whole: bool,
+    pub(super) is_complete: bool,
     /// Whether compacted entries are retained as history, so that a log can be shown together with
     /// its archive.
     pub(super) keeps_history: bool,
@@ -141,7 +141,7 @@ impl Tables {
             groups: BTreeMap::new(),
             names: BTreeMap::new(),
             oldest,
-            is_whole: false,
+            is_complete: false,
             keeps_history: false,
             highest_group: GroupNo(0),
             base: BaseProgress::None,
@@ -151,7 +151,7 @@ impl Tables {
     /// Stops treating missing records as errors. If the end of a base is missing, groups that the
     /// base did not fully restore keep their previous state.
     pub(super) fn accept_missing_records(&mut self) {
-        self.is_whole = false;
+        self.is_complete = false;
         let base = std::mem::replace(&mut self.base, BaseProgress::None);
         let BaseProgress::Replacing(before) = base else { return };
         for (number, group) in before {
@@ -196,7 +196,7 @@ impl Tables {
     /// Ends a batch. If it had a base, this removes all groups that are not in the base.
     pub(super) fn end_batch(&mut self) {
         if !matches!(self.base, BaseProgress::None) {
-            self.is_whole |= matches!(self.base, BaseProgress::Replacing(_));
+            self.is_complete |= matches!(self.base, BaseProgress::Replacing(_));
             self.base = BaseProgress::None;
         }
     }
@@ -242,7 +242,7 @@ impl Tables {
     /// The group that a record refers to.
     #[inline]
     fn group_mut(&mut self, number: GroupNo) -> Result<&mut Group, ApplyError> {
-        if !self.is_whole && !self.groups.contains_key(&number) {
+        if !self.is_complete && !self.groups.contains_key(&number) {
             // The group's first records are missing, so its name is unknown. Give it a placeholder
             // name, so that readers can find its entries.
             self.name_lost_group(number);
@@ -268,14 +268,14 @@ impl Tables {
         if matches!(self.base, BaseProgress::Skipping) {
             return Ok(());
         }
-        let (is_whole, found) = (self.is_whole, range.first());
+        let (is_complete, found) = (self.is_complete, range.first());
         let group = self.group_mut(number)?;
         let expected = match (group.bounds, group.compacted) {
             (Some(bounds), _) => bounds.last().next(),
             (None, Some(compacted)) => compacted.index.next(),
             (None, None) => None,
         };
-        if let Some(expected) = expected.filter(|expected| is_whole && found > *expected) {
+        if let Some(expected) = expected.filter(|expected| is_complete && found > *expected) {
             return Err(ApplyError::Hole { group: number, expected, found });
         }
         group.truncate(found);
@@ -311,7 +311,7 @@ impl Tables {
     fn begin_base(&mut self, oldest_needed: SegmentNo) {
         // Skip the base if that segment was removed, because a later base then exists. Also skip it
         // if the state is complete and has history, because a base contains no history.
-        if oldest_needed < self.oldest || (self.keeps_history && self.is_whole) {
+        if oldest_needed < self.oldest || (self.keeps_history && self.is_complete) {
             self.base = BaseProgress::Skipping;
             return;
         }

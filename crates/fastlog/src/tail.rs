@@ -11,7 +11,7 @@ use crate::policy::Ack;
 use crate::segment::FramePlace;
 use crate::syncs::Syncs;
 use crate::tables::{ApplyError, Tables};
-use crate::walk::{Head, Point};
+use crate::walk::{ChainHead, Point};
 use crate::watermarks::OpNo;
 use crate::writer::Writer;
 
@@ -58,7 +58,7 @@ impl Tail {
         (op, ack): (OpNo, Ack),
         flushed: Option<Accepted>,
     ) -> Accepted {
-        let (mut place, Head { next, previous }) = (self.end.place, self.end.head);
+        let (mut place, ChainHead { next, previous }) = (self.end.place, self.end.head);
         let len = payload.bytes().len() as u64;
         if place.offset > FRAMES_OFFSET && place.offset.saturating_add(len) > self.segment_bytes {
             place = FramePlace { segment: place.segment.next(), offset: FRAMES_OFFSET };
@@ -67,7 +67,7 @@ impl Tail {
         let chain = Chain { next, previous, sync_point: syncs.durable() };
         let Chain { next, previous, .. } = payload.seal(chain, self.salt);
         let end = FramePlace { offset: place.offset.saturating_add(len), ..place };
-        self.end = Point { place: end, head: Head { next, previous } };
+        self.end = Point { place: end, head: ChainHead { next, previous } };
         let (bytes, later_starts) = payload.into_parts();
         let bytes = share(bytes, flushed.map(|flushed| flushed.bytes));
         Accepted { place, bytes, later_starts, end: self.end, op, ack }

@@ -5,11 +5,11 @@ mod anchors;
 mod batches;
 mod bulk;
 mod creation;
-mod cut_off_data;
 mod memory;
 mod modes;
 mod purges;
 mod spares;
+mod torn_tails;
 
 use std::path::Path;
 use std::sync::Arc;

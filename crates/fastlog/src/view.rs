@@ -16,7 +16,7 @@ use crate::read::{Lookup, PlacedEntry, RangeReader, Source};
 use crate::recovery::{Case, TornTail, Verdict, judge, judge_damage};
 use crate::segment::Files;
 use crate::tables::{Group, Tables};
-use crate::walk::{Head, OpeningWatch, Walk};
+use crate::walk::{ChainHead, OpeningWatch, Walk};
 use raftlog_model::{
     Code, EntryHead, Fault, FaultKind, GroupId, HeadRun, IndexRange, LogIndex, LogState, Place,
     Severity,
@@ -41,7 +41,7 @@ pub struct LogView {
     pub(super) ends: BTreeMap<SegmentNo, u64>,
     /// The contents of the anchor, the small file that lists the segments in use.
     pub(super) slots: Option<AnchorSlots>,
-    pub(super) head: Head,
+    pub(super) head: ChainHead,
     faults: Vec<Fault>,
     torn: Option<TornTail>,
     counts: Counts,
@@ -95,7 +95,7 @@ impl LogView {
         watch: &mut OpeningWatch<'_>,
     ) -> Result<LogView, Error> {
         let mut files = Files::new(vfs, dir);
-        files.split_places = places;
+        files.broken_batches = places;
         let (live, with_archive) = (false, false);
         LogView::read_once(files, (live, with_archive), watch)
     }
@@ -441,7 +441,7 @@ fn read_past_damage(
             None => break,
         }
     }
-    if !walk.tables.is_whole && !damaged && !walk.walked.is_empty() {
+    if !walk.tables.is_complete && !damaged && !walk.walked.is_empty() {
         let kind = FaultKind::Missing { what: "the list of", name: "all groups".to_owned() };
         faults.push(Fault::new(Code::R115, kind));
     }

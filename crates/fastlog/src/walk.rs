@@ -23,17 +23,17 @@ pub type OpeningWatch<'w> = dyn FnMut(u64, u64) -> ControlFlow<()> + 'w;
 
 /// The head of the frame chain: the values that the next frame must contain.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Head {
+pub(super) struct ChainHead {
     /// Sequence number of the next frame.
     pub(super) next: Sequence,
     /// Checksum of the last frame.
     pub(super) previous: Masked,
 }
 
-impl Head {
+impl ChainHead {
     /// The head before the first frame of the segment with this header.
-    pub(super) fn before(header: &SegmentHeader) -> Head {
-        Head { next: header.first, previous: header.previous }
+    pub(super) fn before(header: &SegmentHeader) -> ChainHead {
+        ChainHead { next: header.first, previous: header.previous }
     }
 
     /// Sequence number of the last frame; 0 if there is none.
@@ -55,7 +55,7 @@ impl Head {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Point {
     pub(super) place: FramePlace,
-    pub(super) head: Head,
+    pub(super) head: ChainHead,
 }
 
 /// A segment that the walk has entered.
@@ -86,7 +86,7 @@ pub(super) struct Walk<'f> {
     pub(super) uid: LogUid,
     pub(super) oldest: SegmentNo,
     pub(super) tables: Tables,
-    pub(super) head: Head,
+    pub(super) head: ChainHead,
     /// The highest sync point found so far. All frames up to this one are known to be durable.
     pub(super) sync_point: Sequence,
     pub(super) walked: BTreeMap<SegmentNo, WalkedSegment>,
@@ -127,7 +127,7 @@ impl<'f> Walk<'f> {
             uid,
             oldest,
             tables: Tables::new(oldest),
-            head: Head { next: Sequence(1), previous: Masked(0) },
+            head: ChainHead { next: Sequence(1), previous: Masked(0) },
             sync_point: sync_points.max().unwrap_or_default(),
             walked: BTreeMap::new(),
             unread: segments.iter().copied().filter(|number| *number >= oldest).collect(),
@@ -177,8 +177,8 @@ impl<'f> Walk<'f> {
     /// Makes segment `number` the current one. It is the first one, or it continues the log.
     fn begin_segment(&mut self, number: SegmentNo, header: SegmentHeader) -> Result<(), Error> {
         if self.walked.is_empty() {
-            self.head = Head::before(&header);
-            self.tables.is_whole |= header.first == Sequence(1);
+            self.head = ChainHead::before(&header);
+            self.tables.is_complete |= header.first == Sequence(1);
         }
         self.sync_point = self.sync_point.max(header.sync_point);
         let sync_counter = self.read_sync_slots(number)?;
@@ -254,7 +254,7 @@ impl<'f> Walk<'f> {
         match (self.walked.keys().next_back(), self.unread.first()) {
             (Some(last), Some(next)) if *next == last.next() => {
                 let header = self.header_of(*next)?;
-                Ok(header.is_ok_and(|header| Head::before(&header) == self.head))
+                Ok(header.is_ok_and(|header| ChainHead::before(&header) == self.head))
             }
             _ => Ok(false),
         }

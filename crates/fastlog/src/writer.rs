@@ -14,7 +14,7 @@ use crate::segment::{Files, FramePlace, NamedFile};
 use crate::spare::{Spare, Spares};
 use crate::syncs::{Syncs, Unsynced};
 use crate::tail::Accepted;
-use crate::walk::{Head, Point};
+use crate::walk::{ChainHead, Point};
 use crate::{Error, PastCache};
 use raftlog_model::IoError;
 
@@ -41,12 +41,12 @@ pub(super) struct WriterOptions {
     /// Maximum number of full segments that may wait for a sync. Each of them is an open file.
     pub(super) unsynced_max: usize,
     pub(super) past_cache: PastCache,
-    pub(super) syncing: Syncing,
+    pub(super) syncing: RotationSync,
 }
 
 /// What is synced when a new segment begins. This depends on the durability level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Syncing {
+pub(super) enum RotationSync {
     /// Level 1: the full segment, the new segment and its directory entry.
     Always,
     /// Level 0: nothing; the next sync does it all.
@@ -79,7 +79,7 @@ pub(super) struct Writer {
     pub(super) options: WriterOptions,
     pub(super) active: Option<Active>,
     /// The sequence and the previous checksum for the next frame.
-    head: Head,
+    head: ChainHead,
     /// Whether a spare was requested since the active segment was begun.
     has_requested_spare: bool,
     /// Whether the anchor durably records that the log is not closed.
@@ -97,7 +97,7 @@ impl Writer {
     pub(super) fn new(
         files: Arc<Files>,
         syncs: Arc<Syncs>,
-        head: Head,
+        head: ChainHead,
         active: Option<Active>,
         options: WriterOptions,
     ) -> Writer {
@@ -196,7 +196,7 @@ impl Writer {
             };
         }
         active.end = end;
-        if active.filled == end && self.options.syncing == Syncing::Always {
+        if active.filled == end && self.options.syncing == RotationSync::Always {
             active.fill_ahead(self.average_bytes, &self.options);
         }
         self.head = last.end.head;
@@ -240,10 +240,10 @@ impl Writer {
         let WriterOptions { segment_bytes, fill_step, spares, syncing, .. } = self.options;
         let is_small = self.average_bytes <= SMALL_FLUSH_BYTES_MAX;
         let (due_after_quarters, size) = match syncing {
-            Syncing::Always if fill_step > 0 && is_small => (1, segment_bytes),
+            RotationSync::Always if fill_step > 0 && is_small => (1, segment_bytes),
             // An empty spare is quick to create, but a growing file is slow to sync. Request it
             // late, in case a purge provides a full-size file first.
-            Syncing::Always => (3, FRAMES_OFFSET),
+            RotationSync::Always => (3, FRAMES_OFFSET),
             // A zero-filled spare has to be synced, which is extra work below level 1.
             _ => (1, FRAMES_OFFSET),
         };
@@ -258,7 +258,7 @@ impl Writer {
 
     /// Before the first write, records in the anchor that the log is not closed.
     fn mark_dirty(&mut self) -> Result<(), Error> {
-        if self.dirty || self.options.syncing == Syncing::AtTheEnd {
+        if self.dirty || self.options.syncing == RotationSync::AtTheEnd {
             return Ok(());
         }
         if self.syncs.with_anchor(|anchor| !anchor.is_durable() || anchor.current().clean) {
@@ -272,7 +272,7 @@ impl Writer {
     #[cold]
     pub(super) fn rotate(&mut self, now: Duration) -> Result<(), Error> {
         let WriterOptions { syncing, unsynced_max, .. } = self.options;
-        if syncing == Syncing::Always {
+        if syncing == RotationSync::Always {
             // This sync is not needed for safety, because every batch is synced before it is
             // acknowledged, whatever segment it is in. But it lets the next header record that all
             // of this segment is durable.
@@ -286,9 +286,9 @@ impl Writer {
         };
         // A log's first segment and its directory entry are synced immediately at every level.
         let is_synced = match syncing {
-            Syncing::Always | Syncing::OnRequest => true,
-            Syncing::Later => self.active.is_none(),
-            Syncing::AtTheEnd => false,
+            RotationSync::Always | RotationSync::OnRequest => true,
+            RotationSync::Later => self.active.is_none(),
+            RotationSync::AtTheEnd => false,
         };
         let sync_point = self.syncs.durable();
         let (active, name_synced) = match self.begin_segment(number, sync_point, is_synced) {
@@ -304,13 +304,13 @@ impl Writer {
             anchor.clean = false;
         };
         match syncing {
-            Syncing::AtTheEnd => self.syncs.with_anchor(|anchor| anchor.write(change))?,
+            RotationSync::AtTheEnd => self.syncs.with_anchor(|anchor| anchor.write(change))?,
             _ if is_synced => self.syncs.update_anchor(change)?,
             _ => {}
         }
         let file = Arc::clone(&active.file);
         // The bulk writer does not keep full segments open. It opens and syncs them at the end.
-        let keeps_full = syncing != Syncing::AtTheEnd;
+        let keeps_full = syncing != RotationSync::AtTheEnd;
         // The last frame is not known until the segment is full.
         let last = Sequence(u64::MAX);
         let segment = Unsynced { number, file, last, sync_point, slot_counter: 0, name_synced };
@@ -328,7 +328,7 @@ impl Writer {
         is_synced: bool,
     ) -> Result<(Active, bool), IoError> {
         let Spare { file, filled, recycled, name_synced } = self.spares.take(number)?;
-        let Head { next: first, previous } = self.head;
+        let ChainHead { next: first, previous } = self.head;
         let header = SegmentHeader { uid: self.uid, number, first, sync_point, previous, recycled };
         let writes_zeros = self.options.fill_step > 0;
         let (end, written_out) = (FRAMES_OFFSET, 0);
@@ -365,7 +365,7 @@ impl Writer {
             active.file.file.set_size(active.end).map_err(active.file.error("shorten"))?;
             active.filled = active.end;
         }
-        if self.options.syncing == Syncing::AtTheEnd {
+        if self.options.syncing == RotationSync::AtTheEnd {
             for number in 1..self.end().place.segment.0 {
                 self.files.segment(SegmentNo(number))?.sync()?;
             }
@@ -418,7 +418,7 @@ impl Writer {
         let WriterOptions { segment_bytes: full, spares, syncing, .. } = self.options;
         let size = self.files.segment(number).and_then(|file| file.size());
         let fits = size.is_ok_and(|size| size > full / 2 && size <= full);
-        spares && syncing != Syncing::OnRequest && fits
+        spares && syncing != RotationSync::OnRequest && fits
     }
 }
 
@@ -434,7 +434,7 @@ impl Active {
     ) -> Result<(), IoError> {
         // Unless every batch is synced, write the zeros in the same call, so that the file's page
         // cache is allocated in larger units.
-        if end > self.filled && self.writes_zeros && options.syncing != Syncing::Always {
+        if end > self.filled && self.writes_zeros && options.syncing != RotationSync::Always {
             let target = end.next_multiple_of(PADDING_BYTES).min(options.segment_bytes).max(end);
             if self.write_with_zeros(batches, target - end).is_ok() {
                 self.filled = target;
@@ -444,7 +444,7 @@ impl Active {
             self.writes_zeros = false;
         }
         match batches {
-            [batch] if matches!(options.syncing, Syncing::Always | Syncing::AtTheEnd) => {
+            [batch] if matches!(options.syncing, RotationSync::Always | RotationSync::AtTheEnd) => {
                 self.write_before_sync(&batch.bytes, options.syncing)?;
             }
             [batch] => self.file.write(self.end, &batch.bytes)?,
@@ -461,9 +461,9 @@ impl Active {
 
     /// Writes `bytes` after the last frame, and starts the writeback of each piece at once, so that
     /// the following sync is shorter.
-    fn write_before_sync(&mut self, bytes: &[u8], syncing: Syncing) -> Result<(), IoError> {
+    fn write_before_sync(&mut self, bytes: &[u8], syncing: RotationSync) -> Result<(), IoError> {
         let mut end = self.end;
-        if syncing == Syncing::Always {
+        if syncing == RotationSync::Always {
             // Everything before `end` was synced.
             self.written_out = end;
         }

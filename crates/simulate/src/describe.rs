@@ -5,7 +5,7 @@ use std::path::Path;
 
 use crate::case::Case;
 use crate::options::Options;
-use crate::recording::{Job, record_run};
+use crate::recording::{RunConfig, record_run};
 use crate::replay::image_of;
 use raftlog_vfs::sim::{Decision, Disk, Operation, TracedCall};
 
@@ -75,9 +75,9 @@ fn decision_text(decision: &Decision, trace: &[TracedCall]) -> String {
 
 /// Describes a simulated crash: which operations were acknowledged before it, if any, and what the
 /// disk kept and dropped. Returns no lines if the run has no such case.
-pub fn describe_case(options: &Options, job: Job, case: &Case) -> Vec<String> {
-    let job = Job { fault: case.fault, ..job };
-    let record = record_run(options, job, &options.steps_of(job));
+pub fn describe_case(options: &Options, config: RunConfig, case: &Case) -> Vec<String> {
+    let config = RunConfig { fault: case.fault, ..config };
+    let record = record_run(options, config, &options.steps_of(config));
     let Some(point) = record.points.get(case.point) else { return Vec::new() };
     let mut lines = Vec::new();
     let acknowledged = point.standing(case).acknowledged.0;

@@ -19,7 +19,7 @@ use crate::mode::Order;
 use crate::options::Options;
 use crate::oracle::{Action, Wrong};
 use crate::outcome::FaultResult;
-use crate::recording::{Job, Record, record_run};
+use crate::recording::{Record, RunConfig, record_run};
 use crate::replay::image_of;
 use crate::shape::Shape;
 use crate::tally::Tally;
@@ -253,11 +253,15 @@ pub fn with_short_run(options: &Options) -> Options {
 /// Repeats a run with a different failing call each time. Then cuts the power, and judges what is
 /// left. At level 1 with disk-first, every call fails once in each possible way. In other modes, at
 /// most `options.images` of these faults are tried, chosen at random.
-pub fn try_failing_calls(options: &Options, job: Job, watch: &mut Watch<'_>) -> TriedFaults {
+pub fn try_failing_calls(
+    options: &Options,
+    config: RunConfig,
+    watch: &mut Watch<'_>,
+) -> TriedFaults {
     let mut tried = TriedFaults::default();
     let steps = options.plan();
-    let mut faults = possible_faults(&record_run(options, job, &steps).trace);
-    if (job.mode.durability, job.mode.order) != (Durability::High, Order::DiskFirst) {
+    let mut faults = possible_faults(&record_run(options, config, &steps).trace);
+    if (config.mode.durability, config.mode.order) != (Durability::High, Order::DiskFirst) {
         // The seed depends on the number of faults, because otherwise all modes would leave out the
         // same ones.
         let mut dice = Dice::new(options.seed.part(faults.len() as u64));
@@ -266,11 +270,11 @@ pub fn try_failing_calls(options: &Options, job: Job, watch: &mut Watch<'_>) -> 
         }
     }
     for fault in faults {
-        let job = Job { fault: Some(fault), ..job };
-        let record = record_run(options, job, &steps);
+        let config = RunConfig { fault: Some(fault), ..config };
+        let record = record_run(options, config, &steps);
         // Without a failure, the run ended before the call that was to fail.
         let Some(failure) = record.failure else { continue };
-        let tries = options.tries_of(job.fault);
+        let tries = options.tries_of(config.fault);
         let budget = Budget { tries, points: Some(POINTS), ..Budget::default() };
         let tally = explore(options, &record, budget, &mut |_, _| options.stop.flow());
         let effect = match (tally.violations.is_empty(), failure.is_reported) {
@@ -305,19 +309,19 @@ fn possible_faults(trace: &[TracedCall]) -> Vec<DeviceFault> {
 /// closed log, or a read that fails while the log is recovered.
 pub fn try_faults_after_run(
     options: &Options,
-    job: Job,
+    config: RunConfig,
     kind: FaultKind,
     watch: &mut Watch<'_>,
 ) -> TriedFaults {
     let mut tried = TriedFaults::default();
-    let job = Job { fault: Some(DeviceFault { kind, number: 0 }), ..job };
-    let record = record_run(options, job, &options.steps_of(job));
+    let config = RunConfig { fault: Some(DeviceFault { kind, number: 0 }), ..config };
+    let record = record_run(options, config, &options.steps_of(config));
     // Failing reads use a disk with everything that was written, as after a process kill. Damage is
     // applied to what was synced, which is the only image under the profile `AT_REST`.
     let image = (kind != FaultKind::ReadEio).then_some(ImageNo(0));
     let case = Case { image, ..record.end_case(options.seed) };
     let Some(end) = record.points.last() else { return tried };
-    let tries = options.tries_of(job.fault);
+    let tries = options.tries_of(config.fault);
     let Ok((disk, _)) = image_of(&end.disk, &case, tries) else { return tried };
     let damages = list_damage(kind, &disk, &record);
     for fault in (0..).map(|number| DeviceFault { kind, number }) {

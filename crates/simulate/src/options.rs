@@ -13,7 +13,7 @@ use crate::jobs::TargetJob;
 use crate::latency::DiskModel;
 use crate::mode::Mode;
 use crate::raft_fastlog;
-use crate::recording::Job;
+use crate::recording::RunConfig;
 use crate::shape::{Shape, ShapeText};
 use crate::workload::{Step, plan, reduced};
 use raftlog_model::{GroupId, Severity};
@@ -209,9 +209,9 @@ impl Options {
         }
     }
 
-    /// The steps of a run of `job`. Some device faults need steps that differ from the workload's.
-    pub(crate) fn steps_of(&self, job: Job) -> Vec<Step> {
-        let kind = job.fault.map(|fault| fault.kind);
+    /// The steps of a run. Some device faults need steps that differ from the workload's.
+    pub(crate) fn steps_of(&self, config: RunConfig) -> Vec<Step> {
+        let kind = config.fault.map(|fault| fault.kind);
         let mut steps = match kind {
             Some(FaultKind::Block) => steps_with_blocks(),
             _ => self.plan(),

@@ -19,7 +19,7 @@ use crate::oracle::{
     Action, Actions, Held, History, Model, OpNumber, SYNC_INTERVAL, Standing, State, TERM_KEY,
     VOTE_KEYS, Wrong, digest_of, judge, raft_fastlog_row,
 };
-use crate::recording::{Job, Point, Record, Recorder};
+use crate::recording::{Point, Record, Recorder, RunConfig};
 use crate::shape::Shape;
 use crate::tally::Tally;
 use crate::throughput::Pace;
@@ -112,9 +112,9 @@ impl Planner<'_> {
     }
 }
 
-/// Runs `steps` at the durability level of `job`.
-pub fn run(options: &Options, job: Job, steps: &[Step], fs: &SimFs) -> Record {
-    let level = job.mode.durability;
+/// Runs `steps` at the durability level of `config`.
+pub fn run(options: &Options, config: RunConfig, steps: &[Step], fs: &SimFs) -> Record {
+    let level = config.mode.durability;
     let writer = Writer::create(fs, level, options.shape.segment_bytes);
     let history = History::from_here(raft_fastlog_row(level), empty_log());
     let recorder = Recorder::start(fs, history, options.disk.times());

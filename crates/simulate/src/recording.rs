@@ -25,7 +25,7 @@ use raftlog_vfs::sim::{
 
 /// The parameters of one run: a mode on one kind of file system, optionally with a device fault.
 #[derive(Clone, Copy)]
-pub struct Job {
+pub struct RunConfig {
     pub mode: Mode,
     pub profile: Profile,
     pub fault: Option<DeviceFault>,
@@ -214,12 +214,12 @@ impl Recorder {
     }
 }
 
-/// Runs `steps` in the mode of `job`.
-pub fn record_run(options: &Options, job: Job, steps: &[Step]) -> Record {
-    let fs = SimFs::new(job.profile);
+/// Runs `steps` in the mode of `config`.
+pub fn record_run(options: &Options, config: RunConfig, steps: &[Step]) -> Record {
+    let fs = SimFs::new(config.profile);
     let mut record = match options.engine {
-        Engine::Fastlog => run_fastlog(options, job, steps, &fs),
-        Engine::RaftFastlog => raft_fastlog::run(options, job, steps, &fs),
+        Engine::Fastlog => run_fastlog(options, config, steps, &fs),
+        Engine::RaftFastlog => raft_fastlog::run(options, config, steps, &fs),
     };
     if options.stop.is_asked() {
         // The run ended early, so a replay with the same seed would have different points.
@@ -230,14 +230,14 @@ pub fn record_run(options: &Options, job: Job, steps: &[Step]) -> Record {
     record
 }
 
-fn run_fastlog(options: &Options, job: Job, steps: &[Step], fs: &SimFs) -> Record {
-    if let Some(plan) = job.fault.and_then(DeviceFault::plan) {
+fn run_fastlog(options: &Options, config: RunConfig, steps: &[Step], fs: &SimFs) -> Record {
+    if let Some(plan) = config.fault.and_then(DeviceFault::plan) {
         fs.set_faults(plan);
     }
-    let log = engine::options(&job.mode, options.shape.segment_bytes);
-    let mut run = Run::new(fs, job.mode, log, options.disk.times());
+    let log = engine::options(&config.mode, options.shape.segment_bytes);
+    let mut run = Run::new(fs, config.mode, log, options.disk.times());
     let error = run.run_steps(steps, &options.stop).err();
-    let fault_hit = job.fault.filter(|_| fs.faults_hit() > 0);
+    let fault_hit = config.fault.filter(|_| fs.faults_hit() > 0);
     if let (Some(error), Some(_)) = (&error, fault_hit) {
         run.continue_after_failure(error);
     }
@@ -264,8 +264,10 @@ mod tests {
             if engine == Engine::RaftFastlog {
                 options = options.of_raft_fastlog();
             }
-            let job = Job { mode: Mode::default(), profile: Profile::StrictPosix, fault: None };
-            let points = |options: &Options| record_run(options, job, &options.plan()).points.len();
+            let config =
+                RunConfig { mode: Mode::default(), profile: Profile::StrictPosix, fault: None };
+            let points =
+                |options: &Options| record_run(options, config, &options.plan()).points.len();
             assert!(points(&options) > 10);
             options.stop.ask();
             assert_eq!(points(&options), 0, "{}", engine.as_str());

@@ -16,7 +16,7 @@ use crate::options::{Engine, Options};
 use crate::oracle::{OpNumber, Standing, Wrong};
 use crate::outcome::Finding;
 use crate::raft_fastlog;
-use crate::recording::{Job, Record, record_run};
+use crate::recording::{Record, RunConfig, record_run};
 use crate::tally::{Tally, findings_of};
 use crate::trial::{
     AFTER_APPENDING, AFTER_REPLACING, Continuation, during_recovery, moments_of_recovery,
@@ -130,21 +130,21 @@ pub(crate) fn no_such_case(what: impl Into<String>) -> Error {
 /// When the run has no such moment, or the moment has no such image.
 pub fn replay(options: &Options, case: &Case) -> Result<Found, Error> {
     let options = Options { seed: case.seed, ..options.clone() };
-    let steps = options.steps_of(job_of(&options, case)?);
+    let steps = options.steps_of(config_of(&options, case)?);
     replay_of(&options, &steps, case)
 }
 
-fn job_of(options: &Options, case: &Case) -> Result<Job, Error> {
+fn config_of(options: &Options, case: &Case) -> Result<RunConfig, Error> {
     let (Some(mode), Some(profile)) = (options.modes.first(), options.profiles.first()) else {
         return Err(no_such_case("no mode"));
     };
-    Ok(Job { mode: *mode, profile: *profile, fault: case.fault })
+    Ok(RunConfig { mode: *mode, profile: *profile, fault: case.fault })
 }
 
 /// Like [`replay`], but with `steps` as the workload.
 pub fn replay_of(options: &Options, steps: &[Step], case: &Case) -> Result<Found, Error> {
-    let job = job_of(options, case)?;
-    let record = record_run(options, job, steps);
+    let config = config_of(options, case)?;
+    let record = record_run(options, config, steps);
     let (verdict, decisions) = judge_case(options, &record, case)?;
     let point = &record.points[case.point];
     let standing = point.standing(case);
@@ -152,9 +152,9 @@ pub fn replay_of(options: &Options, steps: &[Step], case: &Case) -> Result<Found
     let replayed = Replayed {
         case: case.to_string(),
         job: None,
-        mode: job.mode.flags(),
+        mode: config.mode.flags(),
         fault: case.fault.map(DeviceFault::description),
-        profile: job.profile.as_str(),
+        profile: config.profile.as_str(),
         before: point.before.clone(),
         accepted: standing.accepted.0 as u64,
         promised: standing.promised().0 as u64,
@@ -177,7 +177,7 @@ pub fn replay_of(options: &Options, steps: &[Step], case: &Case) -> Result<Found
         tally.count_loss(&record.history.loss(kept, standing), case, &point.before);
     }
     tally.finish_image(None);
-    let findings = findings_of(options, job, &tally);
+    let findings = findings_of(options, config, &tally);
     Ok(Found { replayed, findings, image: verdict.image, root: engine::dir().to_owned() })
 }
 

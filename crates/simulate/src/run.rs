@@ -16,7 +16,7 @@ use crate::jobs::{self, TargetJob};
 use crate::mode::Mode;
 use crate::options::{Options, Stop};
 use crate::outcome::{ModeResult, Outcome, Simulated};
-use crate::recording::{Job, record_run};
+use crate::recording::{RunConfig, record_run};
 use crate::shrink::explain;
 use crate::tally::{findings_of, result_of, workload_of};
 use crate::workload::Step;
@@ -33,7 +33,7 @@ const PROGRESS_PER_PART: u64 = 1000;
 #[derive(Clone, Copy)]
 enum Part {
     /// Cuts the power while the log is being written in one mode.
-    Mode(Job),
+    Mode(RunConfig),
     /// Makes disk calls fail, one at a time.
     FailingCalls(Mode),
     /// Damages the files of a closed log.
@@ -95,7 +95,7 @@ fn parts_of(options: &Options) -> Vec<Part> {
     let mut parts = Vec::new();
     for profile in options.profiles.iter().copied() {
         let modes = options.modes.iter().copied();
-        parts.extend(modes.map(|mode| Part::Mode(Job { mode, profile, fault: None })));
+        parts.extend(modes.map(|mode| Part::Mode(RunConfig { mode, profile, fault: None })));
     }
     if options.faults {
         parts.extend(options.modes.iter().copied().map(Part::FailingCalls));
@@ -191,19 +191,19 @@ impl Work<'_> {
             options.stop.flow()
         };
         match part {
-            Part::Mode(job) => self.simulate_mode(job, &mut watch),
+            Part::Mode(config) => self.simulate_mode(config, &mut watch),
             Part::FailingCalls(mode) => {
                 let options = &with_short_run(options);
-                let job = Job { mode, profile: Profile::StrictPosix, fault: None };
-                let calls = try_failing_calls(options, job, &mut watch);
-                let reads = try_faults_after_run(options, job, FaultKind::ReadEio, &mut watch);
-                fault_outcome(options, job, calls.with(reads))
+                let config = RunConfig { mode, profile: Profile::StrictPosix, fault: None };
+                let calls = try_failing_calls(options, config, &mut watch);
+                let reads = try_faults_after_run(options, config, FaultKind::ReadEio, &mut watch);
+                fault_outcome(options, config, calls.with(reads))
             }
             Part::DamageAtRest => {
-                let job = Job { mode: Mode::default(), profile: AT_REST, fault: None };
+                let config = RunConfig { mode: Mode::default(), profile: AT_REST, fault: None };
                 let [damage, block] = [FaultKind::Damage, FaultKind::Block]
-                    .map(|kind| try_faults_after_run(options, job, kind, &mut watch));
-                fault_outcome(options, job, damage.with(block))
+                    .map(|kind| try_faults_after_run(options, config, kind, &mut watch));
+                fault_outcome(options, config, damage.with(block))
             }
             Part::Job(job) => {
                 let (job, findings) = jobs::cut_power(options, &job, &mut || options.stop.flow());
@@ -212,9 +212,9 @@ impl Work<'_> {
         }
     }
 
-    fn simulate_mode(&self, job: Job, watch: &mut Watch<'_>) -> Outcome {
+    fn simulate_mode(&self, config: RunConfig, watch: &mut Watch<'_>) -> Outcome {
         let options = self.options;
-        let record = record_run(options, job, &self.steps);
+        let record = record_run(options, config, &self.steps);
         let budget = Budget {
             tries: options.tries(),
             points: options.points,
@@ -222,20 +222,20 @@ impl Work<'_> {
             ..Budget::default()
         };
         let mut tally = explore(options, &record, budget, watch);
-        explain(options, job, &mut tally);
+        explain(options, config, &mut tally);
         let result = Simulated {
             workload: workload_of(&record.history, &options.shape),
-            modes: vec![result_of(job, &record, &tally, options)],
+            modes: vec![result_of(config, &record, &tally, options)],
             ..Simulated::default()
         };
-        Outcome { result, findings: findings_of(options, job, &tally) }
+        Outcome { result, findings: findings_of(options, config, &tally) }
     }
 }
 
 /// The outcome of a part that tried faults.
-fn fault_outcome(options: &Options, job: Job, mut tried: TriedFaults) -> Outcome {
-    explain(options, job, &mut tried.tally);
-    let findings = findings_of(options, job, &tried.tally);
+fn fault_outcome(options: &Options, config: RunConfig, mut tried: TriedFaults) -> Outcome {
+    explain(options, config, &mut tried.tally);
+    let findings = findings_of(options, config, &tried.tally);
     Outcome { result: Simulated { faults: tried.rows, ..Simulated::default() }, findings }
 }
 

@@ -14,7 +14,7 @@ use crate::faults::{AT_REST, FaultKind, try_failing_calls, try_faults_after_run,
 use crate::mode::{Flushing, Mode, Order};
 use crate::options::Options;
 use crate::oracle::{Action, Held};
-use crate::recording::{Job, record_run};
+use crate::recording::{RunConfig, record_run};
 use crate::shape::Shape;
 use crate::tally::Tally;
 use crate::tests::amount;
@@ -106,22 +106,22 @@ fn try_seed(
     until: &[Check],
 ) -> Tally {
     let options = options_of(search, seed, profile);
-    let job = Job { mode, profile: options.profiles[0], fault: None };
+    let config = RunConfig { mode, profile: options.profiles[0], fault: None };
     let mut go_on = |_, _| ControlFlow::Continue(());
     let steps = match search {
-        Search::FailingCalls => return try_failing_calls(&options, job, &mut go_on).tally,
+        Search::FailingCalls => return try_failing_calls(&options, config, &mut go_on).tally,
         Search::FailingReads => {
-            return try_faults_after_run(&options, job, FaultKind::ReadEio, &mut go_on).tally;
+            return try_faults_after_run(&options, config, FaultKind::ReadEio, &mut go_on).tally;
         }
         Search::Damage => {
             let [damage, block] = [FaultKind::Damage, FaultKind::Block]
-                .map(|kind| try_faults_after_run(&options, job, kind, &mut go_on));
+                .map(|kind| try_faults_after_run(&options, config, kind, &mut go_on));
             return damage.with(block).tally;
         }
         Search::RecycledSegments => steps_that_recycle_segments(),
         Search::Crashes => plan(options.seed, &options.shape),
     };
-    let record = record_run(&options, job, &steps);
+    let record = record_run(&options, config, &steps);
     let budget = Budget {
         tries: options.tries(),
         points: None,

@@ -8,7 +8,7 @@ use crate::describe::{describe_case, is_dropped};
 use crate::explore::{Budget, explore, tries_at};
 use crate::faults::DeviceFault;
 use crate::options::{Engine, Options};
-use crate::recording::{Job, record_run};
+use crate::recording::{RunConfig, record_run};
 use crate::replay::judge_case;
 use crate::shape::Shape;
 use crate::tally::{Tally, Violation};
@@ -26,7 +26,7 @@ const OTHER_IMAGES_MAX: usize = 40;
 const PAYLOAD_LIMITS_BYTES: [usize; 4] = [0, 10, 100, 700];
 
 /// Shrinks and describes the cases of failed checks. Does nothing once the simulation is stopped.
-pub fn explain(options: &Options, job: Job, tally: &mut Tally) {
+pub fn explain(options: &Options, config: RunConfig, tally: &mut Tally) {
     let cases_max = match options.engine {
         Engine::Fastlog => usize::MAX,
         Engine::RaftFastlog => RAFT_FASTLOG_CASES_MAX,
@@ -35,26 +35,26 @@ pub fn explain(options: &Options, job: Job, tally: &mut Tally) {
         if options.stop.is_asked() {
             return;
         }
-        let job = Job { fault: violation.case.fault, ..job };
-        let small = if number < cases_max { shrink(options, job, *check) } else { None };
+        let config = RunConfig { fault: violation.case.fault, ..config };
+        let small = if number < cases_max { shrink(options, config, *check) } else { None };
         if let Some(small) = small {
             *violation = Violation { count: violation.count, ..small };
         }
         let shape = violation.smallest.as_ref().map_or(&options.shape, |(shape, _)| shape).clone();
         let options = Options { shape, ..options.clone() };
-        violation.details = describe_case(&options, job, &violation.case);
+        violation.details = describe_case(&options, config, &violation.case);
     }
 }
 
 /// Looks for the smallest workload in which `check` still fails, and returns that failure. `None`
 /// if the workload in `options` could not be made smaller.
-pub fn shrink(options: &Options, job: Job, check: Check) -> Option<Violation> {
-    if job.fault.is_some_and(|fault| !fault.kind.is_during_run()) {
+pub fn shrink(options: &Options, config: RunConfig, check: Check) -> Option<Violation> {
+    if config.fault.is_some_and(|fault| !fault.kind.is_during_run()) {
         // Such a fault happens after the run, and its number depends on everything the run wrote.
         return None;
     }
     let mut search =
-        Search { options, job, check, workloads_left: WORKLOADS_MAX, calls: 0, best: None };
+        Search { options, config, check, workloads_left: WORKLOADS_MAX, calls: 0, best: None };
     search.calls = search.calls_of(options);
     // Leave out half of the steps, then each quarter, and so on down to single steps.
     let step_count = options.plan().len();
@@ -80,7 +80,7 @@ pub fn shrink(options: &Options, job: Job, check: Check) -> Option<Violation> {
 
 struct Search<'a> {
     options: &'a Options,
-    job: Job,
+    config: RunConfig,
     check: Check,
     /// How many more workloads may be tried.
     workloads_left: u32,
@@ -112,11 +112,14 @@ impl Search<'_> {
         let renumbered = |fault: DeviceFault| {
             let number = fault.number.checked_sub(removed_calls)?;
             let is_new = number < fault.number;
-            is_new.then_some(Job { fault: Some(DeviceFault { number, ..fault }), ..self.job })
+            is_new.then_some(RunConfig {
+                fault: Some(DeviceFault { number, ..fault }),
+                ..self.config
+            })
         };
-        for job in [self.job].into_iter().chain(self.job.fault.and_then(renumbered)) {
-            if let Some(found) = self.find_failure(&options, job) {
-                (self.job, self.calls, self.best) = (job, calls, Some(found));
+        for config in [self.config].into_iter().chain(self.config.fault.and_then(renumbered)) {
+            if let Some(found) = self.find_failure(&options, config) {
+                (self.config, self.calls, self.best) = (config, calls, Some(found));
                 return true;
             }
         }
@@ -126,25 +129,25 @@ impl Search<'_> {
     /// How many calls change the disk if none of them fails. 0 if the case has no device fault,
     /// because the number is only needed to renumber a fault.
     fn calls_of(&self, options: &Options) -> u64 {
-        if self.job.fault.is_none() {
+        if self.config.fault.is_none() {
             return 0;
         }
-        let job = Job { fault: None, ..self.job };
-        let record = record_run(options, job, &options.plan());
+        let config = RunConfig { fault: None, ..self.config };
+        let record = record_run(options, config, &options.plan());
         record.points.last().map_or(0, |end| end.disk.next_call().0)
     }
 
     /// Runs a workload and returns the violation if any of its crashes fails the check.
-    fn find_failure(&self, options: &Options, job: Job) -> Option<Violation> {
+    fn find_failure(&self, options: &Options, config: RunConfig) -> Option<Violation> {
         let steps = options.plan();
-        let record = record_run(options, job, &steps);
+        let record = record_run(options, config, &steps);
         // The call that should fail was never made.
-        if job.fault.is_some() && record.failure.is_none() {
+        if config.fault.is_some() && record.failure.is_none() {
             return None;
         }
         let budget = Budget {
-            tries: options.tries_of(job.fault),
-            points: options.points.filter(|_| job.fault.is_none()),
+            tries: options.tries_of(config.fault),
+            points: options.points.filter(|_| config.fault.is_none()),
             images: Some(IMAGES_MAX),
             until: vec![self.check],
             cluster: None,
@@ -163,9 +166,9 @@ impl Search<'_> {
             return small;
         };
         let options = Options { shape: self.shape(), ..self.options.clone() };
-        let record = record_run(&options, self.job, &options.plan());
+        let record = record_run(&options, self.config, &options.plan());
         let Some(point) = record.points.get(small.case.point) else { return small };
-        let tries = tries_at(options.tries_of(self.job.fault), options.seed, small.case.point);
+        let tries = tries_at(options.tries_of(self.config.fault), options.seed, small.case.point);
         let (mut images, mut choice) = (point.disk.images(tries), Choice::default());
         let image_count = images.len();
         let mut count_losses = |image| {

@@ -14,7 +14,7 @@ use crate::oracle::{Action, History, Loss, MayLose, Row, Waits, Wrong, raft_fast
 use crate::outcome::{
     AckTimes, Bound, Finding, Flush, ModeResult, Promise, Quantiles, Windows, WorkloadShape,
 };
-use crate::recording::{Job, Point, Record};
+use crate::recording::{Point, Record, RunConfig};
 use crate::shape::Shape;
 use crate::throughput;
 use raftlog_model::{GroupId, Severity};
@@ -197,8 +197,13 @@ pub fn workload_of(history: &History, shape: &Shape) -> WorkloadShape {
 }
 
 /// The figures of a mode.
-pub fn result_of(job: Job, record: &Record, tally: &Tally, options: &Options) -> ModeResult {
-    let Job { mode, profile, .. } = job;
+pub fn result_of(
+    config: RunConfig,
+    record: &Record,
+    tally: &Tally,
+    options: &Options,
+) -> ModeResult {
+    let RunConfig { mode, profile, .. } = config;
     let pace = match &record.pace {
         Some(pace) => pace.clone(),
         // If the log fails without any crash, the run has already reported it.
@@ -265,15 +270,15 @@ fn promise_of(mode: &Mode, options: &Options, flush: Duration) -> Promise {
 
 /// The findings of a mode: one for each failed check, and one for lost votes that the mode does not
 /// promise to keep.
-pub fn findings_of(options: &Options, job: Job, tally: &Tally) -> Vec<Finding> {
-    let (mode, flags) = (job.mode.flags(), options.flags(job.profile));
+pub fn findings_of(options: &Options, config: RunConfig, tally: &Tally) -> Vec<Finding> {
+    let (mode, flags) = (config.mode.flags(), options.flags(config.profile));
     let mut findings: Vec<Finding> = tally
         .violations
         .values()
-        .map(|violation| violation_finding(options, job, violation))
+        .map(|violation| violation_finding(options, config, violation))
         .collect();
     if let Some((case, before)) = &tally.first_lost_vote
-        && row_of(&job.mode, options).vote != Waits::Durable
+        && row_of(&config.mode, options).vote != Waits::Durable
     {
         let message = format!(
             "an acknowledged vote or term is lost: the node may vote twice in a term; \
@@ -287,7 +292,7 @@ pub fn findings_of(options: &Options, job: Job, tally: &Tally) -> Vec<Finding> {
     findings
 }
 
-fn violation_finding(options: &Options, job: Job, violation: &Violation) -> Finding {
+fn violation_finding(options: &Options, config: RunConfig, violation: &Violation) -> Finding {
     let Violation { wrong, case, before, smallest, .. } = violation;
     let mut options = options.clone();
     let mut message = wrong.message.clone();
@@ -302,7 +307,7 @@ fn violation_finding(options: &Options, job: Job, violation: &Violation) -> Find
         message.push_str(&format!("; smallest case found: {steps} {unit}"));
         options.shape = shape.clone();
     }
-    let (mode, flags) = (job.mode.flags(), options.flags(job.profile));
+    let (mode, flags) = (config.mode.flags(), options.flags(config.profile));
     Finding {
         message,
         count: violation.count,
@@ -345,8 +350,8 @@ mod tests {
         }
         assert_eq!(tally.counts.hazards(), 3);
         let mode = Mode { durability: Durability::Low, ..Mode::default() };
-        let job = Job { mode, profile: Profile::StrictPosix, fault: None };
-        assert_eq!(findings_of(&Options::default(), job, &tally)[0].count, 3);
+        let config = RunConfig { mode, profile: Profile::StrictPosix, fault: None };
+        assert_eq!(findings_of(&Options::default(), config, &tally)[0].count, 3);
     }
 
     #[test]

@@ -70,7 +70,7 @@ impl Ownership {
     ///
     /// # Errors
     /// When the metadata of a file cannot be read, or the file cannot be synced.
-    pub(crate) fn give(&self, fs: &dyn Fs, path: &Path) -> Result<(), StoreError> {
+    pub(crate) fn apply(&self, fs: &dyn Fs, path: &Path) -> Result<(), StoreError> {
         let top = fs.symlink_metadata(path).map_err(io_error("access", path))?;
         let mut names: Vec<(PathBuf, Metadata)> = match top.kind {
             FileKind::Dir => fs.walk(path, FILES_MAX).map_err(io_error("list", path))?,

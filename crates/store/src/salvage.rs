@@ -6,11 +6,11 @@
 //! proven, meaning that Raft allows no other entry at that index. It also reports what is missing,
 //! so that nobody mistakes the result for the complete log.
 
+mod corrected_view;
 mod known;
-mod mended;
 
+pub(crate) use corrected_view::CorrectedView;
 pub(crate) use known::KnownEntries;
-pub(crate) use mended::Mended;
 
 use std::path::PathBuf;
 use std::sync::LazyLock;

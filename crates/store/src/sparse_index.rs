@@ -78,7 +78,7 @@ impl PieceFacts for () {
 
 impl<A: PieceFacts> Piece<A> {
     /// The position at which a reader starts.
-    pub fn spot(&self) -> FilePosition {
+    pub fn position(&self) -> FilePosition {
         FilePosition { file: self.file as usize, offset_bytes: self.offset_bytes }
     }
 
@@ -135,13 +135,13 @@ impl<A: PieceFacts> Builder<A> {
     pub fn add(
         &mut self,
         index: u64,
-        spot: FilePosition,
+        position: FilePosition,
         left_in_record: u64,
         facts: A,
     ) -> Option<(u64, Piece<A>)> {
         if let Some((first, piece)) = &mut self.piece
             && piece.count < PIECE_ENTRIES
-            && piece.file as usize == spot.file
+            && piece.file as usize == position.file
             && piece.last(*first).checked_add(1) == Some(index)
         {
             piece.count += 1;
@@ -151,8 +151,8 @@ impl<A: PieceFacts> Builder<A> {
         self.piece.replace((
             index,
             Piece {
-                file: u32::try_from(spot.file).unwrap_or(u32::MAX),
-                offset_bytes: spot.offset_bytes,
+                file: u32::try_from(position.file).unwrap_or(u32::MAX),
+                offset_bytes: position.offset_bytes,
                 skipped: 0,
                 count: 1,
                 left_in_record: u16::try_from(left_in_record).unwrap_or(u16::MAX),
@@ -167,8 +167,8 @@ impl<A: PieceFacts> Builder<A> {
     }
 
     /// Where the current piece begins.
-    pub fn spot(&self) -> Option<FilePosition> {
-        self.piece.as_ref().map(|(_, piece)| piece.spot())
+    pub fn position(&self) -> Option<FilePosition> {
+        self.piece.as_ref().map(|(_, piece)| piece.position())
     }
 }
 
@@ -265,7 +265,7 @@ impl<A: PieceFacts> Pieces<A> {
         pairs.filter_map(|((first, piece), (next_first, next))| {
             let first = piece.last(*first).saturating_add(1);
             let is_hole = first < *next_first && next.facts.damage_before().is_none();
-            is_hole.then(|| Hole { first, last: next_first - 1, next: next.spot() })
+            is_hole.then(|| Hole { first, last: next_first - 1, next: next.position() })
         })
     }
 
@@ -273,7 +273,7 @@ impl<A: PieceFacts> Pieces<A> {
     pub fn hole_before_first(&self, expected: u64) -> Option<Hole> {
         let (first, piece) = self.map.first_key_value()?;
         let is_hole = *first > expected && piece.facts.damage_before().is_none();
-        is_hole.then(|| Hole { first: expected, last: first - 1, next: piece.spot() })
+        is_hole.then(|| Hole { first: expected, last: first - 1, next: piece.position() })
     }
 
     /// The lowest index after which the log has no damage and no holes.
@@ -418,7 +418,7 @@ impl<'s, A: PieceFacts + Send + Sync, R: EntryReader<A>> Walk<'s, A, R> {
         // The parts of a split piece share a start position. If the reader has just read an earlier
         // part, continue from there instead of jumping back.
         let already_read = match self.latest_jump {
-            Some((spot, count)) if spot == piece.spot() && count <= skipped => count,
+            Some((position, count)) if position == piece.position() && count <= skipped => count,
             _ => {
                 self.reader.jump(&piece);
                 0
@@ -431,7 +431,7 @@ impl<'s, A: PieceFacts + Send + Sync, R: EntryReader<A>> Walk<'s, A, R> {
                 Err(error) => return Some(Err(error)),
             }
         }
-        self.latest_jump = Some((piece.spot(), skipped.saturating_add(last - begin + 1)));
+        self.latest_jump = Some((piece.position(), skipped.saturating_add(last - begin + 1)));
         self.wanted = begin..=last;
         let fault = piece.facts.damage_before().and_then(|fault| self.faults.get(fault));
         // Damage before the piece only matters if it is in the wanted range.

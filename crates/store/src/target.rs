@@ -327,7 +327,7 @@ impl Sealed {
     /// When another file took the name in the meantime, or on an I/O error.
     pub fn publish(self) -> Result<PathBuf, StoreError> {
         if let Some(ownership) = &self.target.ownership {
-            ownership.give(self.target.fs.as_ref(), &self.partial())?;
+            ownership.apply(self.target.fs.as_ref(), &self.partial())?;
         }
         self.target.remove_empty()?;
         self.target.rename_partial(&self.target.path)?;

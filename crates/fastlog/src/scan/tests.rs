@@ -85,7 +85,7 @@ fn busy_log(close: bool) -> Disk {
 #[derive(Debug, PartialEq)]
 struct WalkResult {
     stop: Option<(Option<FramePlace>, FaultKind, bool)>,
-    head: Head,
+    head: ChainHead,
     sync_point: Sequence,
     /// Number of frames, and their total size in bytes.
     frames: (u64, u64),

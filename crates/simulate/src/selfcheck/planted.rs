@@ -178,13 +178,13 @@ fn assert_found(which: impl Fn(&Planted) -> bool) {
 fn a_failing_case_can_be_shrunk_and_replayed() {
     plant(&[Bug::AckBeforeSync]);
     let options = Options { modes: vec![STRICT], ..options(0, Profile::StrictPosix) };
-    let job = Job { mode: STRICT, profile: Profile::StrictPosix, fault: None };
-    let small = shrink(&options, job, S02).expect("something smaller");
+    let config = RunConfig { mode: STRICT, profile: Profile::StrictPosix, fault: None };
+    let small = shrink(&options, config, S02).expect("something smaller");
     let whole = plan(options.seed, &options.shape).len();
     let (shape, steps) = small.smallest.expect("a smaller workload");
     assert!(steps < 8 && steps < whole, "{steps} of {whole} steps");
     let again = Options { shape, ..options.clone() };
-    let lines = describe_case(&again, job, &small.case);
+    let lines = describe_case(&again, config, &small.case);
     let [acknowledged, disk] = lines.as_slice() else { panic!("{lines:?}") };
     assert!(acknowledged.starts_with("acknowledged: through operation "), "{lines:?}");
     let dropped = disk.split_once("; dropped: ").expect("what the disk did").1;
@@ -204,11 +204,11 @@ fn a_case_with_a_failing_call_can_be_shrunk_and_replayed() {
         modes: vec![STRICT],
         ..options_of(Search::FailingCalls, 0, Profile::StrictPosix)
     };
-    let job = Job { mode: STRICT, profile: Profile::StrictPosix, fault: None };
-    let tried = try_failing_calls(&options, job, &mut |_, _| ControlFlow::Continue(()));
+    let config = RunConfig { mode: STRICT, profile: Profile::StrictPosix, fault: None };
+    let tried = try_failing_calls(&options, config, &mut |_, _| ControlFlow::Continue(()));
     let violation = tried.tally.violations.get(&S02).expect("a case");
-    let job = Job { fault: violation.case.fault, ..job };
-    let small = shrink(&options, job, S02).expect("something smaller");
+    let config = RunConfig { fault: violation.case.fault, ..config };
+    let small = shrink(&options, config, S02).expect("something smaller");
     let (shape, steps) = small.smallest.expect("a smaller workload");
     assert!(steps < 8, "{steps} steps");
     let again = Options { shape, ..options };

@@ -4,7 +4,7 @@
 use crate::StoreError;
 use crate::bolt::format::{BUCKET_BYTES, PageId};
 use crate::bolt::page::{Element, Leaf};
-use crate::bolt::pages::{Pages, Root, Visit, Walk};
+use crate::bolt::page_reader::{Pages, Root, Visit, Walk};
 use raftlog_model::bytes::u64_at;
 use raftlog_model::{Code, Fault, FaultKind};
 

@@ -9,7 +9,7 @@ use crate::bolt::bucket::Bucket;
 use crate::bolt::format::{FIRST_PAGE, Meta, PageId};
 use crate::bolt::freelist::{NUMBER_BYTES, read_freelist};
 use crate::bolt::page::Leaf;
-use crate::bolt::pages::{Pages, Root, Visit, Walk};
+use crate::bolt::page_reader::{Pages, Root, Visit, Walk};
 use crate::btree::{PageBuffer, PageSet};
 use raftlog_model::{Code, Fault, FaultKind, Severity};
 

@@ -3,7 +3,7 @@
 
 use crate::StoreError;
 use crate::bolt::format::{COUNT_FOLLOWS, FIRST_PAGE, FREELIST, HEADER_BYTES, PageId};
-use crate::bolt::pages::Pages;
+use crate::bolt::page_reader::Pages;
 use crate::btree::PageSet;
 use raftlog_model::bytes::u64_at;
 use raftlog_model::{Code, Fault, FaultKind};

@@ -12,7 +12,7 @@ use crate::bolt::format::{
     PAGE_BYTES_MAX, PAGE_BYTES_MIN, PageHeader, PageId,
 };
 use crate::bolt::write::PAGE_BYTES_USUAL;
-use crate::salvage::Mended;
+use crate::salvage::CorrectedView;
 use crate::{StoreError, io_error};
 use raftlog_model::{Code, Fault, FaultKind, Place, Severity};
 use raftlog_vfs::{OpenMode, VfsFile};
@@ -94,7 +94,7 @@ impl Metas {
 
 /// Whether the file that starts with `head` was written on a little-endian machine. `None` if it
 /// does not look like a BoltDB file.
-pub fn has_usual_byte_order(head: &[u8]) -> Option<bool> {
+pub fn is_little_endian(head: &[u8]) -> Option<bool> {
     let mut swapped = MAGIC;
     swapped.reverse();
     match head.get(HEADER_BYTES..)?.first_chunk::<4>()? {
@@ -130,7 +130,7 @@ pub fn read_metas(
 }
 
 /// Corrects each meta that has one wrong byte. The 64-bit checksum proves the correction.
-pub fn mend_metas(mended: &mut Mended, path: &Path) -> Result<(), StoreError> {
+pub fn mend_metas(mended: &mut CorrectedView, path: &Path) -> Result<(), StoreError> {
     let file = mended.fs().open(path, OpenMode::Read).map_err(io_error("open", path))?;
     let meta_at = |page_at: u64| {
         let mut bytes = [0; META_BYTES];

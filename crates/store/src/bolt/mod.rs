@@ -6,7 +6,7 @@
 //! The freelist lists the pages that no tree uses.
 //!
 //! `format` defines the on-disk layout, `metas` chooses the commit to read, `page` checks one page,
-//! `pages` walks trees, `bucket` lists the buckets, `check` checks all pages of a commit, and
+//! `page_reader` walks trees, `bucket` lists the buckets, `check` checks all pages of a commit, and
 //! `write` writes compact files. Reading needs memory for one branch per tree level and one leaf
 //! buffer, regardless of the file size.
 
@@ -16,7 +16,7 @@ mod format;
 mod freelist;
 mod metas;
 mod page;
-mod pages;
+mod page_reader;
 mod write;
 
 pub use bucket::{Bucket, buckets};
@@ -24,11 +24,11 @@ pub use check::{Survey, survey};
 pub use format::{ELEMENT_BYTES, HEADER_BYTES, LEAF, PageId};
 pub use freelist::read_freelist;
 pub use metas::{
-    Metas, SlotState, has_pages, has_usual_byte_order, likely_page_bytes, mend_metas, read_metas,
+    Metas, SlotState, has_pages, is_little_endian, likely_page_bytes, mend_metas, read_metas,
 };
 pub use page::{Element, Leaf};
-pub use pages::{Damaged, Pages, Root, Visit, Walk};
-pub use write::{BucketValue, NEW_TRANSACTION, PAGE_BYTES_USUAL, Writer, unfit_key};
+pub use page_reader::{Damaged, Pages, Root, Visit, Walk};
+pub use write::{BucketValue, NEW_TRANSACTION, PAGE_BYTES_USUAL, Writer, key_length_error};
 
 #[cfg(test)]
 mod tests;

@@ -25,7 +25,7 @@ const FILE_BYTES_MIN: u64 = 4096;
 pub const NEW_TRANSACTION: u64 = 2;
 
 /// The reason why `key` is not a valid BoltDB key; `None` if it is valid.
-pub fn unfit_key(key: &[u8]) -> Option<String> {
+pub fn key_length_error(key: &[u8]) -> Option<String> {
     let bytes = key.len() as u64;
     let fits = (1..=KEY_BYTES_MAX).contains(&bytes);
     (!fits).then(|| format!("a state key of {bytes} bytes; BoltDB allows 1 to {KEY_BYTES_MAX}"))

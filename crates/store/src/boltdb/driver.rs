@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::bolt::{Bucket, Pages, Root, buckets, has_pages, has_usual_byte_order, read_metas};
+use crate::bolt::{Bucket, Pages, Root, buckets, has_pages, is_little_endian, read_metas};
 use crate::boltdb::{
     BoltDbSalvage, BoltDbSink, BoltDbStore, CONF, LOGS, PROFILE, has_similar_bucket,
 };
@@ -102,7 +102,7 @@ fn recognise(start: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
 /// Recognises a BoltDB file by its bucket names. A damaged file is treated as a Raft log.
 fn recognise_by_buckets(start: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
     let FileStart { fs, path, size_bytes, head, .. } = *start;
-    let is_little_endian = has_usual_byte_order(head);
+    let is_little_endian = is_little_endian(head);
     if is_little_endian == Some(false) {
         let words = "a BoltDB file written on a big-endian machine".to_owned();
         return Ok(Some(Content::Unreadable(Format::BoltDb, words)));

@@ -28,7 +28,7 @@ use crate::boltdb::source::read_stable;
 use crate::boltdb::{CONF, LOGS, PROFILE};
 use crate::btree::{self, NewestEntries, PageSet, Recovered, count_entries};
 use crate::codec::hard_state;
-use crate::salvage::{DROPPED_MAX, Mended, Salvage, Salvaged, StateTaken, is_sound, merged};
+use crate::salvage::{CorrectedView, DROPPED_MAX, Salvage, Salvaged, StateTaken, is_sound, merged};
 use crate::{Entries, Format, Located, StoreError, StoreFile, io_error};
 use raftlog_model::{
     ByteOrder, Code, Fault, FaultKind, GroupId, IndexRange, LogIndex, LogState, Place, Severity,
@@ -135,13 +135,13 @@ impl BoltDbSalvage {
         path: &Path,
         lock: Option<Box<dyn Held>>,
     ) -> Result<BoltDbSalvage, StoreError> {
-        let mut mended = Mended::new(fs);
+        let mut mended = CorrectedView::new(fs);
         mend_metas(&mut mended, path)?;
         mend_names(&mut mended, path)?;
         let mut salvage = BoltDbSalvage::open(mended.fs().as_ref(), path, None)?;
         let mut places = mended.places().to_vec();
         if salvage.salvaged.dropped_total > 0 {
-            let mut leaves = Mended::new(mended.fs());
+            let mut leaves = CorrectedView::new(mended.fs());
             let page_bytes = salvage.all_pages.page_bytes();
             mend_leaves(&mut leaves, path, page_bytes)?;
             let corrected = BoltDbSalvage::open(leaves.fs().as_ref(), path, None)?;

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use crate::bolt::{BucketValue, PAGE_BYTES_USUAL, Writer, unfit_key};
+use crate::bolt::{BucketValue, PAGE_BYTES_USUAL, Writer, key_length_error};
 use crate::boltdb::{CONF, LOGS, PROFILE};
 use crate::codec::{encode, stable_to_store};
 use crate::target::{Partial, Sealed, Target};
@@ -89,7 +89,7 @@ impl LogSink for BoltDbSink {
         }
         let rows = stable_to_store(&state.stable, &state.hard, ByteOrder::Big);
         for (key, value) in rows {
-            if let Some(what) = unfit_key(&key) {
+            if let Some(what) = key_length_error(&key) {
                 return Err(self.partial.refused(what));
             }
             let put = self.writer.put(&key, |out| {

@@ -16,7 +16,7 @@ use crate::boltdb::entries::{EntryWalk, add_runs, bounds, zeroed_sectors};
 use crate::boltdb::{CONF, LOGS, PROFILE, has_similar_bucket, scan};
 use crate::btree::PageBuffer;
 use crate::codec::{hard_state, integer_fault, stable_value};
-use crate::salvage::Mended;
+use crate::salvage::CorrectedView;
 use crate::{
     Checked, Entries, Format, HeadPiece, HeadRuns, Heads, Level, Located, LogSource, Profile,
     Record, RecordScan, Space, Store, StoreError, StoreFile, io_error, note, only_unnamed,
@@ -123,7 +123,7 @@ impl BoltDbStore {
         path: &Path,
         lock: Option<Box<dyn Held>>,
     ) -> Result<BoltDbStore, StoreError> {
-        let mut mended = Mended::new(fs);
+        let mut mended = CorrectedView::new(fs);
         mend_metas(&mut mended, path)?;
         let mut store = BoltDbStore::open(mended.fs().as_ref(), path, lock)?;
         store.faults.extend(mended.places().iter().map(|place| {

@@ -130,7 +130,7 @@ impl<'s> Entries<'s> {
 
 impl EntryReader<()> for Entries<'_> {
     fn jump(&mut self, piece: &Piece) {
-        self.at = piece.spot().offset_bytes;
+        self.at = piece.position().offset_bytes;
     }
 
     fn next_entry(&mut self) -> Result<Option<StoredEntry>, StoreError> {

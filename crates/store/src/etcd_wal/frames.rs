@@ -228,13 +228,13 @@ impl EntryReader<EntryFacts> for EntryFrames<'_> {
     fn jump(&mut self, piece: &Piece<EntryFacts>) {
         self.joined_unread = piece.facts.joined;
         self.unreplaced.clear();
-        let spot = piece.spot();
-        if self.frames.as_ref().is_none_or(|(known, _)| *known != spot.file) {
-            let segment = self.segments.get(spot.file);
-            self.frames = segment.map(|segment| (spot.file, Frames::new(&segment.source, 0)));
+        let position = piece.position();
+        if self.frames.as_ref().is_none_or(|(known, _)| *known != position.file) {
+            let segment = self.segments.get(position.file);
+            self.frames = segment.map(|segment| (position.file, Frames::new(&segment.source, 0)));
         }
         if let Some((_, frames)) = &mut self.frames {
-            frames.at = spot.offset_bytes;
+            frames.at = position.offset_bytes;
         }
     }
 

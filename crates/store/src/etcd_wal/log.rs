@@ -79,8 +79,8 @@ impl Log {
         Ok(0)
     }
 
-    fn place(&self, spot: FilePosition) -> Option<Place> {
-        Some(self.segments.get(spot.file)?.source.place(spot.offset_bytes, 0))
+    fn place(&self, position: FilePosition) -> Option<Place> {
+        Some(self.segments.get(position.file)?.source.place(position.offset_bytes, 0))
     }
 
     /// Reports each marker (R108) whose term differs from that of the entry or another marker at
@@ -107,7 +107,7 @@ impl Log {
             let found = entry.map(|found| format!("term {found}"));
             let fault = broken(Code::R108, message, format!("term {term}"), found);
             let fault = fault.at_index(LogIndex(index)).at_term(Term(term));
-            faults.push(Fault { place: self.place(marker.spot), ..fault });
+            faults.push(Fault { place: self.place(marker.position), ..fault });
         }
         Ok(faults)
     }

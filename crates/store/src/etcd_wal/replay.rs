@@ -91,7 +91,7 @@ pub struct LocatedMarker {
     pub term: u64,
     /// The members at that index, as a ConfState; empty if the marker omits them.
     pub members: SharedBytes,
-    pub spot: FilePosition,
+    pub position: FilePosition,
 }
 
 /// The index that the log has reached. etcd uses it in the name of the next segment.
@@ -184,7 +184,7 @@ impl Replay {
             // An entry at or before `start` may have replaced entries of earlier segments. The
             // reader ignores that entry. It does not read the earlier segments either, so their
             // entries must not appear.
-            let is_seen = piece.spot().file >= first || !went_below_start;
+            let is_seen = piece.position().file >= first || !went_below_start;
             if is_seen && piece.last(*index) > start {
                 log.remove((*index).max(start.saturating_add(1))..=u64::MAX, |_, _| {});
                 log.put(*index, *piece);
@@ -199,9 +199,9 @@ impl Replay {
     fn remove_replaced(&mut self) {
         let mut newest = Pieces::default();
         self.written.iter().for_each(|(index, piece)| newest.put(*index, *piece));
-        let newest = newest.within(IndexRange::ALL).map(|(_, piece)| piece.spot());
+        let newest = newest.within(IndexRange::ALL).map(|(_, piece)| piece.position());
         let newest: BTreeSet<FilePosition> = newest.collect();
-        self.written.retain(|(_, piece)| newest.contains(&piece.spot()));
+        self.written.retain(|(_, piece)| newest.contains(&piece.position()));
     }
 }
 
@@ -219,7 +219,7 @@ fn join(
         joined => joined.into(),
     };
     let written_entries = entries_of(first, &piece).saturating_add(entries_of(next_first, &next));
-    let can_join = piece.spot().file == next.spot().file
+    let can_join = piece.position().file == next.position().file
         && next.facts.damage_before.is_none()
         && (first..=last).contains(&next_first)
         && last <= next_last
@@ -436,7 +436,7 @@ impl Replayer {
     #[inline]
     fn process_record(
         &mut self,
-        spot: FilePosition,
+        position: FilePosition,
         frame: &Frame,
         data: &[u8],
     ) -> Result<(), FaultKind> {
@@ -456,7 +456,7 @@ impl Replayer {
                 self.reached = Reached { entry: index, entry_or_snapshot: index };
                 let run = Some(frame.entry(&parts).run());
                 let facts = EntryFacts { run, damage_before: self.damage.take(), joined: 0 };
-                let ended = self.entries.add(parts.index, spot, 1, facts);
+                let ended = self.entries.add(parts.index, position, 1, facts);
                 self.keep_pieces(ended);
             }
             STATE => {
@@ -473,7 +473,7 @@ impl Replayer {
                 }
                 mistyped::fault_if_not_state(&state).map_or(Ok(()), Err)?;
                 self.replay.counts.states += 1;
-                (self.replay.state, self.replay.state_at) = (Some(state), spot);
+                (self.replay.state, self.replay.state_at) = (Some(state), position);
             }
             METADATA => return self.process_metadata(data),
             SNAPSHOT => {
@@ -484,7 +484,7 @@ impl Replayer {
                 let is_kept = marker.members.len() < MEMBERS_BYTES_MAX;
                 let members = SharedBytes::from(if is_kept { marker.members } else { &[] });
                 let Marker { index, term, .. } = marker;
-                self.keep_marker(LocatedMarker { index, term, members, spot });
+                self.keep_marker(LocatedMarker { index, term, members, position });
             }
             other => {
                 return Err(FaultKind::Field {

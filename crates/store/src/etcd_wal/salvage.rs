@@ -24,7 +24,7 @@ use crate::etcd_wal::segments::open_segments;
 use crate::etcd_wal::source::{EtcdWalStore, OtherFiles};
 use crate::etcd_wal::start;
 use crate::releases::etcd_restore;
-use crate::salvage::{Mended, Outrun, Salvage, Salvaged, StateTaken};
+use crate::salvage::{CorrectedView, Outrun, Salvage, Salvaged, StateTaken};
 use crate::sparse_index::FilePosition;
 use crate::target::{Sealed, Target, remove_tree};
 use crate::window::{Source, Window};
@@ -71,7 +71,7 @@ impl EtcdWalSalvage {
         lock: Option<Box<dyn Held>>,
         watch: &mut OpeningWatch<'_>,
     ) -> Result<EtcdWalSalvage, StoreError> {
-        let mut mended = Mended::new(fs);
+        let mut mended = CorrectedView::new(fs);
         let (mut whole, foreign) = open_alone(fs, dir, watch)?;
         let files = whole.files().to_vec();
         if whole.first_damage().is_some() {
@@ -98,7 +98,7 @@ impl EtcdWalSalvage {
         let (first_segment, damaged, sound) = match after_snapshot {
             Some(part) => (part.first_segment, part.damaged, Some(part.store)),
             None => {
-                let cut = first_damage.map_or(end, |spot| spot.min(end));
+                let cut = first_damage.map_or(end, |position| position.min(end));
                 reader.drop_segments(cut)?;
                 (0, first_damage, reader.part(0, cut)?)
             }
@@ -246,7 +246,7 @@ impl Reader<'_, '_> {
         let warns_of_loss = |fault: &Fault| {
             matches!(fault.code, Code::R115 | Code::R116)
                 && fault.severity == Severity::Warning
-                && whole.spot_of(fault).is_some_and(|spot| spot >= end)
+                && whole.spot_of(fault).is_some_and(|position| position >= end)
         };
         let faults = whole.opening_faults().iter().cloned().chain(whole.log().holes(None));
         let is_interrupted_write = |fault: &Fault| fault.code == Code::R114;
@@ -324,7 +324,7 @@ impl Reader<'_, '_> {
             .collect();
         let is_damaged_before_marker = |start: &&LogIndex| {
             let marker = store.log().markers().find(|marker| marker.index == start.0);
-            store.first_damage() < marker.map(|marker| marker.spot)
+            store.first_damage() < marker.map(|marker| marker.position)
         };
         let unusable = starts.first().filter(is_damaged_before_marker);
         drop(store);
@@ -362,8 +362,8 @@ impl Reader<'_, '_> {
         }
         let damaged = store.first_damage();
         drop(store);
-        let Some(spot) = damaged else { return Ok(None) };
-        let cut = FilePosition { file: spot.file + first_segment, ..spot };
+        let Some(position) = damaged else { return Ok(None) };
+        let cut = FilePosition { file: position.file + first_segment, ..position };
         let store = self.part(first_segment, cut)?;
         let store =
             store.filter(|store| store.is_complete_after(start) && store.bounds().is_some());
@@ -382,13 +382,13 @@ impl Reader<'_, '_> {
         // Without any state record, there is no state to fall back to.
         let has_state = store.log().replay.state.is_some();
         let unfinished = if has_state { store.unfinished_write_fault()? } else { None };
-        let Some((mut fault, spot)) = unfinished.and_then(|fault| {
-            let spot = store.spot_of(&fault)?;
-            Some((fault, spot))
+        let Some((mut fault, position)) = unfinished.and_then(|fault| {
+            let position = store.spot_of(&fault)?;
+            Some((fault, position))
         }) else {
             return Ok(Some(store));
         };
-        let cut = FilePosition { file: spot.file + first_segment, ..spot };
+        let cut = FilePosition { file: position.file + first_segment, ..position };
         let sound = self.part(first_segment, cut)?;
         let last = sound.as_ref().and_then(EtcdWalStore::bounds).map(IndexRange::last);
         if let Some(last) = last.filter(|last| fault.index.is_some_and(|index| index <= *last)) {

@@ -37,10 +37,10 @@ pub fn scan(
         let mut frames = Frames::new(source, 0);
         while frames.at() < end.at {
             let Ok(frame) = frames.step()? else { break };
-            let (spot, len_bytes) =
+            let (position, len_bytes) =
                 (FilePosition { file, offset_bytes: frame.at }, frame.length.frame_bytes());
-            if let Some(next) = written.next_if(|next| next.spot() == spot) {
-                piece = Some(spot);
+            if let Some(next) = written.next_if(|next| next.position() == position) {
+                piece = Some(position);
                 let is_joined = next.facts.joined > 0;
                 let offsets =
                     is_joined.then(|| EntryFrames::new(&log.segments).unreplaced_offsets(next));
@@ -60,8 +60,8 @@ pub fn scan(
                 _ => RecordChecksum::None,
             };
             checksum = Some(frame.crc);
-            describe(&mut record, log, start, (&frame, data), (spot, piece));
-            let is_damaged = damaged.binary_search(&(spot, len_bytes)).is_ok();
+            describe(&mut record, log, start, (&frame, data), (position, piece));
+            let is_damaged = damaged.binary_search(&(position, len_bytes)).is_ok();
             if is_damaged || record.checksum == RecordChecksum::Bad {
                 record.status = RecordStatus::Damaged;
             }
@@ -94,7 +94,7 @@ fn describe(
     log: &Log,
     start: u64,
     (frame, data): (&Frame, &[u8]),
-    (spot, piece): (FilePosition, Option<FilePosition>),
+    (position, piece): (FilePosition, Option<FilePosition>),
 ) {
     let kind = match frame.kind {
         METADATA => "metadata",
@@ -118,7 +118,8 @@ fn describe(
                 record.range = indexes(marker.index, marker.index);
                 record.says.term = Some(Term(marker.term));
                 // The marker at `start` and those of committed snapshots are live.
-                if marker.index != start && !log.markers().any(|marker| marker.spot == spot) {
+                if marker.index != start && !log.markers().any(|marker| marker.position == position)
+                {
                     record.status = RecordStatus::Dead;
                 }
                 "snapshot marker"
@@ -130,7 +131,7 @@ fn describe(
                 (record.range, record.entries) = (indexes(index, index), 1);
                 record.says.term = Some(Term(term));
                 record.status = match log.entries.get(index) {
-                    Some((_, found)) if Some(found.spot()) == piece => RecordStatus::Live,
+                    Some((_, found)) if Some(found.position()) == piece => RecordStatus::Live,
                     _ if index <= start => RecordStatus::Dead,
                     _ => RecordStatus::Superseded,
                 };

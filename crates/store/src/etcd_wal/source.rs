@@ -124,7 +124,7 @@ impl EtcdWalStore {
     fn has_damage_in_newest_segment(&self) -> bool {
         let newest = self.end().file;
         let damage = self.faults.iter().filter(|fault| fault.code == Code::R115);
-        damage.filter_map(|fault| self.spot_of(fault)).any(|spot| spot.file == newest)
+        damage.filter_map(|fault| self.spot_of(fault)).any(|position| position.file == newest)
     }
 
     /// Opens the log in `dir` with these segments. To open only part of the log, the caller can
@@ -296,9 +296,9 @@ impl EtcdWalStore {
         let entries = IndexRange::new(first, last).map(IndexRange::words).unwrap_or_default();
         let found = format!("the last write is incomplete: it did not save the term of {entries}");
         let fault = note(Code::R114, found).at_index(first).at(place).in_group(&GroupId::Unnamed);
-        let is_after_state = |spot: FilePosition| {
-            let is_newest = spot.file == self.end().file;
-            is_newest && (self.log.replay.state.is_none() || spot > self.log.replay.state_at)
+        let is_after_state = |position: FilePosition| {
+            let is_newest = position.file == self.end().file;
+            is_newest && (self.log.replay.state.is_none() || position > self.log.replay.state_at)
         };
         Ok(self.spot_of(&fault).is_some_and(is_after_state).then_some(fault))
     }

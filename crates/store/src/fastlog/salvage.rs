@@ -17,7 +17,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::fastlog::{FastLogStore, is_archive};
-use crate::salvage::{Mended, Salvage, Salvaged, StateTaken, usable_run};
+use crate::salvage::{CorrectedView, Salvage, Salvaged, StateTaken, usable_run};
 use crate::window::{Source, Window};
 use crate::{
     Entries, Format, LogSource, OpeningWatch, RecordChecksum, RecordScan, RecordStatus, Store,
@@ -104,7 +104,7 @@ impl FastLogSalvage {
         watch: &mut OpeningWatch<'_>,
     ) -> Result<FastLogSalvage, StoreError> {
         let live = false;
-        let mut mended = Mended::new(fs);
+        let mut mended = CorrectedView::new(fs);
         let mut store = FastLogStore::open_watched(fs, dir, live, watch)?;
         let mut lost = lost_frames(&store)?;
         let unproven = correct_frames(&mut mended, &store, &lost)?;
@@ -210,7 +210,7 @@ struct Correction {
 /// Corrects the `lost` frames that have a single wrong byte. Returns the frames whose correction is
 /// likely, but not proven.
 fn correct_frames(
-    mended: &mut Mended,
+    mended: &mut CorrectedView,
     store: &FastLogStore,
     lost: &[Place],
 ) -> Result<Vec<Place>, StoreError> {

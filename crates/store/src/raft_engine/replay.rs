@@ -33,7 +33,7 @@ pub struct Region {
     pub slots: Slots,
     pub keys: BTreeMap<Vec<u8>, SharedBytes>,
     /// What damage has made uncertain.
-    pub doubts: Doubts,
+    pub doubts: RegionLosses,
     /// The region's position in the sorted group list.
     pub rank: u32,
 }
@@ -41,7 +41,7 @@ pub struct Region {
 /// What is uncertain about a region because some batches are lost. Empty unless the replay
 /// continues after damage.
 #[derive(Clone, Debug, Default)]
-pub struct Doubts {
+pub struct RegionLosses {
     /// The value of [`Replay::losses`] when entries were last written to the region. Batches that
     /// were lost after this write may also have changed the region.
     pub losses_before_last_write: u32,
@@ -157,7 +157,7 @@ pub struct Replay {
 pub enum AfterDamage {
     /// Stop replaying the queue, because the effect of the lost batches is unknown.
     Stop,
-    /// Continue with the next undamaged batches. [`Doubts`] records what is uncertain.
+    /// Continue with the next undamaged batches. [`RegionLosses`] records what is uncertain.
     Continue,
 }
 

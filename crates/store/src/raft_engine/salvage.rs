@@ -12,12 +12,12 @@ use std::sync::Arc;
 
 use crate::raft_engine::batches::{Batches, LogFile, Step};
 use crate::raft_engine::format::{BatchHeader, CRC_BYTES, HEAD_BYTES, MAGIC, NO_SALT};
-use crate::raft_engine::replay::{AfterDamage, Doubts, Region};
+use crate::raft_engine::replay::{AfterDamage, Region, RegionLosses};
 use crate::raft_engine::slots::Content;
 use crate::raft_engine::source::RaftEngineStore;
 use crate::raft_engine::states::LOCAL_STATE;
 use crate::salvage::{
-    DROPPED_MAX, Mended, Salvage, Salvaged, StateTaken, add_run, indexes_not_kept,
+    CorrectedView, DROPPED_MAX, Salvage, Salvaged, StateTaken, add_run, indexes_not_kept,
 };
 use crate::{Entries, Format, LogSource, OpeningWatch, Store, StoreError, StoreFile};
 use raftlog_model::bytes::crc32_wrong_byte;
@@ -52,7 +52,7 @@ impl RaftEngineSalvage {
         lock: Option<Box<dyn Held>>,
         watch: &mut OpeningWatch<'_>,
     ) -> Result<RaftEngineSalvage, StoreError> {
-        let mut mended = Mended::new(fs);
+        let mut mended = CorrectedView::new(fs);
         let files = RaftEngineStore::log_files(mended.view(), dir)?.0;
         for (number, file) in files.into_iter().enumerate() {
             correct_file(&mut mended, file, dir, number)?;
@@ -119,7 +119,7 @@ impl RaftEngineSalvage {
 /// Selects which of a region's entries to keep, and lists what is missing. `losses` is the number
 /// of damaged ranges with lost batches, across all files.
 fn select_entries(region: &Region, losses: u32) -> (Option<IndexRange>, Salvaged) {
-    let Doubts { losses_before_last_write, missing, unchecked, is_begin_open } =
+    let RegionLosses { losses_before_last_write, missing, unchecked, is_begin_open } =
         region.doubts.clone();
     let mut salvaged =
         Salvaged { missing, unchecked, open_begin: is_begin_open, ..Salvaged::default() };
@@ -169,13 +169,13 @@ fn sound_runs(region: &Region) -> Vec<IndexRange> {
 /// Corrects single wrong bytes in `file`, at most one in each batch. `number` is the file's
 /// position in the file list.
 fn correct_file(
-    mended: &mut Mended,
+    mended: &mut CorrectedView,
     mut file: LogFile,
     dir: &Path,
     number: usize,
 ) -> Result<(), StoreError> {
     let path = file.source.path.to_path_buf();
-    let reopen = |mended: &Mended| {
+    let reopen = |mended: &CorrectedView| {
         let files = RaftEngineStore::log_files(mended.view(), dir)?.0;
         Ok::<_, StoreError>(files.into_iter().nth(number))
     };

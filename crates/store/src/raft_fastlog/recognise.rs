@@ -28,7 +28,7 @@ pub(super) fn recognise(source: &Source) -> Result<Option<String>, StoreError> {
         match records.step()? {
             Ok(item) => {
                 is_typical |= match &item {
-                    Item::Entry(entry) => is_usual(entry),
+                    Item::Entry(entry) => is_plausible(entry),
                     Item::Entries { count } => *count == 0,
                     Item::Set { key, .. } => (1..=KEY_BYTES_MAX).contains(&(key.end - key.start)),
                     Item::DeleteKey { .. } | Item::DeleteRange { .. } => false,
@@ -43,7 +43,7 @@ pub(super) fn recognise(source: &Source) -> Result<Option<String>, StoreError> {
     }
     // The file may end inside its first entry.
     if !is_typical && records.entries_left() > 0 {
-        is_typical = records.entry_head()?.is_some_and(|entry| is_usual(&entry));
+        is_typical = records.entry_head()?.is_some_and(|entry| is_plausible(&entry));
     }
     let found = match complete_records {
         0 => "a raft-fastlog record",
@@ -59,7 +59,7 @@ pub(super) fn recognise(source: &Source) -> Result<Option<String>, StoreError> {
 }
 
 /// Whether the entry's index, term and kind are plausible for a real server.
-pub(super) fn is_usual(entry: &StoredEntry) -> bool {
+pub(super) fn is_plausible(entry: &StoredEntry) -> bool {
     (1..NUMBERS_END).contains(&entry.index)
         && entry.term < NUMBERS_END
         && entry.code.is_some_and(|code| code < KIND_CODES)

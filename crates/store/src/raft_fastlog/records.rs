@@ -232,7 +232,7 @@ impl<'s> Records<'s> {
 
 impl EntryReader<()> for Records<'_> {
     fn jump(&mut self, piece: &Piece) {
-        self.continue_at(piece.spot().offset_bytes, piece.left_in_record.into());
+        self.continue_at(piece.position().offset_bytes, piece.left_in_record.into());
     }
 
     fn next_entry(&mut self) -> Result<Option<StoredEntry>, StoreError> {

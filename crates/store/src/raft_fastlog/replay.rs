@@ -127,8 +127,9 @@ impl Replay {
                 Ok(Item::Entry(entry)) => {
                     self.counts.entries += 1;
                     self.counts.framing_bytes += NUMBER_BYTES;
-                    let spot = FilePosition { file: 0, offset_bytes: entry.offset_bytes };
-                    let piece = self.entries.add(entry.index, spot, records.entries_left() + 1, ());
+                    let position = FilePosition { file: 0, offset_bytes: entry.offset_bytes };
+                    let piece =
+                        self.entries.add(entry.index, position, records.entries_left() + 1, ());
                     self.add_piece(piece);
                 }
                 Ok(item) => {

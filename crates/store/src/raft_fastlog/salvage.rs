@@ -20,10 +20,10 @@ use crate::raft_fastlog::format::{
 use crate::raft_fastlog::recognise::KEY_BYTES_MAX;
 use crate::raft_fastlog::records::{Item, Records, Stop};
 use crate::raft_fastlog::search::{
-    KEYS, RECOGNITION_BYTES, begins_record, find_next, is_deletion, is_likely,
+    KEYS, RECOGNITION_BYTES, begins_record, find_next, is_deletion, is_plausible_after_damage,
 };
 use crate::raft_fastlog::{RaftFastlogStore, Reading};
-use crate::salvage::{Mended, Salvage, Salvaged, StateTaken, add_run};
+use crate::salvage::{CorrectedView, Salvage, Salvaged, StateTaken, add_run};
 use crate::sparse_index::StoredEntry;
 use crate::window::Source;
 use crate::{
@@ -53,7 +53,7 @@ impl RaftFastlogSalvage {
         writers: &Writers,
         watch: &mut OpeningWatch<'_>,
     ) -> Result<RaftFastlogSalvage, StoreError> {
-        let (mut mended, mut lost) = (Mended::new(fs), Vec::new());
+        let (mut mended, mut lost) = (CorrectedView::new(fs), Vec::new());
         let reading = Reading::Meant;
         let mut store = RaftFastlogStore::open_watched(fs.as_ref(), path, reading, writers, watch)?;
         let is_damaged = store.opening_faults().iter().any(|fault| fault.code == Code::R115);
@@ -122,7 +122,7 @@ struct EntriesRecord {
 /// Replaces damage in the view, so that the rest can be read. Returns the lost byte ranges, in
 /// ascending order.
 fn replace_damage(
-    mended: &mut Mended,
+    mended: &mut CorrectedView,
     source: &Source,
     progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
 ) -> Result<Vec<Range<u64>>, StoreError> {
@@ -213,7 +213,7 @@ fn replace_damage(
 /// Truncates the view after the complete entries of an incomplete last record. Returns the fault
 /// for the rest of the record; `None` if there are no such entries.
 fn keep_complete_entries(
-    mended: &mut Mended,
+    mended: &mut CorrectedView,
     store: &RaftFastlogStore,
 ) -> Result<Option<Fault>, StoreError> {
     let (source, is_torn) = (&store.source, |fault: &Fault| fault.code == Code::R114);
@@ -250,7 +250,7 @@ fn keep_complete_entries(
 
 /// Rewrites the header of a record if its entry count is wrong.
 fn correct_entry_count(
-    mended: &mut Mended,
+    mended: &mut CorrectedView,
     path: &Path,
     record: Option<EntriesRecord>,
 ) -> Result<(), StoreError> {
@@ -264,7 +264,7 @@ fn correct_entry_count(
 fn can_follow(entry: &StoredEntry, previous: Option<&StoredEntry>) -> bool {
     let ascends =
         |previous: &StoredEntry| previous.index < entry.index && previous.term <= entry.term;
-    is_likely(entry) && previous.is_none_or(ascends)
+    is_plausible_after_damage(entry) && previous.is_none_or(ascends)
 }
 
 /// Whether `item` is a record that a real server could have written.
@@ -279,7 +279,11 @@ fn is_plausible_record(item: &Item) -> bool {
 
 /// Turns a range of the view into "delete key" records whose keys are the damaged bytes. No real
 /// key has such a name, so the records have no effect.
-fn fill_with_no_ops(mended: &mut Mended, path: &Path, range: Range<u64>) -> Result<(), StoreError> {
+fn fill_with_no_ops(
+    mended: &mut CorrectedView,
+    path: &Path,
+    range: Range<u64>,
+) -> Result<(), StoreError> {
     let mut at = range.start;
     while at < range.end {
         let left = range.end - at;

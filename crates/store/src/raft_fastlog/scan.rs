@@ -79,14 +79,14 @@ fn read_entries(
     // `live` and `ghosts` store pieces, which are runs of adjacent entries with consecutive
     // indexes. `entries` rebuilds the same pieces during the scan. An entry is therefore live if
     // its rebuilt piece starts at the same file position as the `live` piece for its index.
-    let piece_start = |pieces: &Pieces, index| pieces.get(index).map(|(_, piece)| piece.spot());
+    let piece_start = |pieces: &Pieces, index| pieces.get(index).map(|(_, piece)| piece.position());
     for _ in 0..record.entries {
         let Ok(Item::Entry(entry)) = records.step()? else {
             break;
         };
-        let spot = FilePosition { file: 0, offset_bytes: entry.offset_bytes };
-        let _ended = entries.add(entry.index, spot, records.entries_left() + 1, ());
-        let (own_start, live_start) = (entries.spot(), piece_start(live, entry.index));
+        let position = FilePosition { file: 0, offset_bytes: entry.offset_bytes };
+        let _ended = entries.add(entry.index, position, records.entries_left() + 1, ());
+        let (own_start, live_start) = (entries.position(), piece_start(live, entry.index));
         is_live |= live_start == own_start;
         is_replaced |= live_start.is_some() && live_start != own_start;
         has_ghost |= piece_start(ghosts, entry.index) == own_start;

@@ -8,7 +8,7 @@ use crate::StoreError;
 use crate::raft_fastlog::format::{
     DELETE_RANGE, ENTRIES, ENTRIES_HEAD_BYTES, ENTRY_HEAD_BYTES, MARKERS, SET, read_entry,
 };
-use crate::raft_fastlog::recognise::{NUMBERS_END, is_usual};
+use crate::raft_fastlog::recognise::{NUMBERS_END, is_plausible};
 use crate::sparse_index::StoredEntry;
 use crate::window::{Source, Window};
 use raftlog_model::bytes::u64_at;
@@ -71,7 +71,7 @@ pub fn begins_record(bytes: &[u8], left: u64) -> bool {
                 let record_bytes = entry.len_bytes.saturating_add(ENTRIES_HEAD_BYTES);
                 record_bytes <= left
                     && count.saturating_mul(ENTRY_HEAD_BYTES) <= left
-                    && is_likely(&entry)
+                    && is_plausible_after_damage(&entry)
             })
         }
         Some((&SET, rest)) => KEYS.iter().any(|key| {
@@ -92,7 +92,9 @@ pub fn begins_record(bytes: &[u8], left: u64) -> bool {
 /// Whether two entries with consecutive indexes start at `begin`. The second entry may be in the
 /// next record. `head` holds the bytes at `begin`, and `ahead` is used to read the second entry.
 fn begins_entry(head: &[u8], begin: u64, ahead: &mut Window<'_>) -> Result<bool, StoreError> {
-    let Some(entry) = read_entry(head, begin).filter(is_likely) else { return Ok(false) };
+    let Some(entry) = read_entry(head, begin).filter(is_plausible_after_damage) else {
+        return Ok(false);
+    };
     let end = begin.saturating_add(entry.len_bytes);
     let left = ahead.source().size_bytes.saturating_sub(end);
     if left == 0 {
@@ -101,12 +103,12 @@ fn begins_entry(head: &[u8], begin: u64, ahead: &mut Window<'_>) -> Result<bool,
     let is_record = begins_record(ahead.at(end, RECOGNITION_BYTES)?, left);
     let next_at = if is_record { end + ENTRIES_HEAD_BYTES } else { end };
     let next = read_entry(ahead.at(next_at, RECOGNITION_BYTES)?, next_at);
-    Ok(next.is_some_and(|next| next.index == entry.index + 1 && is_likely(&next)))
+    Ok(next.is_some_and(|next| next.index == entry.index + 1 && is_plausible_after_damage(&next)))
 }
 
-/// Like `is_usual`, but the term must be at least 1 and below `TERM_END`.
-pub fn is_likely(entry: &StoredEntry) -> bool {
-    is_usual(entry) && (1..TERM_END).contains(&entry.term)
+/// Like `is_plausible`, but the term must be at least 1 and below `TERM_END`.
+pub fn is_plausible_after_damage(entry: &StoredEntry) -> bool {
+    is_plausible(entry) && (1..TERM_END).contains(&entry.term)
 }
 
 /// Whether `first..=last` is a plausible range for a server to delete.

@@ -17,7 +17,7 @@ use crate::raft_wal::META_FILE;
 use crate::raft_wal::salvage::correct::{Budget, SEARCH_BYTES_MAX, mend_list, mend_segment};
 use crate::raft_wal::source::RaftWalStore;
 use crate::salvage::{
-    Mended, Salvage, Salvaged, StateTaken, add_run, indexes_not_kept, usable_run,
+    CorrectedView, Salvage, Salvaged, StateTaken, add_run, indexes_not_kept, usable_run,
 };
 use crate::{
     Entries, Format, HeadPiece, Level, LogSource, OpeningStep, OpeningWatch, Store, StoreError,
@@ -96,7 +96,7 @@ impl RaftWalSalvage {
         search_bytes: u64,
         watch: &mut OpeningWatch<'_>,
     ) -> Result<RaftWalSalvage, StoreError> {
-        let (mut mended, mut budget) = (Mended::new(fs), Budget::new(search_bytes));
+        let (mut mended, mut budget) = (CorrectedView::new(fs), Budget::new(search_bytes));
         mend_list(&mut mended, &dir.join(META_FILE))?;
         let mut salvage = RaftWalSalvage::read(mended.fs(), dir, snapshot)?;
         if salvage.salvaged.dropped_total > 0 {

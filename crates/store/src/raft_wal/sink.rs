@@ -5,7 +5,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::bolt::{BucketValue, PAGE_BYTES_USUAL, Writer, unfit_key};
+use crate::bolt::{BucketValue, PAGE_BYTES_USUAL, Writer, key_length_error};
 use crate::codec::{encode_wal, stable_to_store};
 use crate::raft_wal::format::{
     CODEC, FRAME_HEAD_BYTES, FrameHeader, Header, OFFSET_BYTES, PAYLOAD_BYTES_MAX,
@@ -273,7 +273,7 @@ impl LogSink for RaftWalSink {
         self.has_group = true;
         let rows = stable_to_store(&state.stable, &state.hard, ORDER);
         for (key, value) in rows {
-            if let Some(what) = unfit_key(&key) {
+            if let Some(what) = key_length_error(&key) {
                 return Err(self.partial.refused(what));
             }
             self.stable.push((key, value.to_vec()));

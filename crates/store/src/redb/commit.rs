@@ -12,7 +12,7 @@ use crate::redb::format::{
     GOD_BYTE_AT, HEADER_BYTES, Header, MAGIC, PAGE_BYTES, PAGE_SIZE_AT, REGION_PAGES_MAX,
     SLOT_BYTES, SLOTS_AT, Slot,
 };
-use crate::redb::pages::Pages;
+use crate::redb::page_reader::Pages;
 use crate::redb::schema::TableRoles;
 use crate::redb::survey::{ReadPage, survey};
 use crate::{Level, StoreError};
@@ -24,7 +24,7 @@ pub struct ChosenCommit {
     /// A newer commit that is not used because it is damaged, and the first damage in it.
     pub newer: Option<(Slot, Box<Fault>)>,
     /// How the file was closed, as one line.
-    pub closing: String,
+    pub close_status: String,
 }
 
 /// Returns `Unsupported`, with advice on upgrading, for a file format version that raftlog does not
@@ -176,7 +176,7 @@ pub fn choose_commit(header: &Header, pages: &Pages) -> Result<ChosenCommit, Sto
             }
         }
     }
-    let closing = match header.recovery_required() {
+    let close_status = match header.recovery_required() {
         true => format!(
             "not closed properly: it is open elsewhere, was copied while open, or its process \
              died; read as of transaction {}",
@@ -184,7 +184,7 @@ pub fn choose_commit(header: &Header, pages: &Pages) -> Result<ChosenCommit, Sto
         ),
         false => format!("closed at transaction {}", commit.transaction),
     };
-    Ok(ChosenCommit { commit, faults, newer, closing })
+    Ok(ChosenCommit { commit, faults, newer, close_status })
 }
 
 fn no_sound_commit_fault(pages: &Pages, newer: &Slot, older: &Slot) -> Fault {

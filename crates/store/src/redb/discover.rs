@@ -28,7 +28,7 @@ use crate::redb::discover::proof::{
 };
 use crate::redb::discover::records::{find_record_tables, has_record};
 use crate::redb::layout::{KeyForm, Layout, LogTables, Names, RecordTables};
-use crate::redb::pages::{Pages, Visit, Walk};
+use crate::redb::page_reader::{Pages, Visit, Walk};
 use crate::redb::schema::{AssignedTables, GroupLog, no_log};
 use crate::redb::schemas;
 use crate::redb::stable;

@@ -4,7 +4,7 @@
 
 use crate::codec::entry_faults;
 use crate::redb::page::Leaf;
-use crate::redb::pages::{Damaged, Pages, Visit, Walk};
+use crate::redb::page_reader::{Damaged, Pages, Visit, Walk};
 use crate::redb::schema::GroupLog;
 use crate::{Located, LocatedHead, StoreError};
 use raftlog_model::{Code, Fault, FaultKind, GroupId, IndexRange, LogIndex, Place};

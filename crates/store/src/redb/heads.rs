@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::btree::{HEAD_RUNS_MAX, add_to_runs};
 use crate::redb::entries::entry_at;
 use crate::redb::page::Leaf;
-use crate::redb::pages::Pages;
+use crate::redb::page_reader::Pages;
 use crate::redb::schema::{AssignedTables, GroupLog};
 use raftlog_model::{Fault, GroupId, HeadRun};
 

@@ -4,7 +4,7 @@
 //! A commit is a finished database transaction. Log tables hold the entries of a log. Record tables
 //! hold its term, vote and similar values.
 //!
-//! `format` defines the on-disk layout, `page` checks one page, and `pages` walks a tree of pages.
+//! `format` defines the on-disk layout, `page` checks one page, and `page_reader` walks a tree of pages.
 //! `commit` chooses which of the two commits in a file is read. `schemas` lists the tables of known
 //! projects. `discover` finds the log if no schema is given. `schema` assigns a role to each table
 //! of a file.
@@ -22,7 +22,7 @@ mod note;
 mod options;
 mod origin;
 mod page;
-mod pages;
+mod page_reader;
 mod salvage;
 mod scan;
 mod schema;

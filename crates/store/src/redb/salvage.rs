@@ -45,7 +45,7 @@ use crate::redb::entries::EntryWalk;
 use crate::redb::format::{Geometry, HEADER_BYTES, Header, Slot};
 use crate::redb::note::RedbNote;
 use crate::redb::origin::{self, RedbOrigin};
-use crate::redb::pages::Pages;
+use crate::redb::page_reader::Pages;
 use crate::redb::salvage::commits::FoundTables;
 use crate::redb::salvage::old_pages::purged_index_below;
 use crate::redb::salvage::reachable::{LeafRun, foreign_checksums, read_run, runs_of_log};

@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 
 use crate::redb::format::{Header, SLOT_BYTES, SLOTS_AT, Slot};
 use crate::redb::layout::KeyForm;
-use crate::redb::pages::{Pages, Visit};
+use crate::redb::page_reader::{Pages, Visit};
 use crate::redb::schema::TableRoles;
 use crate::redb::survey::{ReadPage, survey};
 use crate::{Level, Record, RecordChecksum, RecordStatus, StoreError};

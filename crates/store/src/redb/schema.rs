@@ -9,7 +9,7 @@ use crate::StoreError;
 use crate::codec::ValueCodec;
 use crate::redb::layout::{KeyForm, Layout, RecordTables, ValueForm};
 use crate::redb::page::Leaf;
-use crate::redb::pages::{Pages, Walk};
+use crate::redb::page_reader::{Pages, Walk};
 use crate::redb::schemas::{self, Schema};
 use crate::redb::tables::{LOG_PAGE_NAME, Table};
 use raftlog_model::{GroupId, LogIndex};

@@ -13,7 +13,7 @@ use crate::redb::format::{HEADER_BYTES, Header, PAGE_BYTES, Slot};
 use crate::redb::heads::{HeadCollector, KnownHeads};
 use crate::redb::layout::{Layout, Names};
 use crate::redb::note::RedbNote;
-use crate::redb::pages::{Pages, Visit};
+use crate::redb::page_reader::{Pages, Visit};
 use crate::redb::schema::{AssignedTables, GroupTables, TableRoles};
 use crate::redb::schemas::{self, Schema};
 use crate::redb::survey::{ReadPage, survey};
@@ -115,7 +115,8 @@ impl RedbStore {
             return Err(Fault::new(Code::R119, kind).at(pages.place(0, size_bytes)).into());
         };
         refuse_version(&header, &pages)?;
-        let ChosenCommit { commit, mut faults, newer, closing } = choose_commit(&header, &pages)?;
+        let ChosenCommit { commit, mut faults, newer, close_status } =
+            choose_commit(&header, &pages)?;
         let (tables, table_faults) = read_tables(&pages, commit.user)?;
         let (assigned, names) = match find(&pages, &tables) {
             Ok(found) => found,
@@ -148,7 +149,7 @@ impl RedbStore {
             roles: assigned.roles(),
             note: RedbNote::new(assigned.schema, &assigned.layout, format).in_files(names),
             faults,
-            evidence: evidence(&commit, closing, &assigned),
+            evidence: evidence(&commit, close_status, &assigned),
             files: [StoreFile { path: path.to_owned(), size_bytes }],
             neighbour_tables: Vec::new(),
             heads: OnceLock::new(),
@@ -273,11 +274,11 @@ pub fn describe_group(group: &GroupId) -> String {
     }
 }
 
-/// Lists the reasons why the file was recognised as a Raft log. `closing` describes how the file
+/// Lists the reasons why the file was recognised as a Raft log. `close_status` describes how the file
 /// was closed.
-fn evidence(commit: &Slot, closing: String, assigned: &AssignedTables) -> Vec<String> {
+fn evidence(commit: &Slot, close_status: String, assigned: &AssignedTables) -> Vec<String> {
     const TABLES_MAX: usize = 4;
-    let mut lines = vec![format!("redb file format {}", commit.version), closing];
+    let mut lines = vec![format!("redb file format {}", commit.version), close_status];
     let schema = assigned.schema;
     if !std::ptr::eq(schema, schemas::default()) {
         lines.push(match schema.known {

@@ -5,7 +5,7 @@ use crate::StoreError;
 use crate::btree::PageBuffer;
 use crate::codec::{ValueCodec, hard_state, integer_fault, stable_value};
 use crate::redb::layout::{KeyForm, RecordTables};
-use crate::redb::pages::{Pages, Visit};
+use crate::redb::page_reader::{Pages, Visit};
 use crate::redb::tables::{CONF_PAGE_NAME, Table};
 use raftlog_model::{
     ByteOrder, Candidate, Code, Fault, FaultKind, GroupId, HardState, LogId, LogIndex, LogState,

@@ -6,7 +6,7 @@ use std::ops::ControlFlow;
 use crate::btree::{PageBuffer, PageSet};
 use crate::redb::format::{Child, PAGE_BYTES, PageNumber, Root, Slot};
 use crate::redb::page::{Leaf, Shape};
-use crate::redb::pages::{Pages, Visit, walk};
+use crate::redb::page_reader::{Pages, Visit, walk};
 use crate::redb::schema::{TableRole, TableRoles};
 use crate::redb::tables::{
     CONF_PAGE_NAME, FREED_TREE, LOG_PAGE_NAME, TABLE_TREE, Table, tables_in,

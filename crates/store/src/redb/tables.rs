@@ -6,7 +6,7 @@ use crate::StoreError;
 use crate::redb::format::{Child, Root, TableDefinition, TypeName};
 use crate::redb::layout::KeyForm;
 use crate::redb::page::{Leaf, Shape};
-use crate::redb::pages::{Pages, Visit, Walk, walk};
+use crate::redb::page_reader::{Pages, Visit, Walk, walk};
 use raftlog_model::{Code, Fault, FaultKind};
 
 /// Shape of the tree that lists the tables.

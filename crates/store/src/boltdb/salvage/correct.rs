@@ -16,7 +16,7 @@ use crate::bolt::{
 use crate::boltdb::salvage::OVERFLOW_READS_MAX;
 use crate::boltdb::{CONF, LOGS, has_similar_name};
 use crate::codec::decode_in;
-use crate::salvage::Mended;
+use crate::salvage::CorrectedView;
 use crate::{StoreError, io_error};
 use raftlog_model::bytes::{u16_at, u32_at};
 use raftlog_model::{LogIndex, SharedBytes};
@@ -28,7 +28,7 @@ const KEY_BYTES: usize = 8;
 const LEAF_BYTES_MAX: u64 = 16 << 20;
 
 /// Corrects a single wrong byte in the name of the `logs` or `conf` bucket.
-pub fn mend_names(mended: &mut Mended, path: &Path) -> Result<(), StoreError> {
+pub fn mend_names(mended: &mut CorrectedView, path: &Path) -> Result<(), StoreError> {
     let file = mended.fs().open(path, OpenMode::Read).map_err(io_error("open", path))?;
     let size_bytes = file.size().map_err(io_error("access", path))?;
     let name = Arc::from(path);
@@ -53,7 +53,11 @@ pub fn mend_names(mended: &mut Mended, path: &Path) -> Result<(), StoreError> {
 }
 
 /// Corrects every leaf with one wrong byte in the file at `path`, which has pages of `page_bytes`.
-pub fn mend_leaves(mended: &mut Mended, path: &Path, page_bytes: u64) -> Result<(), StoreError> {
+pub fn mend_leaves(
+    mended: &mut CorrectedView,
+    path: &Path,
+    page_bytes: u64,
+) -> Result<(), StoreError> {
     let file = mended.fs().open(path, OpenMode::Read).map_err(io_error("open", path))?;
     let size_bytes = file.size().map_err(io_error("access", path))?;
     let wrong = wrong_bytes(file.as_ref(), path, (size_bytes, page_bytes))?;

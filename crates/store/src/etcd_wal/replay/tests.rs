@@ -187,7 +187,9 @@ fn pieces_seen_after(replay: &Replay, start: u64) -> Vec<(u64, FilePosition)> {
     let log = replay.entries_after(start, FIRST_SEGMENT);
     let pieces = log.within(IndexRange::ALL);
     pieces
-        .flat_map(|(first, piece)| (first..=piece.last(first)).map(move |at| (at, piece.spot())))
+        .flat_map(|(first, piece)| {
+            (first..=piece.last(first)).map(move |at| (at, piece.position()))
+        })
         .collect()
 }
 
@@ -198,10 +200,10 @@ proptest! {
     ) {
         let mut replay = Replay::default();
         for (at, (first, count)) in written.into_iter().enumerate() {
-            let spot = FilePosition { file: 0, offset_bytes: at as u64 };
+            let position = FilePosition { file: 0, offset_bytes: at as u64 };
             let mut piece = Builder::default();
             for index in first..first + count {
-                piece.add(index, spot, 1, EntryFacts { run: None, damage_before: None, joined: 0 });
+                piece.add(index, position, 1, EntryFacts { run: None, damage_before: None, joined: 0 });
             }
             replay.written.extend(piece.end());
         }

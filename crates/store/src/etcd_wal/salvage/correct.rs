@@ -10,7 +10,7 @@ use crate::etcd_wal::format::{CHECKSUM, Length, Record, WORD_BYTES};
 use crate::etcd_wal::frames::{Frame, Frames, Stop};
 use crate::etcd_wal::segments::open_segments;
 use crate::etcd_wal::tail::is_continued;
-use crate::salvage::Mended;
+use crate::salvage::CorrectedView;
 use crate::window::{Source, Window};
 use raftlog_model::bytes::{crc32c_before, crc32c_resumed, crc32c_wrong_byte, put_varint, u64_at};
 
@@ -22,7 +22,7 @@ const HEAD_BYTES: usize = 8 + 2 + 6 + 6;
 
 /// Corrects every record with a single wrong byte in the log in `dir`. The corrections go to the
 /// in-memory overlay `mended`; the files do not change.
-pub fn mend_records(mended: &mut Mended, dir: &Path) -> Result<(), StoreError> {
+pub fn mend_records(mended: &mut CorrectedView, dir: &Path) -> Result<(), StoreError> {
     // The checksum up to the previous record; `None` before the first one.
     let mut checksum: Option<u32> = None;
     for segment in open_segments(mended.view(), dir)?.0 {

@@ -11,7 +11,7 @@ use crate::bolt::mend_metas;
 use crate::raft_wal::format::{FrameHeader, HEADER_BYTES};
 use crate::raft_wal::frames::{Batch, Frames, Position};
 use crate::raft_wal::meta::{State, read_meta};
-use crate::salvage::Mended;
+use crate::salvage::CorrectedView;
 use crate::window::Source;
 use crate::{StoreError, io_error, note};
 use raftlog_model::bytes::{crc32c_resumed, crc32c_wrong_byte};
@@ -62,7 +62,7 @@ impl Budget {
 }
 
 /// Corrects the meta pages of the `wal-meta.db` at `path`, and the segment list in it.
-pub fn mend_list(mended: &mut Mended, path: &Path) -> Result<(), StoreError> {
+pub fn mend_list(mended: &mut CorrectedView, path: &Path) -> Result<(), StoreError> {
     if mended.fs().symlink_metadata(path).is_err() {
         return Ok(());
     }
@@ -114,7 +114,7 @@ fn wrong_character(list: &mut [u8]) -> Option<(usize, u8)> {
 /// Corrects the batches with a single wrong byte in the segment at `path`. `progress` is called
 /// with the offset of each batch.
 pub fn mend_segment(
-    mended: &mut Mended,
+    mended: &mut CorrectedView,
     path: &Path,
     budget: &mut Budget,
     progress: &mut dyn FnMut(u64) -> ControlFlow<()>,

@@ -13,7 +13,7 @@ use crate::redb::discover::proof::{
 use crate::redb::discover::records::find_record_tables;
 use crate::redb::discover::{find_by_contents, several_logs};
 use crate::redb::layout::{KeyForm, Layout, Names, RecordTables, ValueForm};
-use crate::redb::pages::Pages;
+use crate::redb::page_reader::Pages;
 use crate::redb::schema::AssignedTables;
 use crate::redb::schemas::{self, Schema};
 use crate::redb::tables::Table;

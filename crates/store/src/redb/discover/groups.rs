@@ -14,7 +14,7 @@ use crate::redb::discover::names::{
 use crate::redb::discover::proof::{as_record_tables, is_log};
 use crate::redb::discover::records::has_term;
 use crate::redb::layout::{KeyForm, Names};
-use crate::redb::pages::Pages;
+use crate::redb::page_reader::Pages;
 use crate::redb::tables::Table;
 use raftlog_model::GroupId;
 

@@ -20,7 +20,7 @@ use crate::StoreError;
 use crate::btree::PageBuffer;
 use crate::codec::ValueCodec;
 use crate::redb::layout::{KeyForm, Names, RecordTables, ValueForm};
-use crate::redb::pages::{Pages, Visit};
+use crate::redb::page_reader::{Pages, Visit};
 use crate::redb::schema::GroupLog;
 use crate::redb::stable::{StateRecord, read_table};
 use crate::redb::tables::Table;

@@ -8,7 +8,7 @@ use crate::codec::ValueCodec;
 use crate::redb::discover::names::{pattern_around_group, with_unnamed_group};
 use crate::redb::discover::proof::{as_record_tables, index_key};
 use crate::redb::layout::{Names, RecordTables};
-use crate::redb::pages::Pages;
+use crate::redb::page_reader::Pages;
 use crate::redb::stable::{StateRecord, read_table};
 use crate::redb::tables::Table;
 use crate::{Choice, StoreError};

@@ -10,7 +10,7 @@ use crate::redb::discover::{discover, split_groups};
 use crate::redb::format::{Geometry, Header, Slot};
 use crate::redb::layout::Layout;
 use crate::redb::page::unproven_leaf;
-use crate::redb::pages::{Pages, Visit};
+use crate::redb::page_reader::{Pages, Visit};
 use crate::redb::salvage::names::{complete_tables, layout_by_contents};
 use crate::redb::salvage::reachable::runs_in;
 use crate::redb::salvage::unlisted_logs::{LogForm, find_logs};

@@ -10,7 +10,7 @@ use std::ops::ControlFlow;
 
 use crate::redb::format::{Child, Header, SLOT_BYTES, SLOTS_AT, Slot, checksum};
 use crate::redb::page::{Shape, used_bytes};
-use crate::redb::pages::{Pages, Visit};
+use crate::redb::page_reader::{Pages, Visit};
 use crate::redb::schema::TableRoles;
 use crate::redb::survey::survey;
 use crate::redb::tables::{TABLE_TREE, Table};

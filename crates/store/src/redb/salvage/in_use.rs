@@ -19,7 +19,7 @@ use std::ops::Range;
 
 use crate::StoreError;
 use crate::redb::format::{ORDER_MAX, PageNumber, Slot};
-use crate::redb::pages::{Pages, Visit};
+use crate::redb::page_reader::{Pages, Visit};
 use crate::redb::tables::read_tables;
 use raftlog_model::SharedBytes;
 use raftlog_model::bytes::{u32_at, u64_at};

@@ -11,7 +11,7 @@ use crate::redb::format::{
 };
 use crate::redb::layout::RecordTables;
 use crate::redb::page::{Node, Shape, unproven_leaf};
-use crate::redb::pages::Pages;
+use crate::redb::page_reader::Pages;
 use crate::redb::salvage::commits::tables_in_page;
 use crate::redb::salvage::reachable::{checksum_of, runs_in};
 use crate::redb::schema::{AssignedTables, GroupLog};

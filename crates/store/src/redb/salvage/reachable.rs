@@ -7,7 +7,7 @@ use crate::btree::{self, PageBuffer, PageSet, Recovered, count_entries};
 use crate::redb::entries::{LogPage, LogPages};
 use crate::redb::format::{Child, PAGE_BYTES, PageNumber, checksum};
 use crate::redb::page::{Leaf, Node, Shape, used_bytes};
-use crate::redb::pages::{Pages, Visit, walk};
+use crate::redb::page_reader::{Pages, Visit, walk};
 use crate::redb::salvage::Search;
 use crate::redb::salvage::old_pages::{children_of, find_checksums};
 use crate::redb::schema::{AssignedTables, GroupLog};

@@ -10,7 +10,7 @@ use crate::redb::discover::{has_vote, is_log};
 use crate::redb::format::{BRANCH, Child, LEAF, Root, TableDefinition, TypeName, checksum};
 use crate::redb::layout::{KeyForm, RecordTables, ValueForm};
 use crate::redb::page::used_bytes;
-use crate::redb::pages::Visit;
+use crate::redb::page_reader::Visit;
 use crate::redb::salvage::unlisted_tables::{UnlistedTables, page_of, shape};
 use crate::redb::schema::AssignedTables;
 use crate::redb::schemas;

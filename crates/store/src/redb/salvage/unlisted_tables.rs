@@ -10,7 +10,7 @@ use crate::StoreError;
 use crate::btree::PageSet;
 use crate::redb::format::{Child, PAGE_BYTES, PageNumber, Slot};
 use crate::redb::page::Shape;
-use crate::redb::pages::Pages;
+use crate::redb::page_reader::Pages;
 use crate::redb::salvage::commits::tables_in_page;
 use crate::redb::salvage::in_use::InUse;
 use crate::redb::salvage::old_pages::{LongPages, RecentChildren, children_of};

@@ -102,7 +102,7 @@ mod tests {
     use super::*;
     use crate::Level;
     use crate::redb::commit::choose_commit;
-    use crate::redb::pages::Pages;
+    use crate::redb::page_reader::Pages;
     use crate::redb::schema::TableRoles;
     use crate::redb::sink::backend::{Backend, SharedFile};
     use crate::redb::survey::{ReadPage, survey};

@@ -8,7 +8,7 @@ use crate::format::{
     FRAME_HEADER_BYTES, FRAMES_OFFSET, Found, Frame, FrameType, SECTOR_BYTES, SegmentNo, Sequence,
 };
 use crate::segment::{FramePlace, NamedFile, SegmentReader};
-use crate::walk::{Head, Stop, Walk, WalkedSegment};
+use crate::walk::{ChainHead, Stop, Walk, WalkedSegment};
 use raftlog_model::{FaultKind, IoError};
 
 /// A search stops when it has checksummed too many bytes that only looked like frames. The limit is
@@ -151,7 +151,7 @@ impl Walk<'_> {
     /// is damaged or missing, so the copy of its checksum in `frame` is taken on trust.
     pub(super) fn resume_at(&mut self, place: FramePlace, frame: &Frame) -> Result<(), Error> {
         self.tables.accept_missing_records();
-        self.head = Head { next: frame.sequence, previous: frame.previous };
+        self.head = ChainHead { next: frame.sequence, previous: frame.previous };
         self.unread.retain(|number| *number > place.segment);
         let header = self.header_of(place.segment)?.ok();
         let new = WalkedSegment { header, end: 0, sync_counter: 0 };

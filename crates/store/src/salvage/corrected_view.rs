@@ -9,7 +9,7 @@ use raftlog_vfs::overlay::Overlay;
 use raftlog_vfs::{Fs, OpenMode};
 
 /// A view of files in which corrupt bytes are corrected. The files themselves do not change.
-pub struct Mended {
+pub struct CorrectedView {
     /// The uncorrected files.
     below: Arc<dyn Fs>,
     /// The files with all corrections.
@@ -18,11 +18,11 @@ pub struct Mended {
     places: Vec<Place>,
 }
 
-impl Mended {
+impl CorrectedView {
     /// A view of `fs` without corrections.
-    pub fn new(fs: &Arc<dyn Fs>) -> Mended {
+    pub fn new(fs: &Arc<dyn Fs>) -> CorrectedView {
         let view = Arc::new(Overlay::new(Arc::clone(fs)));
-        Mended { below: Arc::clone(fs), view, places: Vec::new() }
+        CorrectedView { below: Arc::clone(fs), view, places: Vec::new() }
     }
 
     /// The view, or the underlying file system if nothing has been corrected yet.
@@ -56,7 +56,7 @@ impl Mended {
     /// Flips the `bits` of one byte in the view.
     ///
     /// # Errors
-    /// As [`Mended::put`].
+    /// As [`CorrectedView::put`].
     pub fn flip(&mut self, path: &Path, offset_bytes: u64, bits: u8) -> Result<(), StoreError> {
         let file = self.view.open(path, OpenMode::Read).map_err(io_error("open", path))?;
         let mut byte = [0];
