@@ -8,7 +8,7 @@ use crate::{
     Checked, Entries, Format, HeadRuns, Heads, Level, LogSource, Profile, Record, RecordScan,
     Space, Store, StoreError, StoreFile,
 };
-use raftlog_model::{Fault, GroupId, IndexRange, LogState};
+use raftlog_model::{Fault, GroupId, IndexRange, LogIndex, LogState, Server};
 
 /// Maximum number of groups that an error lists.
 const LISTED_MAX: usize = 20;
@@ -234,6 +234,30 @@ impl Store for GroupedStore {
             total.add(part.store.space()?);
         }
         Ok(total)
+    }
+
+    fn unfinished_from(&self, group: &GroupId) -> Option<LogIndex> {
+        let (part, inner) = self.part(group).ok()?;
+        part.store.unfinished_from(inner)
+    }
+
+    fn applied_in(&self, group: &GroupId) -> Option<LogIndex> {
+        let (part, inner) = self.part(group).ok()?;
+        part.store.applied_in(inner)
+    }
+
+    fn members_in(&self, group: &GroupId) -> Vec<Server> {
+        self.part(group).map(|(part, inner)| part.store.members_in(inner)).unwrap_or_default()
+    }
+
+    fn joint_voters_in(&self, group: &GroupId) -> Option<[Vec<String>; 2]> {
+        let (part, inner) = self.part(group).ok()?;
+        part.store.joint_voters_in(inner)
+    }
+
+    fn history(&self, group: &GroupId) -> Option<IndexRange> {
+        let (part, inner) = self.part(group).ok()?;
+        part.store.history(inner)
     }
 
     fn other_contents(&self) -> Vec<(String, u64)> {
