@@ -3,12 +3,12 @@
 //! Alpha keeps its log in `w` and its data in `p`; a Zero keeps its log in `zw`.
 
 use std::fs::{self, OpenOptions};
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, symlink};
 use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::support::codes::{DAMAGE, DAMAGED_DATABASE};
+use crate::support::codes::{DAMAGE, DAMAGED_DATABASE, TORN_TAIL};
 use crate::support::dumps::{dumped, inspected, unpacked};
 use crate::support::{problem_codes, quick_or_ci, raftlog, result_of, run_json, text};
 
@@ -210,4 +210,37 @@ fn the_log_directory_may_have_any_name() {
         (0, &json!("dgraph-alpha")),
         "{report}"
     );
+}
+
+#[test]
+fn an_interrupted_write_is_no_error_when_the_log_becomes_a_group() {
+    let dir = tempfile::tempdir().expect("directory");
+    let path = unpacked("dgraph", "plain", dir.path());
+    // Append a no-op of term 9 to the 48 entries. The HardState still has term 4.
+    let (slot_bytes, end_of_contents) = (32, 1_051_194);
+    let slot = [9, 49, end_of_contents, 0].map(u64::to_be_bytes).concat();
+    let file = OpenOptions::new().write(true).open(path.join("00001.wal")).expect("opened");
+    file.write_all_at(&slot, 48 * slot_bytes).expect("written");
+    drop(file);
+    let (group, target) = (format!("a={}", text(&path)), dir.path().join("target"));
+    let (code, report) =
+        run_json(&["migrate", "--to", "fastlog", "--group-of", &group, text(&target)]);
+    assert_eq!((code, problem_codes(&report)), (3, vec![TORN_TAIL]), "{report}");
+}
+
+#[test]
+fn a_linked_entry_file_is_listed_and_a_backup_without_it_is_refused() {
+    let dir = tempfile::tempdir().expect("directory");
+    let path = unpacked("dgraph", "plain", dir.path());
+    let (link, moved) = (path.join("00001.wal"), dir.path().join("moved"));
+    fs::rename(&link, &moved).expect("moved");
+    symlink(&moved, &link).expect("linked");
+    symlink(&moved, path.join("unrelated")).expect("linked");
+    let (_, report) = run_json(&["inspect", text(&path)]);
+    let files = report["source"]["files"].as_array().expect("files");
+    let files: Vec<&Value> = files.iter().map(|file| &file["path"]).collect();
+    assert_eq!(json!(files), json!([path.join("wal.meta"), link]));
+    let archive = dir.path().join("backup.tar.gz");
+    let (code, _, err) = result_of(&raftlog(["backup", text(&path), text(&archive)]));
+    assert!(code == 12 && err.contains("symbolic link") && !archive.exists(), "{code}: {err}");
 }

@@ -1,5 +1,6 @@
 //! Opens sources and creates targets of any format. The format's driver does the work.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +22,7 @@ use raftlog_model::rules::PurgeMark;
 use raftlog_model::{
     Code, Dialect, Durability, GroupId, IndexRange, LogIndex, LogState, Memberships, SharedBytes,
 };
-use raftlog_vfs::{Clock, Fs};
+use raftlog_vfs::{Clock, FileKind, Fs};
 
 pub use crate::lock::lock_shared;
 
@@ -120,6 +121,9 @@ fn open_as(
                 watch,
                 description: &mut description,
             })?;
+            if driver.is_directory() {
+                add_linked_files(fs.as_ref(), store.as_ref(), &mut description);
+            }
             if let (Some(layout), false) = (&mut description.layout, options.alone) {
                 let path = &description.store;
                 layout.product =
@@ -149,6 +153,16 @@ fn open_as(
             way_out: "verify the archive, or restore it to see its files".to_owned(),
         }),
     }
+}
+
+/// Adds the files that `store` reads through symbolic links, so that a backup cannot omit them.
+/// Detection lists only regular files, because it cannot tell which links belong to the store.
+fn add_linked_files(fs: &dyn Fs, store: &dyn Store, description: &mut Description) {
+    let listed: BTreeSet<&Path> = description.files.iter().map(|file| &*file.path).collect();
+    let is_link = |path| fs.symlink_metadata(path).is_ok_and(|found| found.kind == FileKind::Link);
+    let unlisted = store.files().iter().filter(|file| !listed.contains(&*file.path));
+    let linked: Vec<_> = unlisted.filter(|file| is_link(&file.path)).cloned().collect();
+    description.files.extend(linked);
 }
 
 /// Reopens a BoltDB file if a single wrong byte hides its newest commit from a server. The checksum
