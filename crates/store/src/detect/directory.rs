@@ -10,7 +10,7 @@ use crate::detect::missing::{
 };
 use crate::detect::neighbours::{
     describe_unrelated, leftover_fault, link_fault, run_leftover_fault, run_leftover_faults,
-    total_bytes, unused_log_fault, who_opens,
+    skipped_fault, total_bytes, unused_log_fault, who_opens,
 };
 use crate::detect::redb_files::{
     SortedFiles, common_pattern, is_copy_beside, is_in_copied_folder, sort_files,
@@ -290,8 +290,7 @@ fn faults_beside(
         faults.push(link_fault(log, (link, description), schema));
     }
     if let Some((path, error)) = contents.unreadable_path {
-        let fault = leftover_fault(&path, 0, &format!("skipped: {error}"));
-        faults.push(fault.as_severity(Severity::Info));
+        faults.push(skipped_fault(&path, &error));
     }
     faults.extend(empty_raft_db_fault(log, &contents.other_files));
     faults.extend(place_fault);

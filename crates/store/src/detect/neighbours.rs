@@ -20,6 +20,11 @@ pub(super) fn leftover_fault(path: &Path, len_bytes: u64, explanation: &str) -> 
     Fault::new(Code::R117, FaultKind::Note { found }).at(place)
 }
 
+/// The fault for an unreadable file or directory next to a store.
+pub(super) fn skipped_fault(path: &Path, error: &StoreError) -> Fault {
+    leftover_fault(path, 0, &format!("skipped: {error}")).as_severity(Severity::Info)
+}
+
 /// The fault for a broken link next to a store. If the link is named like a group's file, that file
 /// may be on an unmounted disk.
 pub(super) fn link_fault(
@@ -85,15 +90,13 @@ pub(super) fn other_logs_beside(
     };
     let mut found_beside = Vec::new();
     for path in fs.list(parent).map_err(io_error("list", parent))? {
-        let metadata = fs.symlink_metadata(&path).map_err(io_error("access", &path))?;
         if path.file_name() == store.file_name() || is_leftover(&path) {
             continue;
         }
-        let found = match metadata.kind {
-            FileKind::File => file_candidate(&path, metadata.size_bytes, &content(fs, &path)?),
-            FileKind::Dir => directory_store(fs, &path)?,
-            FileKind::Link | FileKind::Other => None,
-        };
+        let found = store_at(fs, &path).unwrap_or_else(|error| {
+            found_beside.push((None, skipped_fault(&path, &error)));
+            None
+        });
         let Some(other) = found.filter(|other| reads(other.format)) else { continue };
         if !other.has_usual_name() {
             found_beside.push((None, unused_log_fault(&other)));
@@ -108,6 +111,16 @@ pub(super) fn other_logs_beside(
         }
     }
     Ok(found_beside)
+}
+
+/// The store at `path`, if there is one. Links are not followed.
+fn store_at(fs: &dyn Fs, path: &Path) -> Result<Option<Candidate>, StoreError> {
+    let metadata = fs.symlink_metadata(path).map_err(io_error("access", path))?;
+    Ok(match metadata.kind {
+        FileKind::File => file_candidate(path, metadata.size_bytes, &content(fs, path)?),
+        FileKind::Dir => directory_store(fs, path)?,
+        FileKind::Link | FileKind::Other => None,
+    })
 }
 
 /// A phrase that describes when a server opens this log, given that a log in another format exists
