@@ -320,3 +320,25 @@ fn the_log_of_a_data_directory_is_migrated_and_its_snapshots_stay() {
     let (code, report) = run_json(&["verify", text(&dir)]);
     assert_eq!((code, problem_codes(&report)), (3, vec![LEFTOVER]), "{report:#}");
 }
+
+#[test]
+fn an_unreadable_neighbour_is_skipped_whether_the_log_or_its_directory_is_named() {
+    let temp = tempfile::tempdir().expect("directory");
+    let dir = unpack_dir(temp.path(), "dkron-single", "dkron-single");
+    // File permissions do not stop root, but nobody can read a broken link.
+    fs::create_dir(dir.join("raft/other")).expect("directory");
+    std::os::unix::fs::symlink("nowhere", dir.join("raft/other/1.wal")).expect("linked");
+    for path in [dir.join("raft/raft.db"), dir] {
+        let (code, out, err) = result_of(&raftlog(["verify", text(&path)]));
+        assert!(code == 0 && out.contains("skipped: cannot open"), "{code}: {out}{err}");
+    }
+}
+
+#[test]
+fn the_steps_to_switch_logs_say_what_an_unknown_program_needs() {
+    let temp = tempfile::tempdir().expect("directory");
+    let dir = unpack_dir(temp.path(), "filesnapshots", "snap/snap10_log11");
+    let wal = dir.join("wal");
+    let (_, _, err) = result_of(&raftlog(["migrate", text(&dir), text(&wal), "--to", "raft-wal"]));
+    assert!(err.contains("then needs to select raft-wal"), "{err}");
+}
