@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::dgraph::format::{
     CHECKPOINT_PLACE, HARD_STATE_PLACE, InvalidValue, KEY_REGISTRY, SUFFIX, is_numbered,
 };
-use crate::dgraph::log::{EntryState, emptied_by_tool};
+use crate::dgraph::log::{EntryInfo, EntryState, emptied_by_tool};
 use crate::dgraph::source::is_meta_size;
 use crate::dgraph::{DgraphStore, LOG_OF_ALPHA};
 use crate::{broken, note, rejoin};
@@ -140,13 +140,15 @@ impl DgraphStore {
     /// The fault for encrypted entries whose file no longer records its key id. Dgraph erases the
     /// id when a new leader overwrites entries in an older file.
     pub(super) fn lost_key_fault(&self, fs: &dyn Fs) -> Option<Fault> {
-        let undecodable = self.count(EntryState::Undecodable);
+        let files = self.log.entries.chunk_by(|a, b| a.file == b.file);
+        let entries = files.filter(|entries| starts_with_ciphertext(entries)).flatten();
+        let undecodable = entries.filter(|info| info.state == EntryState::Undecodable).count();
         fs.metadata(&self.dir.join(KEY_REGISTRY)).ok().filter(|_| undecodable > 0)?;
         let message = format!(
             "{}, and their file no longer records the key. Dgraph causes this when a new leader \
              replaces entries of an older file. These contents are lost; let this replica be \
              rebuilt from the others",
-            encrypted_contents(undecodable)
+            encrypted_contents(undecodable as u64)
         );
         let expected = "the id of the data key";
         Some(broken(Code::R115, message, expected, None))
@@ -178,6 +180,21 @@ impl DgraphStore {
         };
         notes.chain(restores).map(fault).collect()
     }
+}
+
+/// Whether most of the first entries of a file do not decode, for some number of first entries.
+/// A lost key affects all earlier entries of the file, unlike ordinary damage. Entries that were
+/// appended later may be plain text, and short ciphertext may decode by chance.
+fn starts_with_ciphertext(entries: &[EntryInfo]) -> bool {
+    let (mut undecodable, mut decodable) = (0_u64, 0_u64);
+    entries.iter().filter(|info| info.len > 0).any(|info| {
+        match info.state {
+            EntryState::Undecodable | EntryState::Foreign => undecodable += 1,
+            EntryState::Sound | EntryState::Restore => decodable += 1,
+            _ => {}
+        }
+        undecodable > decodable
+    })
 }
 
 pub(super) fn encrypted_contents(count: u64) -> String {

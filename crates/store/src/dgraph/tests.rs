@@ -346,6 +346,28 @@ fn encrypted_logs_show_everything_but_contents() {
 }
 
 #[test]
+fn a_damaged_entry_among_readable_ones_is_not_blamed_on_a_lost_key() {
+    let is_key_lost = |undecodable: std::ops::RangeInclusive<u64>| {
+        let mut log = TestLog::new();
+        log.begin_file();
+        for index in 1..=9 {
+            match undecodable.contains(&index) {
+                true => log.add_entry(1, index, 0, &[0xff; 20]),
+                false => log.add_entry(1, index, 0, &proposal(2, &message(&[(1, 1)]))),
+            }
+        }
+        log.set_state(1, 1, 9);
+        fs::write(log.path("KEYREGISTRY"), [1; 28]).unwrap();
+        let (faults, _) = read_all(&log.store());
+        assert!(faults.iter().any(|fault| fault.code == Code::R122), "{faults:?}");
+        faults.iter().any(|fault| fault.to_string().contains("no longer records the key"))
+    };
+    assert!(is_key_lost(1..=9));
+    assert!(is_key_lost(1..=2), "the other entries were appended after the key id was erased");
+    assert!(!is_key_lost(5..=5));
+}
+
+#[test]
 fn an_unacknowledged_write_at_the_end_is_not_damage() {
     let mut log = TestLog::through(8);
     log.set_state(1, 1, 7);
