@@ -29,6 +29,8 @@ const CHECKED_BYTES_MAX: u64 = 256 << 20;
 const HEAD_BYTES: usize = 32;
 /// Frame alignment in bytes. Only etcd 2 wrote unaligned frames.
 const ALIGNMENT: usize = 8;
+/// Maximum number of frames that are read to determine whether a segment is padded.
+const FRAMES_PROBED: usize = 16;
 
 const ETCD_WOULD_CUT: &str = "etcd would silently truncate the log here";
 
@@ -273,18 +275,20 @@ fn search(
 ) -> Result<Candidate, StoreError> {
     let mut window = Window::new(source);
     let (mut checked_bytes, mut likely) = (0, Candidate::No);
-    let mut at = (end / ALIGNMENT as u64 + 1).saturating_mul(ALIGNMENT as u64);
+    let step = frame_alignment(source)?;
+    let mut at = (end / step as u64 + 1).saturating_mul(step as u64);
     while at < source.size_bytes {
         report_progress(at, progress)?;
         let bytes = window.at(at, SEARCH_BYTES)?;
-        let words = bytes.chunks_exact(ALIGNMENT).filter_map(|word| u64_at(word, 0));
-        let lengths = (at..).step_by(ALIGNMENT).zip(words).filter(|(begin, word)| {
+        let words = bytes.windows(ALIGNMENT).step_by(step);
+        let searched = words.len() * step;
+        let words = words.filter_map(|word| u64_at(word, 0));
+        let lengths = (at..).step_by(step).zip(words).filter(|(begin, word)| {
             let length = Length::of(*word);
             let left = source.size_bytes.saturating_sub(*begin);
             *word != 0 && length.frame_bytes() <= left && length.is_canonical(*word)
         });
         let begins: Vec<u64> = lengths.map(|(begin, _)| begin).collect();
-        let searched = bytes.len() - bytes.len() % ALIGNMENT;
         if searched == 0 {
             break;
         }
@@ -301,6 +305,19 @@ fn search(
         }
     }
     Ok(likely)
+}
+
+/// The alignment of the frames in a segment: 1 if etcd 2 began it. The first record that needs
+/// padding decides. In a padded segment, an unaligned match could only be part of a payload.
+fn frame_alignment(source: &Source) -> Result<usize, StoreError> {
+    let mut frames = Frames::new(source, 0);
+    for _ in 0..FRAMES_PROBED {
+        let Ok(Frame { length, .. }) = frames.step()? else { break };
+        if !length.record_bytes.is_multiple_of(ALIGNMENT as u64) {
+            return Ok(if length.padding_bytes == 0 { 1 } else { ALIGNMENT });
+        }
+    }
+    Ok(ALIGNMENT)
 }
 
 /// Checks whether a real record begins at `begin`, rather than bytes that only look like one. Adds

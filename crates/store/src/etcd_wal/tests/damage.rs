@@ -384,3 +384,27 @@ fn impossible_records_are_damage_even_with_a_valid_checksum() {
     );
     assert_eq!(build(METADATA, &message(&[(1, 17), (2, 34)])), []);
 }
+
+/// etcd 2 did not pad records, so they begin at any offset.
+#[test]
+fn unpadded_records_after_zeros_are_damage() {
+    for len in 1..=8 {
+        let mut wal = WalBuilder::new();
+        (1..=4).for_each(|index| wal.entry(index, 1, &vec![b'x'; len]));
+        wal.state(1, 4);
+        let (mut frames, mut rest) = (Vec::new(), &wal.bytes()[..]);
+        while let Some((word, after)) = rest.split_first_chunk::<8>() {
+            let record_bytes = usize::from(word[0]);
+            frames.push([&u64::from(word[0]).to_le_bytes(), &after[..record_bytes]].concat());
+            rest = &after[record_bytes.next_multiple_of(8)..];
+        }
+        *wal.bytes() = frames.concat();
+        assert_eq!(faults(&wal.open()), [], "{len}");
+        wal.bytes().pop();
+        assert_eq!(faults(&wal.open())[0], TORN, "{len}");
+        // Zero entry 3. Entry 4 and the state follow it.
+        frames.iter_mut().nth_back(2).unwrap().fill(0);
+        *wal.bytes() = frames.concat();
+        assert_eq!(faults(&wal.open()), [DAMAGE], "{len}");
+    }
+}
