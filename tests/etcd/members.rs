@@ -209,7 +209,7 @@ fn a_last_record_that_some_releases_refuse_is_reported_with_advice() {
 #[test]
 fn etcd_does_not_start_with_damage_that_a_snapshot_covers() {
     let problem = expect_problem(&member("damage-before-snapshot"), 1, DAMAGE, "error");
-    assert!(problem.contains("etcd reads every segment"), "{problem}");
+    assert!(problem.contains("from 3.4.8 on etcd reads every segment"), "{problem}");
 }
 
 #[test]

@@ -343,8 +343,8 @@ fn mention_snapshot(fault: &mut Fault, covered: &[Segment]) {
     let file = fault.place.as_ref().map(|place| &place.file);
     if covered.iter().any(|segment| Some(&segment.source.path) == file) {
         let message = format!(
-            "{}; a snapshot holds all entries of this segment, but etcd reads every segment when \
-             it starts, and fails with \"crc mismatch\" while this segment is there",
+            "{}; a snapshot holds all entries of this segment, but from 3.4.8 on etcd reads every \
+             segment when it starts, and fails with \"crc mismatch\" while this segment is there",
             fault.kind
         );
         let expected = fault.kind.expected().unwrap_or_default();
