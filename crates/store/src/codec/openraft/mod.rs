@@ -102,7 +102,11 @@ impl<'v> Input<'v> {
             Encoding::Msgpack => match self.reader.token()? {
                 Token::Array(count) if usize::try_from(count) == Ok(N) => None,
                 Token::Map(count) => Some(count),
-                other => return Err(FaultKind::field(what, "an array or a map", other.describe())),
+                other => {
+                    let values = if N == 1 { "value" } else { "values" };
+                    let expected = format!("an array of {N} {values} or a map");
+                    return Err(FaultKind::Field { what, expected, found: other.describe() });
+                }
             },
             _ => None,
         };

@@ -263,3 +263,10 @@ fn the_fast_path_agrees_with_the_general_decoder() {
     }
     assert!(compared > 100, "{compared}");
 }
+
+#[test]
+fn an_array_of_the_wrong_length_is_reported_with_the_expected_length() {
+    let entry = super::entry(Encoding::Msgpack, Leader::Term, b"\x93\x01\x02\x03");
+    let expected = entry.err().and_then(|fault| fault.expected());
+    assert_eq!(expected.as_deref(), Some("an array of 2 values or a map"));
+}
