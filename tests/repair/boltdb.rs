@@ -296,3 +296,18 @@ fn verify_and_migrate_name_the_repair_command() {
     let (code, _, err) = result_of(&raftlog(["repair", text(&torn), "--out", text(&out)]));
     assert_eq!((code, out.is_file()), (3, true), "{err}");
 }
+
+/// The newest commit of this file adds the candidate of a vote, which `repair` must not drop.
+#[test]
+fn a_newest_commit_without_a_checksum_is_kept_and_the_finding_says_so() {
+    let dir = tempfile::tempdir().expect("directory");
+    support::bolt::unpack("zero-checksum-meta", dir.path());
+    let (path, out) = (dir.path().join("zerosum.db"), dir.path().join("repaired.db"));
+    let (shown, _) = support::expect_exit(3, &["repair", text(&path), "--out", text(&out)]);
+    assert!(shown.contains("`raftlog repair` keeps transaction 6"), "{shown}");
+    let [before, after] = [&path, &out].map(|path| {
+        let (_, report) = support::run_json(&["inspect", "--state", text(path)]);
+        report["result"]["groups"][0]["hard_state"].to_string().contains("127.0.0.1:8300")
+    });
+    assert_eq!((before, after), (false, true));
+}

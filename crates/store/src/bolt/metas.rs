@@ -333,8 +333,8 @@ fn unused_meta_fault(used: &Meta, slot: &Slot) -> Option<Fault> {
             let newest = newest.transaction;
             let found = format!(
                 "the newest meta page (transaction {newest}) has no checksum. bbolt from 1.3.7 on \
-                 ignores it and uses transaction {transaction}, as raftlog does; older libraries \
-                 use transaction {newest}"
+                 ignores it and uses transaction {transaction}, which raftlog shows; older \
+                 libraries use transaction {newest}. `raftlog repair` keeps transaction {newest}"
             );
             return Some(rule("that both meta pages have a checksum", found));
         }
