@@ -65,20 +65,35 @@ impl Bucket {
 }
 
 /// Reads the tree of the root bucket, which starts at `root`. Returns its buckets sorted by name,
-/// and a fault for each bucket or page that cannot be read.
+/// up to `BUCKETS_MAX`, and a fault for each bucket or page that cannot be read.
 pub fn buckets(pages: &Pages, root: Root) -> Result<(Vec<Bucket>, Vec<Fault>), StoreError> {
+    buckets_including(pages, root, &[])
+}
+
+/// Like [`buckets`], but lists the `wanted` buckets even if they come after the limit.
+pub fn buckets_including(
+    pages: &Pages,
+    root: Root,
+    wanted: &[&[u8]],
+) -> Result<(Vec<Bucket>, Vec<Fault>), StoreError> {
     let (mut found, mut faults) = (Vec::new(), Vec::new());
+    let mut missing = wanted.to_vec();
     let mut walk = Walk::new(pages, root);
     while let Some(visit) = walk.step() {
         match visit? {
             Visit::Branch(_) => {}
             Visit::Leaf(leaf) => {
                 for element in leaf.elements() {
-                    if found.len() + faults.len() >= BUCKETS_MAX {
+                    let is_full = found.len() >= BUCKETS_MAX;
+                    if is_full && missing.is_empty() || faults.len() >= BUCKETS_MAX {
                         return Ok((found, faults));
                     }
                     match Bucket::read_top(pages, &leaf, &element) {
-                        Ok(bucket) => found.push(bucket),
+                        Ok(bucket) if is_full && !missing.contains(&&*bucket.name) => {}
+                        Ok(bucket) => {
+                            missing.retain(|name| *name != bucket.name);
+                            found.push(bucket);
+                        }
                         Err(fault) => faults.push(fault),
                     }
                 }

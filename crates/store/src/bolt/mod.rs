@@ -19,7 +19,7 @@ mod page;
 mod page_reader;
 mod write;
 
-pub use bucket::{Bucket, buckets};
+pub use bucket::{Bucket, buckets, buckets_including};
 pub use check::{Survey, survey};
 pub use format::{ELEMENT_BYTES, HEADER_BYTES, LEAF, PageId};
 pub use freelist::read_freelist;

@@ -90,6 +90,19 @@ fn numbered(count: u64, sizes: &[usize]) -> Pairs {
 }
 
 #[test]
+fn a_log_is_found_after_thousands_of_other_buckets() {
+    let dir = tempfile::tempdir().expect("directory");
+    let (path, empty) = (dir.path().join("raft.db"), Pairs::new());
+    let others: Vec<String> = (0..5_000).map(|number| format!("a{number:04}")).collect();
+    let names = others.iter().map(String::as_str).chain(["conf", "logs"]);
+    write_file(&path, 4096, &names.map(|name| (name, &empty)).collect::<Vec<_>>());
+    let fs: Arc<dyn raftlog_vfs::Fs> = Arc::new(OsFs);
+    let options = crate::OpenOptions::default();
+    let opened = crate::open::open(&fs, &raftlog_vfs::os::OsClock, &path, &options);
+    assert_eq!(opened.expect("a log").store.opening_faults(), []);
+}
+
+#[test]
 fn written_pairs_are_read_back_at_every_page_size_and_depth() {
     let dir = tempfile::tempdir().expect("directory");
     // The number of pairs, and the sizes of their values.

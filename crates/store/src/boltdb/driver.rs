@@ -4,7 +4,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::bolt::{Bucket, Pages, Root, buckets, has_pages, is_little_endian, read_metas};
+use crate::bolt::{
+    Bucket, Pages, Root, buckets_including, has_pages, is_little_endian, read_metas,
+};
 use crate::boltdb::{
     BoltDbSalvage, BoltDbSink, BoltDbStore, CONF, LOGS, PROFILE, has_similar_bucket,
 };
@@ -123,7 +125,7 @@ fn recognise_by_buckets(start: &FileStart<'_>) -> Result<Option<Content>, StoreE
         Err(error) => return Err(error),
     };
     let pages = Pages::new(file, name, size_bytes, &meta);
-    let (list, faults) = buckets(&pages, Root::Page(meta.root))?;
+    let (list, faults) = buckets_including(&pages, Root::Page(meta.root), &[LOGS, CONF])?;
     let has = |name: &[u8]| list.iter().any(|bucket| bucket.name == name);
     let words = format!("BoltDB meta with page size {}, {}", meta.page_bytes, bucket_names(&list));
     Ok(Some(if has(b"wal-meta") && has(b"stable") {

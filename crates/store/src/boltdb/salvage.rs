@@ -19,8 +19,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::bolt::{
-    Bucket, Leaf, Metas, PageId, Pages, Root, Visit, Walk, buckets, likely_page_bytes, mend_metas,
-    read_freelist, read_metas,
+    Bucket, Leaf, Metas, PageId, Pages, Root, Visit, Walk, buckets_including, likely_page_bytes,
+    mend_metas, read_freelist, read_metas,
 };
 use crate::boltdb::entries::{EntryWalk, bounds, entry_at, index_of, zeroed_sectors};
 use crate::boltdb::salvage::correct::{mend_leaves, mend_names};
@@ -186,12 +186,14 @@ fn commits(
 ) -> Result<Vec<Commit>, StoreError> {
     let sound = metas.slots.iter().filter_map(|slot| slot.meta());
     let mut sound: Vec<_> = sound.filter(|meta| meta.page_bytes == metas.used.page_bytes).collect();
+    // Unlike a normal read, this prefers the newest commit even if its meta has no checksum. That
+    // commit may hold an acknowledged entry or vote.
     sound.sort_by_key(|meta| std::cmp::Reverse(meta.transaction));
     let mut commits = Vec::new();
     for meta in sound {
         let file = fs.open(name, OpenMode::Read).map_err(io_error("open", name))?;
         let pages = Pages::new(file, Arc::clone(name), size_bytes, meta);
-        let (list, faults) = buckets(&pages, Root::Page(meta.root))?;
+        let (list, faults) = buckets_including(&pages, Root::Page(meta.root), &[LOGS, CONF])?;
         if commits.is_empty() {
             faults.into_iter().for_each(|fault| salvaged.add_dropped(fault));
         }

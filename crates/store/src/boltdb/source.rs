@@ -9,8 +9,8 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use crate::bolt::{
-    Bucket, Leaf, Metas, NEW_TRANSACTION, Pages, Root, Survey, Visit, Walk, buckets, mend_metas,
-    read_metas, survey,
+    Bucket, Leaf, Metas, NEW_TRANSACTION, Pages, Root, Survey, Visit, Walk, buckets_including,
+    mend_metas, read_metas, survey,
 };
 use crate::boltdb::entries::{EntryWalk, add_runs, bounds, zeroed_sectors};
 use crate::boltdb::{CONF, LOGS, PROFILE, has_similar_bucket, scan};
@@ -68,7 +68,8 @@ impl BoltDbStore {
         let name: Arc<Path> = Arc::from(path);
         let metas = read_metas(file.as_ref(), &name, size_bytes)?;
         let pages = Pages::new(file, name, size_bytes, &metas.used);
-        let (list, bucket_faults) = buckets(&pages, Root::Page(metas.used.root))?;
+        let (list, bucket_faults) =
+            buckets_including(&pages, Root::Page(metas.used.root), &[LOGS, CONF])?;
         let named = |name: &[u8]| list.iter().find(|bucket| bucket.name == name);
         let (Some(logs), Some(conf)) = (named(LOGS), named(CONF)) else {
             return Err(match bucket_faults.into_iter().next() {

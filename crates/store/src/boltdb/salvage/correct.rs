@@ -11,7 +11,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::bolt::{
-    ELEMENT_BYTES, HEADER_BYTES, LEAF, PAGE_BYTES_USUAL, Pages, Root, buckets, read_metas,
+    ELEMENT_BYTES, HEADER_BYTES, LEAF, PAGE_BYTES_USUAL, Pages, Root, buckets_including, read_metas,
 };
 use crate::boltdb::salvage::OVERFLOW_READS_MAX;
 use crate::boltdb::{CONF, LOGS, has_similar_name};
@@ -38,7 +38,7 @@ pub fn mend_names(mended: &mut CorrectedView, path: &Path) -> Result<(), StoreEr
         Err(error) => return Err(error),
     };
     let pages = Pages::new(file, name, size_bytes, &meta);
-    let (list, _) = buckets(&pages, Root::Page(meta.root))?;
+    let (list, _) = buckets_including(&pages, Root::Page(meta.root), &[LOGS, CONF])?;
     let page_at = meta.root.0.saturating_mul(meta.page_bytes);
     let page = pages.read(page_at, meta.page_bytes)?;
     for right in [LOGS, CONF].into_iter().filter(|right| !list.iter().any(|one| one.name == *right))
