@@ -454,7 +454,7 @@ fn count_unchecked(
 ) {
     let is_unproven = |log: &GroupLog| !log.table.is_proven;
     if newest.and_then(|tables| tables.log.as_ref()).is_some_and(is_unproven) {
-        salvaged.unchecked = newest_entries;
+        salvaged.unchecked += newest_entries;
     }
     if older.is_some_and(is_unproven) {
         salvaged.unchecked += salvaged.from_commit_before;
