@@ -22,6 +22,7 @@ const PIECES_MAX: usize = 1024;
 /// An open regular file.
 pub(super) struct OsFile {
     file: File,
+    mode: OpenMode,
     /// Whether the system syncs each write before the call returns.
     syncs_writes: bool,
     /// Whether the page cache may contain written bytes that no sync has covered yet. A direct
@@ -36,6 +37,7 @@ impl OsFile {
     pub(super) fn open(path: &Path, mode: OpenMode, flags: OFlags) -> io::Result<OsFile> {
         Ok(OsFile {
             file: open_regular(path, mode, flags)?,
+            mode,
             syncs_writes: flags.contains(OFlags::DSYNC),
             has_unsynced: false.into(),
             direct: OnceLock::new(),
@@ -199,6 +201,8 @@ impl VfsFile for OsFile {
     }
 
     fn write_past_cache(&self, offset: u64, pieces: &[&[u8]]) -> io::Result<()> {
+        // Direct writes use a second descriptor, so the kernel does not enforce this one's mode.
+        self.mode.check_writable()?;
         let direct = self.direct.get_or_init(|| Direct::open(&self.file).ok());
         let direct = direct.as_ref().ok_or(io::ErrorKind::Unsupported)?;
         if pieces.iter().all(|piece| piece.is_empty()) {

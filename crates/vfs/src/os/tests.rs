@@ -1,7 +1,7 @@
 //! Tests specific to the real file system: special files, locks, owners, holes, direct I/O.
 
 use std::fs;
-use std::io::ErrorKind;
+use std::io::{ErrorKind, Write};
 use std::os::unix::fs::{MetadataExt, symlink};
 use std::process::Command;
 
@@ -207,12 +207,29 @@ fn a_direct_write_may_be_larger_than_its_buffer() {
     // 251 is prime, so a page written at the wrong offset does not match the pattern.
     let large = (0..251).collect::<Vec<u8>>().repeat(36_000);
     match file.write_past_cache(100, &[&large[..5_000_000], &large[5_000_000..]]) {
-        Err(error) if error.kind() == ErrorKind::Unsupported => return,
+        // If even a small write is refused, the cause is the file system and not the size.
+        Err(error) if error.kind() == ErrorKind::Unsupported => {
+            file.write_past_cache(100, &[b"small"]).expect_err("only the large write is refused");
+            writeln!(io::stderr(), "skipped: this file system has no direct I/O").expect("stderr");
+            return;
+        }
         written => written.expect("written"),
     }
     file.write_past_cache(100 + large.len() as u64, &[b"after"]).expect("written");
     let expected = [&[0; 100][..], &large, b"after", &[0; 5000]].concat();
     assert!(fs::read(&path).expect("read").starts_with(&expected));
+}
+
+#[test]
+fn a_file_opened_for_reading_refuses_direct_writes() {
+    let dir = temporary_dir();
+    let path = dir.path().join("file");
+    fs::write(&path, [0; 8192]).expect("written");
+    let file = OsFs.open(&path, OpenMode::Read).expect("opened");
+    let direct = file.write_past_cache(0, &[b"x"]).expect_err("read-only");
+    let cached = file.write_at(0, b"x").expect_err("read-only");
+    assert_eq!(direct.raw_os_error(), cached.raw_os_error());
+    assert!(fs::read(&path).expect("read") == [0; 8192]);
 }
 
 #[test]
