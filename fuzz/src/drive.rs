@@ -305,7 +305,8 @@ pub fn store(target: &str, input: &Input, choice: u32) {
         name => Path::new(ROOT).join(name),
     };
     let clock = SimClock::new();
-    let reading = if choice & 1 == 1 { Reading::Loader } else { Reading::default() };
+    // No other decision uses this bit, so every target format is paired with both readings.
+    let reading = if choice & 0x10 != 0 { Reading::Loader } else { Reading::default() };
     let options = OpenOptions { reading, ..OpenOptions::default() };
     let mut sound_entries = None;
     let result = open(&fs, &clock, &path, &options);
