@@ -226,8 +226,13 @@ fn damage_to_database_files_is_explained() {
         let opened = opened(&log);
         let entries = opened.store.entries(&GroupId::Unnamed, IndexRange::ALL);
         let entries = entries.expect("entries").filter(Result::is_ok).count();
-        let has_all_entries = matches!(name, "current" | "manifest");
-        assert!(entries == 70 || !has_all_entries, "{name}: {entries} entries");
+        let expected = match name {
+            "no-logs" => 0,
+            "middle" => 42,
+            "torn" => 51,
+            _ => 70,
+        };
+        assert_eq!(entries, expected, "{name}");
     }
 }
 

@@ -326,9 +326,15 @@ fn a_log_converts_to_fastlog_without_losses_and_to_redb_with_listed_losses() {
         expect_exit(0, &[&to[..], &["--allow-loss", all]].concat());
         let written = inspect_entries(&redb, &[], &[0]);
         assert_eq!(written.len(), count, "{archive}");
-        let mut foreign = written.iter().filter(|one| one["kind"] == "unknown");
-        // Kind codes below 0x80 are reserved for hashicorp/raft.
-        assert!(foreign.all(|one| one["kind_code"].as_u64() > Some(0x7f)), "{archive}");
+        let foreign = written.iter().filter(|one| one["kind"] == "unknown");
+        let codes: Vec<&Value> = foreign.map(|one| &one["kind_code"]).collect();
+        // Kind codes below 0x80 are reserved for hashicorp/raft. Two logs have a membership change.
+        let expected: &[u64] = match archive {
+            BASIC => &[0x81],
+            PACKAGE => &[0x82],
+            _ => &[],
+        };
+        assert_eq!(serde_json::json!(codes), serde_json::json!(expected), "{archive}");
     }
 }
 

@@ -243,7 +243,12 @@ fn a_copy_in_either_file_format_has_the_same_values_byte_for_byte() {
     let step = support::ci_or_deep(4, 1);
     for archive in SOUND_ARCHIVES {
         for name in support::redb_names(archive).into_iter().step_by(step) {
-            let Ok(source) = open_file(&support::redb(archive, &name)) else { continue };
+            let Ok(source) = open_file(&support::redb(archive, &name)) else {
+                // raftlog does not support file format 1.
+                let has_no_log = support::expected_dump(archive, &name).is_none();
+                assert!(has_no_log || name == "format-v1", "{name} does not open");
+                continue;
+            };
             for format in [RedbFormat::V2, RedbFormat::V3] {
                 let dir = tempfile::tempdir().expect("directory");
                 let path = copy_to_redb(source.store.as_ref(), dir.path(), format);

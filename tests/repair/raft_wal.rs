@@ -25,6 +25,8 @@ struct CopiedLog {
     out: PathBuf,
     /// The contents before the damage.
     original: Content,
+    /// Whether the fixture's current term is below the term of its entries.
+    has_low_term: bool,
 }
 
 /// What `repair` printed, and the contents of the new log, if there is one.
@@ -40,7 +42,8 @@ impl CopiedLog {
         let full_size = unpacked(bundled, dir.path());
         let path = shortened_copy(&full_size, &dir.path().join("damaged"));
         let original = inspected(&path);
-        CopiedLog { path, out: dir.path().join("repaired"), original, _dir: dir }
+        let has_low_term = bundled.fixture == TWO_SEGMENTS.fixture;
+        CopiedLog { path, out: dir.path().join("repaired"), original, has_low_term, _dir: dir }
     }
 
     /// The segments in ascending order.
@@ -67,7 +70,6 @@ impl CopiedLog {
         let report: Value = serde_json::from_str(&out).unwrap_or_else(|e| panic!("{e}: {err}"));
         assert_eq!(report["exit_code"], code);
         let repaired = self.out.is_dir().then(|| {
-            // Allow `WRONG_HARD_STATE`, because one fixture's current term is too low.
             let (code, out, err) = result_of(&raftlog(["verify", "--json", text(&self.out)]));
             let verdict: Value = serde_json::from_str(&out).expect("JSON");
             let codes = verdict["findings"].as_array().expect("findings").iter();
@@ -75,7 +77,8 @@ impl CopiedLog {
                 .filter(|finding| finding["severity"] != "info")
                 .map(|finding| finding["code"].as_str().expect("a code"))
                 .collect();
-            assert!(codes.is_empty() && code == 0 || codes == [WRONG_HARD_STATE], "{out}{err}");
+            let keeps_low_term = self.has_low_term && codes == [WRONG_HARD_STATE];
+            assert!(codes.is_empty() && code == 0 || keeps_low_term, "{out}{err}");
             inspected(&self.out)
         });
         Outcome { code, report, repaired }

@@ -403,10 +403,7 @@ fn an_older_state_of_a_log_is_not_recovered_as_another_log() {
             let own = sound.contains_key(&group).then_some(&group);
             let original = own.or_else(|| unrecovered.keys().find(is_older)).cloned();
             let original = original.unwrap_or_else(|| panic!("{page}, {group:?}: {shown}"));
-            assert!(
-                entries.is_empty() || unrecovered[&original].0.starts_with(&entries),
-                "{group:?}: {shown}"
-            );
+            assert!(entries.is_empty() || is_older(&&original), "{group:?}: {shown}");
             if !entries.is_empty() {
                 unrecovered.remove(&original);
             }

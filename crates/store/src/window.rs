@@ -435,6 +435,6 @@ mod tests {
         let mut window = Window::new(&source);
         let mut steps = (0..source.size_bytes).step_by(1 << 16);
         let error = steps.find_map(|at| window.at(at, 1 << 16).err()).expect("an error");
-        assert!(error.to_string().contains("file"), "{error}");
+        assert!(format!("{error:?}").contains("UnexpectedEof"), "{error:?}");
     }
 }
