@@ -219,6 +219,13 @@ pub(super) fn sparse_headers(member: &Member, extents: &[Extent]) -> Result<Vec<
     header.set_gid(0);
     header.set_size(extents.iter().map(|extent| extent.len_bytes).sum());
     header.set_mtime(member.mtime_s.min(MTIME_S_MAX));
+    // GNU tar ends the file at its last extent, whatever size the header gives. So a trailing hole
+    // needs an empty extent at the end of the file.
+    let mut extents = extents.to_vec();
+    let end = extents.last().map_or(0, |last| last.offset_bytes.saturating_add(last.len_bytes));
+    if end < member.size_bytes {
+        extents.push(Extent { offset_bytes: member.size_bytes, len_bytes: 0 });
+    }
     let (first, rest) = extents.split_at(extents.len().min(EXTENTS_IN_HEADER));
     let bytes = header.as_mut_bytes();
     put_extents(bytes, EXTENTS_AT, EXTENTS_IN_HEADER, (first, !rest.is_empty()));

@@ -2,7 +2,7 @@
 //! directories packed with `tar`, and snapshots saved by servers.
 
 use std::fs;
-use std::os::unix::fs::{FileExt, PermissionsExt};
+use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
 use std::path::Path;
 use std::process::Command;
 
@@ -244,11 +244,46 @@ fn sparse_files_are_stored_without_their_holes_and_restored_intact() {
     for restored in ["again/raft/sparse", "out/data/raft/sparse"] {
         let file = fs::File::open(dir.path().join(restored)).unwrap();
         assert_eq!(file.metadata().unwrap().len(), 64 << 30);
+        assert_sparse(&file);
         let mut bytes = [1; 15];
         file.read_exact_at(&mut bytes, (5 << 30) - 1).unwrap();
         assert_eq!(&bytes, b"\0in the middle\0");
         file.read_exact_at(&mut bytes[..4], (64 << 30) - 4).unwrap();
         assert_eq!(&bytes[..4], b"\0end");
+    }
+}
+
+fn assert_sparse(file: &fs::File) {
+    let allocated_bytes = file.metadata().unwrap().blocks() * 512;
+    assert!(allocated_bytes < 64 << 20, "{file:?} occupies {allocated_bytes} bytes");
+}
+
+#[test]
+fn a_sparse_file_that_ends_in_a_hole_keeps_its_size() {
+    let dir = temp_with_node();
+    // Four extents fill the header, so the closing extent needs a continuation block.
+    let extent_counts = [0, 1, 4];
+    for count in extent_counts {
+        let sparse = fs::File::create(dir.path().join(format!("node/raft/{count}"))).unwrap();
+        sparse.set_len(8 << 30).unwrap();
+        (0..count).for_each(|extent| sparse.write_all_at(b"data", extent << 30).unwrap());
+    }
+    for command in [&["backup", "node", "a.tgz"], &["restore", "a.tgz", "again"]] {
+        let (code, _, err) = raftlog_in(dir.path(), command);
+        assert_eq!(code, 0, "{err}");
+    }
+    shell(dir.path(), "mkdir out; tar xzf a.tgz -C out");
+    for restored in ["again", "out/data"] {
+        for count in extent_counts {
+            let file = fs::File::open(dir.path().join(format!("{restored}/raft/{count}"))).unwrap();
+            assert_eq!(file.metadata().unwrap().len(), 8 << 30, "{file:?}");
+            assert_sparse(&file);
+            for extent in 0..count {
+                let mut bytes = [1; 5];
+                file.read_exact_at(&mut bytes, extent << 30).unwrap();
+                assert_eq!(&bytes, b"data\0", "{file:?}");
+            }
+        }
     }
 }
 
