@@ -49,17 +49,17 @@ pub(super) fn extents_without_holes(
     }
     let mut extents: Vec<Extent> = Vec::new();
     let mut reached = 0;
-    while let Some(stored) = file.stored_from(reached)? {
+    // The file may have grown since it was listed. That is reported when the file is read.
+    while let Some(stored) = file.stored_from(reached)?.filter(|it| it.start < size_bytes) {
         reached = stored.end.min(size_bytes);
         match extents.last_mut() {
             Some(last) if stored.start - (last.offset_bytes + last.len_bytes) < HOLE_BYTES_MIN => {
                 last.len_bytes = reached - last.offset_bytes;
             }
-            _ if stored.start < reached => {
+            _ => {
                 let len_bytes = reached - stored.start;
                 extents.push(Extent { offset_bytes: stored.start, len_bytes });
             }
-            _ => break,
         }
     }
     let stored: u64 = extents.iter().map(|extent| extent.len_bytes).sum();
@@ -109,4 +109,22 @@ pub(super) fn read_parts(
         }
     }
     Ok(offset)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::vfs::os::OsFs;
+    use crate::vfs::{OpenMode, Vfs};
+
+    #[test]
+    fn bytes_appended_after_the_listing_are_not_part_of_any_extent() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = OsFs.open(&dir.path().join("sparse"), OpenMode::CreateNew).unwrap();
+        let listed_bytes = 2 * HOLES_SUM_MIN;
+        file.write_at(listed_bytes - 3, b"end, and more").unwrap();
+        let extents = extents_without_holes(file.as_ref(), listed_bytes).unwrap().unwrap();
+        let ends: Vec<u64> = extents.iter().map(|it| it.offset_bytes + it.len_bytes).collect();
+        assert_eq!(ends, [listed_bytes]);
+    }
 }
