@@ -45,7 +45,8 @@ pub struct Log {
     pub is_damaged: bool,
     /// The cluster's initial membership, if the log still begins with it.
     pub founders: Option<Membership>,
-    /// The newest membership, in the log or in the snapshot.
+    /// The newest membership, in the log or in the snapshot. `None` if neither has one, or if a
+    /// later change cannot be applied.
     pub membership: Option<Membership>,
     /// Earlier memberships that the log or the snapshot still holds, newest first.
     pub earlier: Vec<Membership>,
@@ -188,11 +189,14 @@ impl LogReader {
             names_first_members(&state) && self.first.is_some_and(|(id, _)| id.index.0 == 1);
         let applied = store.applied_in(&group);
         let commit = state.hard.commit.max(applied);
-        let mut memberships = self.membership_entries.memberships(
+        let memberships = self.membership_entries.memberships(
             (store, &group, dialect),
             (has_all_changes, commit, &state),
             newest,
         )?;
+        // After a change that cannot be applied, the snapshot's membership is only an earlier one.
+        let is_current_known = memberships.is_some();
+        let mut memberships = memberships.unwrap_or_default();
         memberships
             .extend(newest.and_then(|newest| Membership::of_snapshot_with_joint(newest, &state)));
         memberships.sort_by_key(|membership| Reverse(membership.since.index));
@@ -217,7 +221,7 @@ impl LogReader {
             holes_total: self.holes_total,
             is_damaged: self.is_damaged,
             founders,
-            membership: memberships.next(),
+            membership: if is_current_known { memberships.next() } else { None },
             earlier: memberships.collect(),
             snapshots_in_view: snapshots.is_some_and(|snapshots| snapshots.in_view()),
         })

@@ -172,7 +172,8 @@ impl MembershipEntries {
         }
     }
 
-    /// The memberships of the log, newest first.
+    /// The memberships of the log, newest first. `None` if a change cannot be applied, which leaves
+    /// the current membership unknown.
     ///
     /// A full membership takes effect as soon as it is in the log. If the log has one, change
     /// entries are ignored.
@@ -188,13 +189,16 @@ impl MembershipEntries {
         (store, group, dialect): EncodedLog<'_>,
         (has_all_changes, commit, state): (bool, Option<LogIndex>, &LogState),
         snapshot: Option<&Snapshot>,
-    ) -> Result<Vec<Membership>, StoreError> {
+    ) -> Result<Option<Vec<Membership>>, StoreError> {
         let mut memberships = Vec::new();
         for index in self.full.iter().rev() {
             memberships.extend(full_membership((store, group, dialect), *index)?);
         }
         if !memberships.is_empty() {
-            return Ok(memberships);
+            return Ok(Some(memberships));
+        }
+        if self.has_too_many_changes {
+            return Ok(None);
         }
         let listed = store.members_in(group);
         let applied = store.applied_in(group).filter(|_| !listed.is_empty());
@@ -209,7 +213,7 @@ impl MembershipEntries {
                 since = since.or(state.snapshot_id().filter(|id| id.index == applied));
                 (Members::of_database(store, group), applied)
             }
-            (None, None) => return Ok(memberships),
+            (None, None) => return Ok(Some(memberships)),
         };
         let of_database = since.map(|since| members.clone().into_membership(since));
         let notation = match listed.iter().any(is_tikv_peer) {
@@ -223,7 +227,7 @@ impl MembershipEntries {
                 let entry = match located {
                     Ok(located) => located.entry,
                     // Without this change the current membership is not known.
-                    Err(StoreError::Fault(_)) => return Ok(memberships),
+                    Err(StoreError::Fault(_)) => return Ok(None),
                     Err(error) => return Err(error),
                 };
                 let apply = |servers: &mut Vec<Server>| {
@@ -237,7 +241,7 @@ impl MembershipEntries {
                 }
                 if !apply(&mut members.servers) {
                     // The change does not decode, so the current membership is not known.
-                    return Ok(memberships);
+                    return Ok(None);
                 }
                 if applied.is_some_and(|applied| entry.index <= applied) {
                     members = Members::of_database(store, group);
@@ -252,12 +256,11 @@ impl MembershipEntries {
                 since = Some(entry.id());
             }
         }
-        let is_known = !self.has_too_many_changes && !members.servers.is_empty();
-        if let Some(since) = since.filter(|_| is_known) {
+        if let Some(since) = since.filter(|_| !members.servers.is_empty()) {
             memberships.push(members.into_membership(since));
             memberships.extend(of_database.filter(|earlier| earlier.since != since));
         }
-        Ok(memberships)
+        Ok(Some(memberships))
     }
 }
 

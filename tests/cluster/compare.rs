@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use crate::support;
 use crate::support::bolt::unpack;
 use crate::support::etcd::{BASIC, INSTALLED, OVERWRITE};
+use crate::support::etcd_builder::{WalBuilder, bytes, numbers, write_snap};
 use crate::support::stores::write_bolt_log;
 use crate::support::{raftlog, result_of, text};
 
@@ -503,6 +504,27 @@ fn during_joint_consensus_a_majority_of_each_set_must_be_certain() {
     // Two nodes can never be a majority of two disjoint sets.
     let (group, shown) = verdict([[1, 2, 3], [4, 5, 6]], &[200, 200]);
     assert_eq!(json!([group["majority_through"], group["may_lead"]]), json!([null, []]), "{shown}");
+}
+
+#[test]
+fn the_members_in_a_snapshot_are_outdated_after_an_unreadable_change() {
+    let members_and_voters = |commit: u64| {
+        let mut log = WalBuilder::with_entries(5, 1);
+        log.marker(5, 1);
+        // Entry 6 is a `ConfChange` whose payload does not decode.
+        log.record(2, &[numbers(&[(1, 1), (2, 1), (3, 6)]), bytes(4, &[0xff])].concat());
+        log.state(1, 0x1111, commit);
+        let temp = tempfile::tempdir().expect("directory");
+        log.write(temp.path());
+        write_snap(temp.path(), 5, 1);
+        let (_, inspected) = support::run_json(&["inspect", text(temp.path())]);
+        let (_, compared, _) = compare(&[temp.path()]);
+        let membership = &inspected["result"]["groups"][0]["membership"];
+        json!([membership["servers"][0]["id"], compared["result"]["groups"][0]["voters"]])
+    };
+    assert_eq!(members_and_voters(6), json!([null, null]));
+    // An uncommitted change has no effect yet.
+    assert_eq!(members_and_voters(5), json!(["1111", 1]));
 }
 
 /// Edits `node`'s log so that n3 is a non-voter.
