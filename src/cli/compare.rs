@@ -28,8 +28,8 @@ pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
             &outcome.findings,
             session.out,
         );
-        answer.exit = exit_code(&outcome);
-        answer.next = next_commands(session, arguments, &outcome, &stores);
+        answer.exit = exit_code(&outcome, &joint_groups);
+        answer.next = next_commands(session, arguments, (&outcome, &joint_groups), &stores);
         answer.findings = outcome.findings;
         answer.result = Some(outcome.cluster);
         Ok(())
@@ -97,7 +97,7 @@ pub fn open_and_compare(
 fn next_commands(
     session: &Session,
     arguments: &Compare,
-    outcome: &Outcome,
+    (outcome, joint_groups): (&Outcome, &JointGroups),
     stores: &[OpenedNode],
 ) -> Vec<String> {
     let flags = session.flags.redb.as_flags();
@@ -105,7 +105,9 @@ fn next_commands(
         Some(conflict) => inspect_commands(conflict, &flags),
         None => {
             let mut next = vec![verify_command(&outcome.cluster, &arguments.nodes, &flags)];
-            next.extend(recover_command(&outcome.cluster, arguments, stores, &flags));
+            if lacks_majority(&outcome.cluster, joint_groups) {
+                next.extend(recover_command(arguments, stores, &flags));
+            }
             next
         }
     };
@@ -136,7 +138,7 @@ fn needs_operator(conflict: &Conflict) -> bool {
 /// - 4 if a node is unreadable or from another cluster.
 /// - 3 if no leader can be elected, or if a node is a copy of another, is not a member, cannot be
 ///   identified, cannot start or lost its vote.
-fn exit_code(outcome: &Outcome) -> Exit {
+fn exit_code(outcome: &Outcome, joint_groups: &JointGroups) -> Exit {
     use WhyNotKind::{Fault, LostVote, OtherMembers, UnknownMember};
     let cluster = &outcome.cluster;
     let is_strict = false;
@@ -162,13 +164,14 @@ fn exit_code(outcome: &Outcome) -> Exit {
             && nodes().any(|node| node.last_index.is_some())
             && nodes().all(|node| node.may_lead.is_some() || node.left_out.is_some())
     });
-    let has_warning = lacks_majority(cluster) || has_nonmember || has_obstacle || has_no_leader;
+    let has_warning =
+        lacks_majority(cluster, joint_groups) || has_nonmember || has_obstacle || has_no_leader;
     left_out_exits.chain(has_warning.then_some(Exit::Warnings)).fold(findings_exit, Exit::or_graver)
 }
 
-/// Whether too few voters were given to elect a leader.
-fn lacks_majority(cluster: &Cluster) -> bool {
-    cluster.groups.iter().any(|group| group.given < group.majority)
+/// Whether the given voters may be too few to elect a leader.
+fn lacks_majority(cluster: &Cluster, joint_groups: &JointGroups) -> bool {
+    cluster.groups.iter().any(|group| !group.is_majority_given(joint_groups.get(&group.group)))
 }
 
 /// A `verify` command for the compared nodes, or for all `given` nodes if none was compared.
@@ -188,18 +191,13 @@ fn verify_command(cluster: &Cluster, given: &[PathBuf], flags: &str) -> String {
     format!("raftlog verify {}{flags}", paths.join(" "))
 }
 
-/// The command for a cluster that lost its majority for good. `None` if a majority was given, or if
-/// raftlog cannot recover the cluster.
-fn recover_command(
-    cluster: &Cluster,
-    arguments: &Compare,
-    stores: &[OpenedNode],
-    flags: &str,
-) -> Option<String> {
+/// The command for a cluster that lost its majority for good. `None` if raftlog cannot recover the
+/// cluster.
+fn recover_command(arguments: &Compare, stores: &[OpenedNode], flags: &str) -> Option<String> {
     let mut products = stores.iter().flatten().filter_map(|opened| opened.description.product());
     let paths: Vec<String> = arguments.nodes.iter().map(|path| quoted_path(path)).collect();
     let (paths, group) = (paths.join(" "), group_flag(arguments.group.chosen().as_ref()));
-    (lacks_majority(cluster) && products.any(is_supported)).then(|| {
+    products.any(is_supported).then(|| {
         format!("if the other voters are lost for good: raftlog recover {paths}{group}{flags}")
     })
 }

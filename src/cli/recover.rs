@@ -8,7 +8,7 @@ use crate::cli::failure::{Failure, Kind, Result};
 use crate::cli::quote::{group_flag, quoted_path};
 use crate::cli::session::Session;
 use crate::cli::{advice, compare};
-use crate::compare::nodes::Cluster;
+use crate::compare::nodes::{Cluster, JointGroups};
 use crate::compare::recover::{self, Peers, Recovery, Refusal};
 use crate::node::{Node, Source};
 use crate::report::{Exit, words};
@@ -16,7 +16,7 @@ use crate::store::{Level, Opened};
 
 pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
     session.run("recover", |answer| {
-        let (compared, _, stores) =
+        let (compared, joint_groups, stores) =
             compare::open_and_compare(session, &arguments.compare, &mut answer.sources)?;
         let all_unsupported = stores.iter().flatten().all(is_unsupported);
         let mut nodes = arguments.compare.nodes.iter().zip(&stores);
@@ -36,7 +36,7 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
             let hint = format!("raftlog verify {}{flags}", quoted_path(path));
             return Err(Failure::new(Kind::Refused, message).hint(hint));
         }
-        let mut recovery = plan(session, arguments, &compared.cluster)?;
+        let mut recovery = plan(session, arguments, &compared.cluster, &joint_groups)?;
         if arguments.write {
             let Some(peers) = &mut recovery.peers else {
                 let message = "this server uses no peers.json: run the command without --write \
@@ -70,9 +70,15 @@ fn is_beyond_repair(opened: &Result<Opened>) -> bool {
 }
 
 /// Chooses the node to keep, and opens it again to read its identity from its files.
-fn plan(session: &Session, arguments: &Recover, cluster: &Cluster) -> Result<Recovery> {
+fn plan(
+    session: &Session,
+    arguments: &Recover,
+    cluster: &Cluster,
+    joint_groups: &JointGroups,
+) -> Result<Recovery> {
     let refused = |why| refused(session, &why, arguments);
-    let (verdict, best) = recover::choice(cluster).map_err(refused)?;
+    let (verdict, best) =
+        recover::choice_with_joint_groups(cluster, joint_groups).map_err(refused)?;
     let path = Path::new(&best.path);
     let opened = session
         .open(path, &session.open_options())

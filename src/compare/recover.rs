@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::compare::nodes::{
-    Cluster, ConflictKind, GroupVerdict, LeftOut, LeftOutKind, NodeView, WhyNotKind,
+    Cluster, ConflictKind, GroupVerdict, JointGroups, LeftOut, LeftOutKind, NodeView, WhyNotKind,
 };
 use crate::model::{IndexRange, LogIndex, Server, Term};
 use crate::node::{Evidence, Node};
@@ -137,11 +137,20 @@ pub fn is_supported(product: Product) -> bool {
 }
 
 /// Chooses the node to keep: the one that lacks the fewest possibly committed entries. The first
-/// node wins a tie.
+/// node wins a tie. A [`Cluster`] does not list the two voter sets of a joint consensus, so this
+/// function only counts voters.
 ///
 /// # Errors
 /// See [`Refusal`].
 pub fn choice(cluster: &Cluster) -> Result<(&GroupVerdict, &NodeView), Refusal> {
+    choice_with_joint_groups(cluster, &JointGroups::new())
+}
+
+/// Like [`choice`], but a group in `joint_groups` needs a majority of both voter sets.
+pub(crate) fn choice_with_joint_groups<'c>(
+    cluster: &'c Cluster,
+    joint_groups: &JointGroups,
+) -> Result<(&'c GroupVerdict, &'c NodeView), Refusal> {
     let unreadable = cluster.nodes.iter().find(|node| {
         node.left_out.as_ref().is_some_and(|left_out| left_out.kind == LeftOutKind::Unreadable)
     });
@@ -177,7 +186,7 @@ pub fn choice(cluster: &Cluster) -> Result<(&GroupVerdict, &NodeView), Refusal> 
     }
     let is_best = |node: &&NodeView| verdict.most_complete.contains(&node.path);
     let best = cluster.nodes.iter().find(is_best).ok_or(Refusal::NoLog)?;
-    let is_majority_given = verdict.given >= verdict.majority;
+    let is_majority_given = verdict.is_majority_given(joint_groups.get(&verdict.group));
     let judged = cluster.nodes.iter().filter(|node| node.left_out.is_none());
     let unknown = judged.clone().filter(|node| node.path != best.path).find_map(|node| {
         let why = node.why_not.as_ref().filter(|why| why.kind == WhyNotKind::UnknownMember)?;

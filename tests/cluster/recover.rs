@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use crate::support::bolt::unpack;
 use crate::support::codes::NO_TERM;
+use crate::support::etcd_builder::{WalBuilder, change_members};
 use crate::support::{self, raftlog, result_of, run_json, strace, text};
 
 #[test]
@@ -221,4 +222,31 @@ fn peers_json_is_synced_before_it_is_renamed_into_place() {
     let arguments = ["recover", "dkron-3node/n2", "--member", "n2", "--write"];
     let Some(calls) = strace::calls(temp.path(), &arguments) else { return };
     assert!(strace::is_synced_after(&calls, "pwrite", "/peers.json.partial"), "{calls:#?}");
+}
+
+#[test]
+fn a_majority_of_only_the_old_voters_needs_a_recovery() {
+    let temp = tempfile::tempdir().expect("directory");
+    // The old voters are 1, 2 and 3, and the new ones 1, 4 and 5.
+    let member = |id: u64, current_term: u64| {
+        let mut log = WalBuilder::of_member(id);
+        (1..=3).for_each(|node| change_members(&mut log, node, 0, &[(0, node)]));
+        change_members(&mut log, 4, 2, &[(1, 2), (1, 3), (0, 4), (0, 5)]);
+        log.entry(5, 2, b"a command");
+        log.state(current_term, 1, 4);
+        let dir = temp.path().join(format!("m{id}"));
+        log.write(&dir);
+        dir
+    };
+    // Member 4 cannot start, because its current term is below that of its last entry.
+    let [m1, m2, m3, m4] = [(1, 2), (2, 2), (3, 2), (4, 1)].map(|(id, term)| member(id, term));
+    let [m1, m2, m3, m4] = [&m1, &m2, &m3, &m4].map(|dir| text(dir));
+    // Repairing it would not give these three a majority of the new voters.
+    let (_, out, err) = result_of(&raftlog(["compare", m2, m3, m4]));
+    let (code, plan, refusal) = result_of(&raftlog(["recover", m2, m3, m4]));
+    assert!(code == 0 && plan.contains("--force-new-cluster"), "{plan}{refusal}");
+    assert!(out.contains("NO MAJORITY") && err.contains("raftlog recover"), "{out}{err}");
+    // These three are a majority of both sets, so a repair is enough.
+    let (_, err) = support::expect_exit(12, &["recover", m1, m2, m4]);
+    assert!(err.contains("would not start"), "{err}");
 }

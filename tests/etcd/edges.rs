@@ -21,7 +21,7 @@ use crate::support::codes::{
 };
 use crate::support::etcd::INSTALLED;
 use crate::support::etcd_builder::{
-    WalBuilder, bytes, numbers, write_snap, write_snap_with_members,
+    WalBuilder, bytes, change_members, numbers, write_snap, write_snap_with_members,
 };
 use crate::support::{findings, raftlog, result_of, run_json, text};
 
@@ -508,15 +508,6 @@ fn a_vote_is_shown_in_hexadecimal_like_member_ids() {
         let (_, out, _) = result_of(&raftlog(["inspect", text(path)]));
         assert!(out.contains("vote 1234 in term 7"), "{out}");
     }
-}
-
-/// Appends a `ConfChangeV2` entry in term 1. `changes` holds (type, node) pairs. Type 0 adds the
-/// node as a voter, 1 removes it, and 3 makes it a learner.
-fn change_members(log: &mut WalBuilder, index: u64, transition: u64, changes: &[(u64, u64)]) {
-    let single = |(kind, node): &(u64, u64)| bytes(2, &numbers(&[(1, *kind), (2, *node)]));
-    let mut change = numbers(&[(1, transition)]);
-    change.extend(changes.iter().flat_map(single));
-    log.record(2, &[numbers(&[(1, 2), (2, 1), (3, index)]), bytes(4, &change)].concat());
 }
 
 #[test]

@@ -34,7 +34,12 @@ pub fn bytes(number: u64, bytes: &[u8]) -> Vec<u8> {
 impl WalBuilder {
     /// Creates a log that starts, like every etcd log, with a snapshot marker at index 0.
     pub fn new() -> WalBuilder {
-        let metadata = numbers(&[(1, 0x1111), (2, 0x2222)]);
+        WalBuilder::of_member(0x1111)
+    }
+
+    /// Like [`WalBuilder::new`], for the member with this id.
+    pub fn of_member(id: u64) -> WalBuilder {
+        let metadata = numbers(&[(1, id), (2, 0x2222)]);
         let mut wal = WalBuilder { crc: 0, metadata, state: None, segments: Vec::new() };
         wal.begin_segment(0);
         wal.marker(0, 0);
@@ -111,6 +116,15 @@ impl WalBuilder {
         }
         wal
     }
+}
+
+/// Appends a `ConfChangeV2` entry in term 1. `changes` holds (type, node) pairs. Type 0 adds the
+/// node as a voter, 1 removes it, and 3 makes it a learner.
+pub fn change_members(log: &mut WalBuilder, index: u64, transition: u64, changes: &[(u64, u64)]) {
+    let single = |(kind, node): &(u64, u64)| bytes(2, &numbers(&[(1, *kind), (2, *node)]));
+    let mut change = numbers(&[(1, transition)]);
+    change.extend(changes.iter().flat_map(single));
+    log.record(2, &[numbers(&[(1, 2), (2, 1), (3, index)]), bytes(4, &change)].concat());
 }
 
 /// Writes a `.snap` file into `data_dir/member/snap`.
