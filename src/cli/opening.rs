@@ -32,8 +32,11 @@ impl Session {
                 false => open_watched(&self.fs, &self.clock, path, &options, watch),
             })
         })?;
-        let prints_stream = false;
-        self.warn_of_lock(&opened.description, prints_stream);
+        // A live log is read without a lock.
+        if !options.live {
+            let prints_stream = false;
+            self.warn_of_lock(&opened.description, prints_stream);
+        }
         Ok(opened)
     }
 

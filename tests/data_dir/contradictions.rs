@@ -2,8 +2,10 @@
 //! command must report a contradiction in the same way.
 
 use std::fs;
+use std::io::Read;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
+use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
@@ -112,6 +114,31 @@ fn raftlog_warns_if_it_may_lock_a_vault_log_for_a_long_time() {
     log.set_len(100 << 20).expect("a large file");
     assert_eq!(warnings(&["verify"]), 1);
     assert_eq!(warnings(&["inspect", "--entries"]), 1);
+}
+
+/// `--follow` takes no lock, and is meant for a server that is already running.
+#[test]
+fn following_a_large_vault_log_prints_no_lock_warning() {
+    let temp = tempfile::tempdir().expect("directory");
+    unpack("vault-old-times", temp.path());
+    let dir = temp.path().join("vault");
+    let (log, wal) = (dir.join("raft/raft.db"), dir.join("raft/wal"));
+    raftlog(["migrate", text(&log), text(&wal), "--to", "raft-wal", "--accept", "R106"]);
+    fs::remove_file(&log).expect("removed");
+    // The preallocated segment makes this log large.
+    let (_, _, err) = result_of(&raftlog(["verify", text(&dir)]));
+    assert!(err.contains("Vault gives up"), "{err}");
+    let mut follower = Command::new(env!("CARGO_BIN_EXE_raftlog"))
+        .args(["inspect", text(&dir), "--entries", "--follow", "--index", "1.."])
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .expect("the binary runs");
+    let printed = follower.stdout.as_mut().expect("a pipe").read_exact(&mut [0]);
+    follower.kill().expect("killed");
+    let output = follower.wait_with_output().expect("it ends");
+    let err = String::from_utf8_lossy(&output.stderr);
+    assert!(printed.is_ok() && !err.contains("Vault gives up"), "{err}");
 }
 
 #[test]
