@@ -178,18 +178,19 @@ pub(crate) fn apply_change(
             _ => hex.to_owned(),
         }
     };
+    let single = std::slice::from_ref(&decoded);
+    let changes = decoded["changes"].as_array().map_or(single, Vec::as_slice);
     let urls = decoded["member"]["peerURLs"].as_array().map_or(&[][..], Vec::as_slice);
     let is_address_in_use = |server: &Server| {
         urls.iter().any(|url| url.as_str() == Some(server.address.as_str()))
-            && server.id != id_of(&decoded)
+            && changes.iter().all(|change| server.id != id_of(change))
     };
     if servers.iter().any(is_address_in_use) {
         return true;
     }
     let address = decoded["member"]["peerURLs"][0].as_str().or_else(|| decoded["address"].as_str());
     let address = address.unwrap_or_default();
-    let single = std::slice::from_ref(&decoded);
-    for change in decoded["changes"].as_array().map_or(single, Vec::as_slice) {
+    for change in changes {
         let id = id_of(change);
         let position = servers.iter().position(|server| server.id == id);
         let suffrage = match change["change"].as_str() {
@@ -295,5 +296,21 @@ mod tests {
         assert_eq!(apply(&add(2, "http://a:1")), ["1"]);
         assert_eq!(apply(&add(2, "http://a:2")), ["1", "2"]);
         assert_eq!(apply(&add(1, "http://a:1")), ["2", "1"], "a member may keep its own address");
+    }
+
+    #[test]
+    fn a_v2_change_may_repeat_the_address_of_its_own_member() {
+        let mut servers = Vec::new();
+        let mut apply = |change_type: u8, id: u8| {
+            let context = field(3, br#"{"peerURLs":["http://a:1"]}"#);
+            let change = [field(2, &[8, change_type, 0x10, id]), context].concat();
+            let encoding = (Dialect::Any, IdNotation::Hexadecimal);
+            assert!(apply_change(encoding, EntryKind::ConfChangeV2, &change, &mut servers));
+            servers.iter().map(|server| (server.id.clone(), server.suffrage)).collect::<Vec<_>>()
+        };
+        let (add_voter, add_learner) = (0, 3);
+        assert_eq!(apply(add_learner, 1), [("1".to_owned(), Suffrage::Nonvoter)]);
+        assert_eq!(apply(add_voter, 1), [("1".to_owned(), Suffrage::Voter)]);
+        assert_eq!(apply(add_voter, 2), [("1".to_owned(), Suffrage::Voter)]);
     }
 }
