@@ -2,7 +2,7 @@
 //! and a job is a command run on a generated log. Every cell and job runs in a new process.
 
 use std::ffi::OsString;
-use std::io;
+use std::io::{self, Read};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
@@ -232,16 +232,25 @@ fn launch_command(
         .spawn()
         .map_err(error_text)?;
     let mut rss_bytes = peak_memory_bytes(child.id());
+    // Drain the pipe while the child runs. A full pipe would block the child forever.
+    let stderr = child.stderr.take();
+    let drain = std::thread::Builder::new().spawn(move || {
+        let mut message = Vec::new();
+        stderr.map_or(Ok(0), |mut pipe| pipe.read_to_end(&mut message)).map(|_| message)
+    });
     while child.try_wait().map_err(error_text)?.is_none() {
         session.clock.sleep(CHECK_INTERVAL);
         rss_bytes = rss_bytes.max(peak_memory_bytes(child.id()));
     }
     let elapsed = session.clock.monotonic().saturating_sub(start);
-    let output = child.wait_with_output().map_err(error_text)?;
-    match output.status.code() {
+    match child.wait().map_err(error_text)?.code() {
         // Exit code 3 means that the command completed with warnings.
         Some(0 | 3) => Ok(Launched { elapsed, rss_bytes }),
-        _ => Err(String::from_utf8_lossy(&output.stderr).into_owned()),
+        _ => {
+            let message = drain.map_err(error_text)?.join();
+            let message = message.unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+            Err(String::from_utf8_lossy(&message.map_err(error_text)?).into_owned())
+        }
     }
 }
 

@@ -4,6 +4,7 @@
 //! calls.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -419,6 +420,17 @@ fn jobs_run_on_every_format_and_are_compared_with_the_go_libraries() {
     for row in jobs {
         assert!(row["times_limit"]["median"].as_f64() > Some(0.0), "{row}");
     }
+}
+
+#[test]
+fn a_job_may_print_more_than_a_pipe_holds() {
+    let scripts = tempfile::tempdir().expect("a directory");
+    let program = scripts.path().join("noisy");
+    // If nobody reads the pipe, `timeout` turns the deadlock into a failure.
+    fs::write(&program, "#!/bin/sh\ntimeout 30 head -c 2000000 /dev/zero >&2\n").expect("written");
+    fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).expect("executable");
+    let arguments = format!("--jobs --job Go --log 300x128 --rounds 1 --go {}", program.display());
+    assert_eq!(BenchDir::new().bench(&arguments).0, 0);
 }
 
 #[test]
