@@ -152,10 +152,16 @@ fn exchange(session: &Session, store: &Path, copy: &Path, source: &Path) -> Resu
         failure.hints = vec![format!("raftlog compact {} --out NEW", quoted_path(source))];
         return Err(failure);
     }
+    // From here on, an error must say that the swap has happened.
+    let after_swap = |mut failure: Box<Failure>| {
+        let note = format!("; the log was replaced, and the old one is {}", words::path(copy));
+        failure.message.push_str(&note);
+        failure
+    };
     // Now `copy` names the old log, which raftlog still locks. A server waiting for that lock has
     // already opened the old log and would write to it, so undo the swap if there is such a server.
     if let Ok(Writers::Seen(holder)) = fs.writers(copy) {
-        fs.exchange(store, copy).map_err(session.failed("restore", store))?;
+        fs.exchange(store, copy).map_err(session.failed("restore", store)).map_err(after_swap)?;
         let _nothing_else_can_be_done = remove_tree(fs, copy);
         let who = holder.name.unwrap_or_else(|| "a process".to_owned());
         let message =
@@ -163,7 +169,10 @@ fn exchange(session: &Session, store: &Path, copy: &Path, source: &Path) -> Resu
         return Err(Failure::new(Kind::Locked, message).hint("stop the server first"));
     }
     let parent = parent_of(store);
-    fs.sync_dir(parent).map_err(session.failed("sync", parent))
+    fs.sync_dir(parent).map_err(session.failed("sync", parent)).map_err(|failure| {
+        after_swap(failure)
+            .hint("a power cut may undo the swap, so check the disk before you start the server")
+    })
 }
 
 /// Resolves `store` if it is a symbolic link. Callers replace the link's target, which may be on

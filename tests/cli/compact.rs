@@ -65,6 +65,18 @@ fn in_place_replaces_the_log_and_keeps_the_old_file() {
     assert!(fs::read(&old).expect("kept") == before);
 }
 
+#[test]
+fn a_failed_sync_after_the_swap_says_that_the_log_was_replaced() {
+    let (_temp, dir, log) = openbao();
+    let (before, old) = (fs::read(&log).expect("log"), dir.join("raft/raft.db.old"));
+    // The directory is synced before and after the copy is renamed, and again after the swap.
+    let arguments = ["compact", text(&dir), "--in-place"];
+    let Some(output) = strace::with_failing_sync(&dir.join("raft"), 3, &arguments) else { return };
+    let (code, _, err) = result_of(&output);
+    assert!(code == 14 && size(&log) < 200_000 && fs::read(&old).expect("kept") == before, "{err}");
+    assert!(err.contains("the log was replaced") && err.contains(text(&old)), "{err}");
+}
+
 /// A server waiting to lock the old file would write to that file even after the rename.
 #[test]
 fn compact_stops_if_a_server_has_opened_the_file() {

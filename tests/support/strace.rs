@@ -4,14 +4,13 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::{Command, Output, Stdio};
 
 /// Runs the real binary in `dir`, where it must succeed. Returns its writes, syncs, renames and
 /// mode changes in order, one strace line each, or `None` if the test has to be skipped. File
 /// descriptors appear with their paths, as in `3</path>`.
 pub fn calls(dir: &Path, arguments: &[&str]) -> Option<Vec<String>> {
-    if !Command::new("strace").arg("true").output().is_ok_and(|probe| probe.status.success()) {
-        println!("skipped: strace is not installed, or may not trace a process");
+    if skip_if_unavailable() {
         return None;
     }
     let trace = tempfile::NamedTempFile::new().expect("a file");
@@ -22,6 +21,26 @@ pub fn calls(dir: &Path, arguments: &[&str]) -> Option<Vec<String>> {
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let trace = fs::read_to_string(trace.path()).expect("the trace");
     Some(trace.lines().filter(|line| line.contains('(')).map(str::to_owned).collect())
+}
+
+/// Runs the real binary, and makes its `nth` sync of `path` fail with EIO (1 is the first). Returns
+/// `None` if the test has to be skipped.
+pub fn with_failing_sync(path: &Path, nth: u32, arguments: &[&str]) -> Option<Output> {
+    if skip_if_unavailable() {
+        return None;
+    }
+    let mut strace = Command::new("strace");
+    strace.args(["-f", "-o", "/dev/null", "-e", &format!("inject=fsync:error=EIO:when={nth}")]);
+    strace.arg("-P").arg(path).arg(env!("CARGO_BIN_EXE_raftlog")).args(arguments);
+    Some(strace.stdin(Stdio::null()).output().expect("strace runs"))
+}
+
+fn skip_if_unavailable() -> bool {
+    let works = Command::new("strace").arg("true").output().is_ok_and(|it| it.status.success());
+    if !works {
+        println!("skipped: strace is not installed, or may not trace a process");
+    }
+    !works
 }
 
 /// Whether the last call that contains `change` is directly followed by a sync of a path that ends
