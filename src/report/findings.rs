@@ -2,6 +2,7 @@
 //! wrong, and where.
 
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use crate::model::{Code, Fault, FaultKind, Findings, Severity};
 use crate::report::table::wrap;
@@ -141,7 +142,8 @@ pub fn explain_commands(findings: &Findings) -> Vec<String> {
     let mut codes: Vec<(Severity, Code)> =
         findings.kept().map(|fault| (fault.severity, fault.code)).collect();
     codes.sort_by(|a, b| b.0.cmp(&a.0).then(a.1.cmp(&b.1)));
-    codes.dedup_by_key(|(_, code)| *code);
+    let mut seen = BTreeSet::new();
+    codes.retain(|(_, code)| seen.insert(*code));
     codes.into_iter().take(3).map(|(_, code)| format!("raftlog explain {code}")).collect()
 }
 
@@ -216,5 +218,14 @@ mod tests {
         assert!(brief.ends_with("1 info about the source: R126\n"), "{brief}");
         assert_eq!(counts(&findings).as_deref(), Some("1,200 errors, 1 info"));
         assert_eq!(explain_commands(&findings), ["raftlog explain R119", "raftlog explain R126"]);
+    }
+
+    #[test]
+    fn a_code_with_several_severities_is_explained_once() {
+        let mut findings = Findings::default();
+        findings.add(checksum());
+        findings.add(Fault { code: Code::R122, severity: Severity::Error, ..checksum() });
+        findings.add(Fault { severity: Severity::Warning, ..checksum() });
+        assert_eq!(explain_commands(&findings), ["raftlog explain R119", "raftlog explain R122"]);
     }
 }
