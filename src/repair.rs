@@ -267,8 +267,7 @@ impl Repair {
     /// Whether the source has to be replaced by the new store. False if the source is sound, or if
     /// the only errors are in files next to the log.
     pub fn is_needed(&self) -> bool {
-        let is_log_sound = self.is_source_sound || !self.beside.is_empty();
-        self.wholeness() != Wholeness::Whole || !is_log_sound
+        self.wholeness() != Wholeness::Whole || !self.is_source_sound
     }
 
     /// How complete the new store is.
@@ -616,7 +615,6 @@ impl Job<'_> {
         let level = if needs_full_check { Level::Full } else { Level::Quick };
         let every_group = None;
         let node = Node::read(Source::from(&opened), (level, every_group), each, observer)?;
-        repair.is_source_sound = node.findings().is_sound();
         // etcd's key-value store may be ahead of the damaged log (R118) without being ahead of the
         // new log.
         let state = opened.store.state(&GroupId::Unnamed).ok();
@@ -631,6 +629,16 @@ impl Job<'_> {
         };
         repair.beside =
             node.findings().kept().filter(|fault| is_error_in_other_file(fault)).cloned().collect();
+        // An error in another file can make a sound log break Raft rules: a damaged snapshot leaves
+        // a gap before the first entry. In that case only damage to the log itself counts.
+        let is_damage_to_log = |fault: &Fault| {
+            fault.severity > Severity::Info
+                && fault.place.as_ref().is_some_and(|place| place.file.starts_with(source))
+        };
+        repair.is_source_sound = match repair.beside.is_empty() {
+            true => node.findings().is_sound(),
+            false => !node.damage.kept().any(is_damage_to_log),
+        };
         if !needs_other_voters {
             return Ok(());
         }

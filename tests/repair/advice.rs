@@ -332,6 +332,20 @@ fn a_sound_log_is_not_replaced_because_of_damaged_snapshots() {
 }
 
 #[test]
+fn a_damaged_snapshot_does_not_hide_damage_to_the_log() {
+    let dir = tempfile::tempdir().expect("directory");
+    bolt::unpack("only-snapshot-bad", dir.path());
+    let (node, out) = (dir.path().join("badsnap"), dir.path().join("new"));
+    let mut bytes = fs::read(crate::support::fixtures().join("dkron/raft.redb")).expect("read");
+    // This byte is in one of redb's own tables, so every entry can be saved.
+    bytes[138_027] ^= 4;
+    fs::write(node.join("raft/raft.db"), bytes).expect("written");
+    let output = expect_exit(1, &["repair", text(&node), "--out", text(&out)]);
+    assert!(!output.contains("needs no repair"), "{output}");
+    assert!(output.contains(&format!("&& mv {} ", text(&out))), "{output}");
+}
+
+#[test]
 fn an_etcd_member_without_a_log_is_restored_from_its_key_value_store() {
     let dir = tempfile::tempdir().expect("directory");
     etcd::unpack(etcd::SNAP, dir.path());
