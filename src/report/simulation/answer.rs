@@ -72,6 +72,9 @@ pub fn advice(outcome: &Outcome, each_mode: bool) -> &'static str {
         return "Do not rely on any of these rows: a promise was broken.";
     }
     let modes = shown_modes(result, each_mode);
+    if modes.is_empty() {
+        return "No level was simulated, so there is no advice.";
+    }
     if modes.iter().any(|mode| may_not_load(mode, result)) {
         return "At any level a power cut may leave a log that does not load. The node must then join \
                 again with an empty directory.";
@@ -118,4 +121,16 @@ pub fn text(outcome: &Outcome, each_mode: bool, paint: Paint) -> String {
         clusters(result, paint),
         stopped_note(result, paint),
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_run_that_stopped_before_the_first_mode_promises_nothing() {
+        let outcome = Outcome { result: Simulated::default(), findings: Vec::new() };
+        let each_mode = false;
+        assert!(advice(&outcome, each_mode).starts_with("No level was simulated"));
+    }
 }
