@@ -270,9 +270,22 @@ fn missing_entries(group: &GroupRepair) -> Vec<String> {
     let mut lines: Vec<String> = group.holes.iter().take(HOLES_SHOWN).map(words::range).collect();
     let hidden = group.holes_total.saturating_sub(lines.len() as u64);
     if hidden > 0 {
-        lines.push(format!("and {} more holes", words::grouped(hidden)));
+        lines.push(format!("and {}", words::count(hidden, "more hole", "more holes")));
     }
     lines.extend(group.open_begin.then(|| "possibly entries before the first one".to_owned()));
     lines.extend(group.open_end.then(|| "possibly entries after the last one".to_owned()));
     lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_unlisted_hole_is_singular() {
+        let lines =
+            |holes_total| missing_entries(&GroupRepair { holes_total, ..GroupRepair::default() });
+        assert_eq!(lines(1), ["and 1 more hole"]);
+        assert_eq!(lines(1_000), ["and 1,000 more holes"]);
+    }
 }
