@@ -320,13 +320,14 @@ pub(crate) fn cut_power(
     job: &TargetJob,
     watch: &mut dyn FnMut() -> ControlFlow<()>,
 ) -> (JobResult, Vec<Finding>) {
+    let profile = job_profile(options).as_str();
     let moments =
         prepare_disk(options, job).and_then(|disk| moments_of_job(&SimFs::on(disk), &job.run));
     let moments = match moments {
         Ok(moments) => moments,
         Err(error) => {
             let message = format!("it fails even without a crash: {error}");
-            let counts = JobResult { job: job.name, partial: 1, ..JobResult::default() };
+            let counts = JobResult { job: job.name, profile, partial: 1, ..JobResult::default() };
             return (counts, vec![finding(options, job, message, None)]);
         }
     };
@@ -338,7 +339,6 @@ pub(crate) fn cut_power(
         let found = finding(options, job, problem, Some(&case));
         Finding { count: cuts.counts.partial, ..found }
     });
-    let profile = job_profile(options).as_str();
     (JobResult { job: job.name, profile, ..cuts.counts }, broken.into_iter().collect())
 }
 
@@ -463,7 +463,8 @@ mod tests {
         let again = replay_job(&Options::default(), &job, &case).expect("it is there");
         assert!(again.findings[0].message.contains("has changed"), "{:?}", again.findings);
         let fails = |_: &SimFs| Err("no".to_owned());
-        let (_, findings) = cut_power_of(&TargetJob { run: fails, ..SOUND });
+        let (counts, findings) = cut_power_of(&TargetJob { run: fails, ..SOUND });
+        assert_eq!(counts.profile, job_profile(&Options::default()).as_str());
         assert!(findings[0].message.contains("it fails even without a crash: no"), "{findings:?}");
         let (_, findings) = cut_power_of(&TargetJob { run: |_| Ok(()), ..SOUND });
         assert!(findings[0].message.contains("is missing"), "{findings:?}");
