@@ -194,11 +194,12 @@ fn fail_everywhere(job: &Job, start: &Disk, fault: &dyn Fn(u64) -> FaultPlan) ->
                 assert!(failed.is_io, "{case}: {}", failed.message);
                 // The last call syncs the directory. If it fails, the complete target already has
                 // its final name.
-                let left = picture(&disk, output_dir);
-                assert!(
-                    left == picture(start, output_dir) || is_complete(&disk),
-                    "{case} leaves {left:?}"
-                );
+                let mut left = picture(&disk, output_dir).expect("the output directory");
+                if is_complete(&disk) {
+                    left.retain(|path, _| !output_dir.join(path).starts_with(target));
+                }
+                let before = picture(start, output_dir).expect("the output directory");
+                assert!(left == before, "{case} leaves {:?}", left.keys());
             }
         }
         // No call failed, because the job ended before call `number`.

@@ -10,12 +10,13 @@ use crate::support::{has_open, raftlog, redb, result_of, wait_until};
 /// the lock: the test itself.
 fn assert_locked(path: &Path, target: &Path) {
     let before = fs::read(path).expect("readable");
-    let runs: [Vec<&Path>; 6] = [
+    let runs: [Vec<&Path>; 7] = [
         vec![Path::new("inspect"), path],
         vec![Path::new("inspect"), Path::new("--entries"), path],
         vec![Path::new("verify"), path],
         vec![Path::new("migrate"), path, target, Path::new("--to"), Path::new("fastlog")],
         vec![Path::new("backup"), path, target],
+        vec![Path::new("repair"), path, Path::new("--out"), target],
         vec![Path::new("diff"), path, path],
     ];
     let pid = std::process::id().to_string();

@@ -58,27 +58,48 @@ fn large_size() -> u64 {
     ci_or_deep(160 << 20, 1 << 30)
 }
 
-/// Runs commands that read an entire store. Each must exit with one of `exit_codes` and stay within
-/// the memory limit. The `deep` test level runs them all. Other levels run only one, chosen by the
-/// length of `case`, so that different cases run different commands.
-fn assert_small_memory(store: &Path, case: &str, exit_codes: &[i32]) {
+/// A command that reads an entire store.
+#[derive(Clone, Copy)]
+enum Reader {
+    Verify,
+    Migrate,
+    Repair,
+    Records,
+    Digests,
+    Stats,
+    Grep,
+}
+
+const READERS: [Reader; 7] = [
+    Reader::Verify,
+    Reader::Migrate,
+    Reader::Repair,
+    Reader::Records,
+    Reader::Digests,
+    Reader::Stats,
+    Reader::Grep,
+];
+
+/// Runs `reader`, or all of [`READERS`] at the `deep` test level. Each command must exit with one
+/// of `exit_codes` and stay within the memory limit.
+fn assert_small_memory(store: &Path, case: &str, reader: Reader, exit_codes: &[i32]) {
     let dir = tempfile::tempdir().expect("directory");
     let [target, repaired] = ["target", "repaired"].map(|name| dir.path().join(name));
     let text = |path: &Path| path.to_str().expect("UTF-8").to_owned();
     let (store, to, repaired) = (&text(store), &text(&target), &text(&repaired));
-    let commands = [
-        vec!["verify", store],
-        vec!["inspect", "--entries", "--grep", "nobody wrote this", store],
-        vec!["inspect", "--stats", store],
-        vec!["inspect", "--entries", "--payload", "digest", "--format", "jsonl", store],
-        vec!["inspect", "--records", "--format", "jsonl", store],
-        vec!["migrate", store, to, "--to", "fastlog"],
-        vec!["repair", store, "--out", repaired, "--dry-run"],
-    ];
-    let all = 0..commands.len();
-    let one = case.len() % commands.len();
-    for arguments in &commands[ci_or_deep(one..one + 1, all)] {
-        let (code, peak) = measure(arguments, &target);
+    for reader in ci_or_deep(&[reader][..], &READERS) {
+        let arguments = match reader {
+            Reader::Verify => vec!["verify", store],
+            Reader::Migrate => vec!["migrate", store, to, "--to", "fastlog"],
+            Reader::Repair => vec!["repair", store, "--out", repaired, "--dry-run"],
+            Reader::Records => vec!["inspect", "--records", "--format", "jsonl", store],
+            Reader::Digests => {
+                vec!["inspect", "--entries", "--payload", "digest", "--format", "jsonl", store]
+            }
+            Reader::Stats => vec!["inspect", "--stats", store],
+            Reader::Grep => vec!["inspect", "--entries", "--grep", "nobody wrote this", store],
+        };
+        let (code, peak) = measure(&arguments, &target);
         assert!(exit_codes.contains(&code), "{case}: {arguments:?}: {code}");
         assert!(peak < RESIDENT_MAX_KIB, "{case}: {arguments:?}: {peak} KiB");
     }
@@ -96,7 +117,9 @@ fn a_log_larger_than_the_memory_limit_is_read_within_the_limit() {
     let fs: Arc<dyn Fs> = Arc::new(OsFs);
     let (entries, payload_bytes) = ci_or_deep((7_500, 16 << 10), (200_000, 1 << 10));
     let shape = LogShape { entries, payload_bytes };
-    for format in [Format::EtcdWal, Format::RaftWal, Format::RaftEngine] {
+    for (format, reader) in
+        [Format::EtcdWal, Format::RaftWal, Format::RaftEngine].into_iter().zip(READERS)
+    {
         let path = dir.path().join("log");
         match format {
             Format::EtcdWal => shape.write_etcd(&fs, &path).expect("written"),
@@ -107,7 +130,7 @@ fn a_log_larger_than_the_memory_limit_is_read_within_the_limit() {
             .map(|file| file.expect("file").metadata().expect("metadata").len());
         let bytes: u64 = sizes.sum();
         assert!(bytes > RESIDENT_MAX_KIB << 10, "{bytes}");
-        assert_small_memory(&path, format.as_str(), &[0]);
+        assert_small_memory(&path, format.as_str(), reader, &[0]);
         fs::remove_dir_all(&path).expect("removed");
     }
 }
@@ -127,6 +150,8 @@ fn an_etcd_record_that_claims_to_be_large_uses_little_memory() {
     let (path, bytes) = small_etcd_log(dir.path());
     let frames = frames(&bytes);
     let file = path.join(SEGMENT);
+    let mut readers = READERS.into_iter().cycle();
+    let mut next_reader = || readers.next().expect("a cycle");
     // Damage the length of a record in the middle, and then of the last record. The damaged lengths
     // point either inside the file or past its end.
     for len in [large_size() - 4_096, 1 << 40, (1 << 56) - 1, u64::MAX] {
@@ -139,6 +164,7 @@ fn an_etcd_record_that_claims_to_be_large_uses_little_memory() {
             assert_small_memory(
                 &path,
                 &format!("a record of {len:x} bytes at {}", frame.at),
+                next_reader(),
                 &EXIT_CODES,
             );
         }
@@ -153,7 +179,12 @@ fn an_etcd_record_that_claims_to_be_large_uses_little_memory() {
     for (kind, data) in [(2, &entry), (5, &marker), (3, &entry)] {
         let records: [(u8, &[u8]); 3] = [(4, b""), (1, &metadata), (kind, data)];
         fs::write(&file, segment(&mut 0, &records)).expect("written");
-        assert_small_memory(&path, &format!("type {kind} with a length"), &EXIT_CODES);
+        assert_small_memory(
+            &path,
+            &format!("type {kind} with a length"),
+            next_reader(),
+            &EXIT_CODES,
+        );
     }
 }
 
@@ -186,10 +217,10 @@ fn etcd_snapshots_that_claim_to_be_large_use_little_memory() {
         .expect("open")
         .set_len(large_size())
         .expect("a hole");
-    assert_small_memory(&root, "a .snap file", &EXIT_CODES);
+    assert_small_memory(&root, "a .snap file", Reader::Verify, &EXIT_CODES);
     fs::write(&file, &whole).expect("written");
     claim_overflow_pages(&snap.join("db"));
-    assert_small_memory(&root, "pages of the key-value store", &EXIT_CODES);
+    assert_small_memory(&root, "pages of the key-value store", Reader::Verify, &EXIT_CODES);
 }
 
 #[test]
@@ -199,7 +230,7 @@ fn a_raft_wal_frame_that_claims_to_be_large_uses_little_memory() {
     let sealed = path.join("00000000000000000001-0000000000000000.wal");
     let tail = path.join("00000000000000000201-0000000000000001.wal");
     let whole = fs::read(&tail).expect("read");
-    for kind in [1, 2] {
+    for (kind, reader) in [(1, Reader::Digests), (2, Reader::Verify)] {
         // After the last commit, write an entry (type 1) or an index (type 2) that has only zeros,
         // and a commit with the correct checksum.
         let len = large_size() as u32 - 8;
@@ -218,24 +249,24 @@ fn a_raft_wal_frame_that_claims_to_be_large_uses_little_memory() {
         file.write_all_at(&header, end).expect("written");
         let [a, b, c, d] = crc.to_le_bytes();
         file.write_all_at(&[3, 0, 0, 0, a, b, c, d], end + 8 + u64::from(len)).expect("written");
-        assert_small_memory(&path, &format!("a frame of type {kind}"), &EXIT_CODES);
+        assert_small_memory(&path, &format!("a frame of type {kind}"), reader, &EXIT_CODES);
         fs::write(&tail, &whole).expect("written");
     }
     // The frames begin after a header of 32 bytes. Give each of the first three a length that
     // reaches beyond the end of the file.
     let bytes = fs::read(&sealed).expect("read");
     let mut at = 32;
-    for _ in 0..3 {
+    for reader in [Reader::Verify, Reader::Repair, Reader::Records] {
         let mut broken = bytes.clone();
         broken[at + 4..at + 8].fill(0xff);
         fs::write(&sealed, &broken).expect("written");
-        assert_small_memory(&path, &format!("a length at {at}"), &EXIT_CODES);
+        assert_small_memory(&path, &format!("a length at {at}"), reader, &EXIT_CODES);
         let len = u32::from_le_bytes(bytes[at + 4..at + 8].try_into().expect("4 bytes"));
         at += 8 + len.next_multiple_of(8) as usize;
     }
     fs::write(&sealed, &bytes).expect("written");
     claim_overflow_pages(&path.join("wal-meta.db"));
-    assert_small_memory(&path, "pages of the metadata", &EXIT_CODES);
+    assert_small_memory(&path, "pages of the metadata", Reader::Verify, &EXIT_CODES);
 }
 
 #[test]

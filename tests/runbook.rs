@@ -1055,7 +1055,7 @@ fn an_empty_file_or_directory_between_the_two_renames_is_moved_away() {
     let cluster = Cluster::dkron();
     cluster.succeed("dkron-fastlog", &["convert", "switch"]);
     fs::write(cluster.log("n2"), []).expect("emptied");
-    cluster.run("dkron-fastlog", &["freeze"], &[]);
+    cluster.succeed("dkron-fastlog", &["freeze"]);
     assert!(fs::read(cluster.log("n2")).expect("log").is_empty(), "the old log was put back");
 }
 
@@ -1119,6 +1119,11 @@ fn logs_are_converted_from_raft_wal_with_append_times_that_the_server_can_read()
         assert_eq!(cluster.log_dir_names("n1"), ["snapshots", "wal"], "{server}");
         cluster.succeed(&to_boltdb, &[]);
         assert_eq!(cluster.log_ends(), before, "{server}");
+        // Unreadable append times are only a warning, which `log_ends` accepts.
+        for node in NODES {
+            let (_, out, _) = result_of(&raftlog(["verify", text(&cluster.data(node))]));
+            assert!(!out.contains(support::codes::SERVER_REFUSES), "{server}: {out}");
+        }
         assert_eq!(
             cluster.log_dir_names("n1"),
             ["raft.db", "snapshots", "wal.raft-wal"],

@@ -368,7 +368,7 @@ fn a_cancelled_migration_leaves_no_file_in_any_phase() {
         }
     }
     let test = test_migration(&EVERYTHING);
-    for phase in [Phase::Verifying, Phase::Copying, Phase::Comparing] {
+    for phase in [Phase::Verifying, Phase::Reading, Phase::Copying, Phase::Comparing] {
         let result = test.run_observed(&sound_log(), &mut CancelIn(phase));
         assert!(matches!(result, Err(Error::Cancelled)), "{phase:?}");
         assert_eq!(test.other_files(), [""; 0], "{phase:?}");

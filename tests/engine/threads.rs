@@ -7,7 +7,7 @@ use raftlog::fastlog::policy::{Ack, SYNC_INTERVAL};
 use raftlog::vfs::os::{OsClock, processors};
 
 use super::*;
-use crate::support::SetOnDrop;
+use crate::support::{SetOnDrop, wait_until};
 
 /// With these options no caller waits for a write, so the log's background threads do the writing.
 fn options_with_threads(level: Durability) -> Options {
@@ -130,15 +130,17 @@ fn a_compaction_is_accepted_while_another_thread_keeps_appending() {
     let group = log.create_group(&GroupId::Unnamed).expect("made");
     log.write(append(group, &[entry(1, 10), entry(2, 10)])).expect("written");
     let stop = std::sync::atomic::AtomicBool::new(false);
+    let submitted = AtomicU64::new(0);
     std::thread::scope(|scope| {
         let _stops = SetOnDrop(&stop);
         scope.spawn(|| {
-            let mut index = 3;
             while !stop.load(Ordering::Relaxed) {
+                let index = 3 + submitted.load(Ordering::Relaxed);
                 drop(log.submit(append(group, &[entry(index, 10)])).expect("accepted"));
-                index += 1;
+                submitted.fetch_add(1, Ordering::Relaxed);
             }
         });
+        wait_until("the other thread is appending", || submitted.load(Ordering::Relaxed) > 0);
         let mut batch = Batch::new();
         let through = LogId { index: LogIndex(1), term: Term(1) };
         batch.compact(group, through, AppliedAndSynced::through(LogIndex(1)));

@@ -46,18 +46,29 @@ func route(from, source, to, target string) error {
 func copyStable(out, in raft.StableStore) error {
 	for _, key := range []string{"CurrentTerm", "LastVoteTerm"} {
 		value, err := in.GetUint64([]byte(key))
-		if err != nil {
+		if isMissingKey(err) {
 			continue
+		}
+		if err != nil {
+			return fmt.Errorf("key %s: %w", key, err)
 		}
 		if err := out.SetUint64([]byte(key), value); err != nil {
 			return err
 		}
 	}
 	value, err := in.Get([]byte("LastVoteCand"))
-	if err != nil {
+	if isMissingKey(err) {
 		return nil
 	}
+	if err != nil {
+		return fmt.Errorf("key LastVoteCand: %w", err)
+	}
 	return out.Set([]byte("LastVoteCand"), value)
+}
+
+// isMissingKey compares the error text, as hashicorp/raft does: each store has its own error value.
+func isMissingKey(err error) bool {
+	return err != nil && err.Error() == "not found"
 }
 
 // read reads every entry of a log through GetLog, as a server does when it starts.

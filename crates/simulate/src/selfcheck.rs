@@ -10,7 +10,9 @@ use std::ops::ControlFlow;
 
 use crate::check::Check;
 use crate::explore::{Budget, explore};
-use crate::faults::{AT_REST, FaultKind, try_failing_calls, try_faults_after_run, with_short_run};
+use crate::faults::{
+    AT_REST, FaultKind, TriedFaults, try_failing_calls, try_faults_after_run, with_short_run,
+};
 use crate::mode::{Flushing, Mode, Order};
 use crate::options::Options;
 use crate::oracle::{Action, Held};
@@ -108,14 +110,23 @@ fn try_seed(
     let options = options_of(search, seed, profile);
     let config = RunConfig { mode, profile: options.profiles[0], fault: None };
     let mut go_on = |_, _| ControlFlow::Continue(());
+    // A search that injects no fault would pass without testing anything.
+    let checked = |tried: TriedFaults| {
+        let has_faults = tried.rows.iter().any(|row| row.tried > 0);
+        assert!(has_faults || !tried.tally.violations.is_empty(), "{search:?} injected no fault");
+        tried
+    };
     let steps = match search {
-        Search::FailingCalls => return try_failing_calls(&options, config, &mut go_on).tally,
+        Search::FailingCalls => {
+            return checked(try_failing_calls(&options, config, &mut go_on)).tally;
+        }
         Search::FailingReads => {
-            return try_faults_after_run(&options, config, FaultKind::ReadEio, &mut go_on).tally;
+            return checked(try_faults_after_run(&options, config, FaultKind::ReadEio, &mut go_on))
+                .tally;
         }
         Search::Damage => {
             let [damage, block] = [FaultKind::Damage, FaultKind::Block]
-                .map(|kind| try_faults_after_run(&options, config, kind, &mut go_on));
+                .map(|kind| checked(try_faults_after_run(&options, config, kind, &mut go_on)));
             return damage.with(block).tally;
         }
         Search::RecycledSegments => steps_that_recycle_segments(),
