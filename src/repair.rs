@@ -106,14 +106,14 @@ pub struct Repair {
     pub broken_rules: u64,
     /// The result for each Raft group.
     pub groups: Vec<GroupRepair>,
-    /// Groups whose files are missing.
+    /// A description of each file of the source that is missing or misnamed.
     pub lost_files: Vec<String>,
     /// Locations where wrong bytes were corrected.
     pub mended: Vec<Place>,
     /// Damage outside the log, for example in a header. It cost no entries, and the new store is
     /// free of it.
     pub renewed: Vec<Dropped>,
-    /// The first 1,000 damaged parts that were not copied.
+    /// The damaged parts that were not copied. At most 1,000 are listed for each group.
     pub dropped: Vec<Dropped>,
     /// Total number of damaged parts.
     pub dropped_total: u64,
@@ -567,8 +567,9 @@ impl Job<'_> {
     }
 
     /// Adds to `repair` the errors that `verify` finds in files next to the source. If entries are
-    /// missing, this also adds the ranges that `inspect` can still read in the source, and the
-    /// number of voters, because other voters may have the missing entries.
+    /// missing and no snapshot covers them, this also records where they may still be found. It
+    /// adds the missing ranges that `inspect` can still read in the source. It also adds the number
+    /// of voters, because other voters may have these entries.
     fn examine_source(
         &self,
         source: &Path,
@@ -615,8 +616,9 @@ impl Job<'_> {
         let level = if needs_full_check { Level::Full } else { Level::Quick };
         let every_group = None;
         let node = Node::read(Source::from(&opened), (level, every_group), each, observer)?;
-        // etcd's key-value store may be ahead of the damaged log (R118) without being ahead of the
-        // new log.
+        // A plain read may find that etcd's key-value store has applied more entries than the
+        // damaged log holds (R118). That error is left out if the new log reaches the last applied
+        // entry.
         let state = opened.store.state(&GroupId::Unnamed).ok();
         let (applied, last) = (opened.store.applied(), state.and_then(|state| state.bounds));
         let is_caught_up = last.map(IndexRange::last) < applied && applied <= repair.last_index;

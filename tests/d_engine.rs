@@ -86,7 +86,7 @@ fn the_printed_command_removes_an_incomplete_entry() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("d-engine", "file-torn", dir.path());
     let (code, out, _) = result_of(&raftlog(["verify", text(&path)]));
-    let command = out.lines().find_map(|line| Some(line.split_once("cut them off: ")?.1));
+    let command = out.lines().find_map(|line| Some(line.split_once("cut off these bytes: ")?.1));
     let command = command.unwrap_or_else(|| panic!("{code} {out}"));
     let status = std::process::Command::new("sh").args(["-ec", command]).status();
     assert!(status.expect("sh").success(), "{command}");

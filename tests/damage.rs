@@ -202,7 +202,8 @@ impl Subject {
         };
         files.retain(|(path, _)| (rules.can_damage)(path));
         let options = (rules.options)();
-        // If raftlog finds no log in the undamaged store, it must not find one after damage either.
+        // If raftlog finds no log in the undamaged store, the expected contents are empty. In that
+        // case raftlog must not find a log in the damaged store either.
         let sound = read(&path, &options).unwrap_or_default();
         Subject { path, options, files, sound }
     }

@@ -82,8 +82,8 @@ fn waiting_writers_share_one_write_and_one_sync_without_blocking_readers() {
     assert_eq!(log.watermarks().durable, log.watermarks().accepted);
 }
 
-/// Before it starts, a flush gives the writers woken by the previous flush time to submit again. A
-/// writer that times out, exits or is late must not block the others.
+/// A flush waits briefly before it starts, so that the writers that the previous flush woke up can
+/// submit again. A writer that times out, exits or is late must not block the others.
 #[test]
 fn writers_that_stop_waiting_do_not_block_the_others() {
     let scratch = tempfile::tempdir().expect("scratch");
@@ -425,7 +425,8 @@ fn a_failed_read_while_a_log_is_opened_loses_nothing() {
     }
 }
 
-/// Once entries are written, they are only in the file, even if readers saw them in memory before.
+/// With every strategy, an entry that has been written is read from the file, even if readers saw
+/// it in memory before. Reading it therefore hits the injected error.
 #[test]
 fn a_failed_read_of_a_running_log_returns_an_error_and_has_no_other_effect() {
     for strategy in Strategy::ALL {

@@ -303,7 +303,8 @@ fn damaged_copy(profile: Profile, format: Format) -> Disk {
     let fs = SimFs::on(one_file(profile));
     migrate_with_losses(&fs, format).unwrap_or_else(|failed| panic!("{}", failed.message));
     let copy = picture(&fs.disk(), Path::new(TARGET)).unwrap().into_iter();
-    // The name is empty if the log is a single file. `components` drops the slash that `join` adds.
+    // If the log is a single file, `name` is empty, and `join` only appends a slash. `components`
+    // removes that slash again.
     let in_source = |name: PathBuf| Path::new(LOG).join(name).components().collect();
     let mut files: Vec<_> = copy.map(|(name, bytes)| (in_source(name), bytes.unwrap())).collect();
     damage_middle(&mut files.iter_mut().max_by_key(|(_, bytes)| bytes.len()).unwrap().1);

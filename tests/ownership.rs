@@ -94,7 +94,8 @@ fn files_written_by_root_belong_to_the_owner_of_the_source() {
 }
 
 #[test]
-fn other_users_get_the_chown_command_and_their_group_gets_no_access() {
+fn a_user_who_cannot_set_the_owner_is_shown_the_chown_command() {
+    // The test also checks that this user's primary group gets no access to the new files.
     if !is_root() {
         return;
     }

@@ -109,7 +109,7 @@ fn a_damaged_file_header_is_corrected_and_reported_once() {
     assert_eq!(inspected(&repaired), dumped("rotated"));
 }
 
-/// There is no way to tell whether the file held entries or votes before it was zeroed.
+/// The file may have held entries or votes before it was zeroed, and raftlog cannot rule that out.
 #[test]
 fn a_log_whose_newest_file_is_zeroed_is_not_reported_as_complete() {
     let dir = tempfile::tempdir().expect("directory");
@@ -455,7 +455,8 @@ fn peer_ids_from_unapplied_membership_changes_are_decimal() {
     };
     let report = inspect_region(&[(1001, 0), (1002, 0)], 1002, &[&[(0, 1003)], &[(1, 1001)]]);
     assert_eq!(ids(&report), json!(["1002", "1003"]), "{report:#}");
-    // The vote is read as decimal even if no peer with a known store is left.
+    // The changes remove the only peer whose address ("store 1") marks it as a TiKV peer. The vote
+    // must still be read as decimal, not as hexadecimal.
     let report = inspect_region(&[(1001, 0)], 1003, &[&[(0, 1003)], &[(1, 1001)]]);
     assert_eq!(ids(&report), json!(["1003"]), "{report:#}");
     assert!(!report.to_string().contains("not a member"), "{report:#}");

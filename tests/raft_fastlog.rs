@@ -127,7 +127,7 @@ fn a_ghost_directly_after_the_end_is_reported_as_the_servers_last_entry() {
 }
 
 #[test]
-fn more_ghosts_than_can_be_listed_are_an_error_only_if_one_is_harmful() {
+fn if_there_are_too_many_ghosts_to_list_only_a_harmful_one_causes_an_error() {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("log");
     let mut bytes = entries(&(1..=1_010).map(|index| (index, 1)).collect::<Vec<_>>());

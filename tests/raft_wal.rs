@@ -251,8 +251,8 @@ fn a_log_without_its_tail_is_an_error_and_not_an_empty_log() {
         let names = contents(wal).into_iter().map(|(path, _)| path);
         names.filter(|path| path.extension().is_some_and(|end| end == "wal")).max().expect("a tail")
     };
-    // The only segment of this log begins at entry 151, because the server deleted the earlier
-    // entries. So the segment cannot have been empty.
+    // The only segment of this log is listed with entry 151 as its first, because the server
+    // deleted the earlier entries. So the segment must have held entries.
     let prefix = unpacked(named("wal-prefix"), dir.path());
     let two = unpacked(&TWO_SEGMENTS, dir.path());
     for (name, source, len_bytes) in [
@@ -290,7 +290,8 @@ fn a_log_without_its_tail_is_an_error_and_not_an_empty_log() {
         let file = fs::File::options().write(true).open(path).expect("opened");
         file.set_modified(time).expect("changed");
     };
-    // The files of this copy were all written just now, so their mtimes prove nothing.
+    // In this copy, even the sealed segment has an mtime long after its seal time. That shows that
+    // the mtimes are not the original ones, so they prove nothing about the tail.
     expect_exit(0, &["verify", "--strict", text(&wal)]);
     let first = wal.join("00000000000000000001-0000000000000000.wal");
     touch(&first, sealed);

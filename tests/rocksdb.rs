@@ -320,7 +320,8 @@ fn a_nacos_group_that_lost_files_is_not_skipped() {
     let (lost, copy) = (raft.join("naming_c"), dir.path().join("copy"));
     fs::remove_dir_all(lost.join("meta-data")).expect("removed");
     assert!(verify_output(&nacos, 1).contains("may vote twice"));
-    // Outside the usual path, the sibling groups identify this directory as a group.
+    // Move the groups away from Nacos's usual path. `naming_c` has lost its `meta-data`, but it is
+    // still recognised as a group because the directories next to it are groups.
     fs::rename(&raft, &copy).expect("moved");
     let (_, report) = run_json(&["inspect", text(&copy)]);
     assert_eq!(report["result"]["groups"][2]["last_index"], 70, "{report:#}");
@@ -676,7 +677,9 @@ fn a_table_with_an_unknown_feature_is_damaged_only_if_its_checksum_is_wrong() {
         fs::write(&file, &table).expect("written");
         let report = verify_output(&path, 15);
         assert!(report.contains(words) && report.contains("000009.sst"), "{report}");
-        // After a flush, no readable row identifies the program that owns the database.
+        // Empty the write-ahead log, as if its rows had been flushed to the table. Then no readable
+        // row shows which program owns the database, but the unknown feature must still be
+        // reported.
         let log = path.join("000008.log");
         let logged = fs::read(&log).expect("read");
         fs::write(&log, b"").expect("written");
@@ -742,8 +745,8 @@ fn a_lost_table_does_not_hide_newer_d_engine_entries() {
     assert!(verify_output(&path, 1).contains("000099.sst is missing"));
 }
 
-/// Unpacks a TiKV data directory and appends `operation` to the write-ahead log of its `db`. TiKV
-/// would refuse to start in this directory because of region 14.
+/// Unpacks a TiKV data directory and appends `operation` to the write-ahead log of its `db`. Even
+/// without `operation`, this directory has a fault in region 14 that would keep TiKV from starting.
 fn tikv_with_operation(dir: &Path, operation: &[u8]) -> PathBuf {
     let store = crate::support::raft_engine::unpacked("tikv-store", dir);
     let batch = [&1u64.to_le_bytes()[..], &1u32.to_le_bytes(), operation].concat();

@@ -112,7 +112,8 @@ impl Cluster {
         Cluster::with_dir("server/raft", vec![log; 3])
     }
 
-    /// Vault keeps its state in a database next to the log. This one has applied entry 64.
+    /// Creates a Vault cluster. Vault keeps its state in a database next to the log. In this
+    /// cluster, each node's database has applied the entries up to 64.
     fn vault() -> Cluster {
         let temp = tempfile::tempdir().expect("directory");
         let path = temp.path().join("raft.db");
@@ -304,7 +305,7 @@ impl Cluster {
 fn scripts_are_plain_sh_and_the_markdown_page_has_the_same_code() {
     let has_shellcheck = Command::new("shellcheck").arg("--version").output().is_ok();
     if !has_shellcheck {
-        eprintln!("there is no shellcheck, so it does not check the scripts");
+        eprintln!("shellcheck is not installed, so the scripts are not linted");
     }
     let temp = tempfile::tempdir().expect("directory");
     let to_wal_and_back = ["consul", "nomad", "vault"]
@@ -549,9 +550,10 @@ fn a_log_with_a_hole_that_a_snapshot_covers_is_converted() {
 /// Runs the script repeatedly, each time with a different failing command. After each failure, a
 /// second run must succeed, and a rollback must restore everything.
 ///
-/// At the `deep` level, every command fails twice: before its work and after it. At other levels,
-/// command number `first` fails before its work, and command `first + stride` after it. Most
-/// commands only read, so choose two that change something.
+/// At the `deep` test level, every command is made to fail in two ways: before it does its work,
+/// and after it has done its work. At the other levels, command number `first` fails before doing
+/// its work, and command number `first + stride` fails after doing its work. Most commands only
+/// read, so the caller should choose two that change something.
 fn assert_recovers_from_failures(
     create: Create,
     name: &str,
@@ -571,7 +573,8 @@ fn assert_recovers_from_failures(
             assert_eq!(code, 0, "nothing failed: {err}");
             break;
         }
-        // The script ignores or retries a failed check of whether a log is in use.
+        // The script can succeed despite the failure: if the failed command only checks whether a
+        // log is in use, the script ignores the failure or repeats the check.
         if code != 0 {
             failures += 1;
             assert_eq!(code, 14, "command {at}\n{out}\n{err}");
@@ -1024,7 +1027,7 @@ fn switch_asks_which_log_to_keep_if_a_server_was_started_between_its_two_renames
 /// `switch` renames the old log and then the new one. A server started in between may exit before
 /// it writes to the log that it created.
 #[test]
-fn an_empty_file_or_directory_between_the_two_renames_is_moved_away() {
+fn an_empty_file_or_directory_created_between_the_two_renames_is_moved_away() {
     if support::skip_if_quick() {
         return;
     }
@@ -1195,8 +1198,8 @@ fn a_rollback_does_not_replace_a_log_with_a_shorter_one() {
         path
     };
     let old = fs::read(write_log("old", 20, 1)).expect("log");
-    // A higher last term does not excuse the shorter log: a leader can only replace entries that
-    // never reached a majority.
+    // The shorter log is refused even if its last entry has a higher term. A new leader can only
+    // replace entries that never reached a majority, and all three nodes had all 20 entries.
     for term in [1, 2] {
         let cluster = Cluster::new(vec![old.clone(); 3]);
         cluster.succeed("consul-wal", &[]);
@@ -1264,8 +1267,8 @@ fn an_empty_log_created_by_a_misconfigured_server_is_noticed_and_never_used() {
         }
         cluster.succeed(&name, &["rollback"]);
         cluster.assert_as_before(server);
-        // The same must work if the script rolls back by itself, and after `clean` removed the old
-        // logs.
+        // A rollback must also ignore the empty log in two more cases: when the script rolls back
+        // by itself after a failure, and when `clean` has already removed the old logs.
         let variables =
             [&variables[..], &[("START_OLD", "touch \"$DATA/up\""), ("ON_FAILURE", "rollback")]];
         let (code, _, err) = cluster.run(&name, &[], &variables.concat());
@@ -1314,7 +1317,8 @@ fn a_rollback_keeps_the_log_with_all_commands_or_asks_which_log_to_keep() {
     let terms = |last: u64, term: u64| (1..=last).map(|index| (index, term)).collect::<Vec<_>>();
     let old = write_log("old", &terms(20, 3));
     let longer = write_log("longer", &[terms(20, 3), vec![(21, 4)]].concat());
-    // These logs do not continue the old one: the nodes elected a leader with empty logs.
+    // The next two logs do not continue the old one. Such logs arise if the nodes start with empty
+    // logs and then elect a leader.
     let lower_terms = write_log("lower", &terms(30, 1));
     let higher_terms = write_log("higher", &terms(30, 5));
     // Each row: the log that the server wrote after the conversion, the value of `KEEP`, the

@@ -125,7 +125,8 @@ fn fix_redb(bytes: &mut [u8]) {
 
 impl Redb<'_> {
     /// Corrects the checksums of the tree whose root pointer, a page number followed by a checksum,
-    /// is at offset `at`. `depth` is the number of pages above the root.
+    /// is at offset `at`. The tree of a table hangs below a leaf of a table list. `depth` is the
+    /// number of pages that were passed on the way to this tree's root, or 0 for a table list.
     fn fix_tree(&mut self, at: usize, content: Content, depth: u32) {
         let Some(page) = u64_at(self.bytes, at) else { return };
         if let Some(checksum) = self.fix_page(page, content, depth) {

@@ -56,7 +56,7 @@ impl<W: Write> ParallelGzip<W> {
     /// Compresses at `level` (0 to 9) into `sink`.
     ///
     /// # Errors
-    /// When no thread can be started.
+    /// When one of the worker threads cannot be started.
     pub fn new(sink: W, level: u8) -> io::Result<ParallelGzip<W>> {
         let threads = thread::available_parallelism().map_or(1, usize::from).min(THREADS_MAX);
         ParallelGzip::with_threads(sink, level, threads)

@@ -256,7 +256,8 @@ enum Rest {
 impl Worker {
     fn run(mut self) {
         let read = match self.source.fill_to(GZIP_MAGIC.len()) {
-            // A file of at most two bytes may be truncated gzip, but cannot be a tar archive.
+            // A file that ends inside the gzip magic number is too short to be a tar archive, so it
+            // is treated as truncated gzip.
             Ok(head) if head.starts_with(&GZIP_MAGIC) || GZIP_MAGIC.starts_with(head) => {
                 self.inflate_members()
             }

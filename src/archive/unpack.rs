@@ -30,7 +30,8 @@ const EXTENTS_MAX: usize = 1 << 20;
 /// padding.
 const PADDING_BYTES_MAX: u64 = 16 << 20;
 
-/// Reads a `.tar.gz` or `.tar` archive from any program, member by member and in constant memory.
+/// Reads a `.tar.gz` or `.tar` archive, member by member and in constant memory. The archive may
+/// have been written by any program.
 pub struct Unpacker {
     inflater: Inflater,
     position: Position,

@@ -104,7 +104,8 @@ impl Tree<'_, '_> {
         let dir = if is_file { path.parent().unwrap_or(self.root) } else { &path };
         self.create_directories(dir).map_err(io_error("unpack", self.root))?;
         self.files += usize::from(is_file);
-        // The remaining members cannot be skipped: any of them may belong to the log.
+        // If the archive has too many names, fail instead of skipping the remaining members,
+        // because any of them may belong to the log.
         if self.files + self.directories.len() > NAMES_MAX {
             let what = format!("it has more than {NAMES_MAX} files and directories");
             return Err(self.too_many_names(what).into());
@@ -161,7 +162,8 @@ impl Tree<'_, '_> {
     }
 }
 
-/// Whether this path is too deep or too long for log detection, even if unpacked on disk.
+/// Whether the path `name` is so deep or so long that log detection would not reach it, even if the
+/// archive were unpacked on a real disk.
 fn is_too_deep_or_long(name: &str) -> bool {
     name.len() > NAME_BYTES_MAX
         || name.split('/').count() > DEPTH_MAX

@@ -93,7 +93,7 @@ pub(super) fn file_input<'p>(fs: &dyn Fs, path: &'p Path) -> Result<Input<'p>, E
         Err(error) => return Err(IoError::new("access", path, error).into()),
     };
     if metadata.kind != FileKind::File {
-        return Err(not_found("an archive is a file"));
+        return Err(not_found("this is not a regular file, so it cannot be an archive"));
     }
     let file = fs.open(path, OpenMode::Read).map_err(io_error("open", path))?;
     let archive_bytes = Some(metadata.size_bytes);

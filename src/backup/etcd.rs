@@ -15,8 +15,9 @@ const SHA_BYTES: usize = 32;
 /// The size of a BoltDB file is a multiple of this.
 const SECTOR_BYTES: u64 = 512;
 
-/// Reads a BoltDB file to its end and verifies the hash. For a stream, the trailing hash is the
-/// only evidence that the file is an etcd snapshot.
+/// Reads a BoltDB file to its end and verifies the hash. If the input is a stream, there is no
+/// summary of its database (`input.database` is `None`), so only the trailing hash shows that it is
+/// an etcd snapshot.
 pub(super) fn read_through(
     input: Input<'_>,
     mut progress: Progress<'_>,

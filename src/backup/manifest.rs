@@ -11,7 +11,8 @@ use crate::store::Level;
 /// The newest manifest version that this raftlog reads. It also versions the archive layout.
 pub const MANIFEST_VERSION: u32 = 2;
 
-/// The version that every raftlog reads. It is written unless a file is stored without its holes.
+/// The manifest version that every raftlog reads. An archive gets this version if it stores every
+/// file in full. It needs version 2 if it omits the holes of a sparse file.
 pub const PLAIN_VERSION: u32 = 1;
 
 /// Name of the first member.
@@ -147,7 +148,8 @@ pub struct Verdict {
     pub level: Option<String>,
     /// True if there were no errors or warnings; null if the store was not verified.
     pub sound: Option<bool>,
-    /// Why the store was not verified. If it is too damaged to be opened, `sound` is false.
+    /// Why the store was not verified. If the reason is that the store is too damaged to be opened,
+    /// `sound` is false instead of null.
     pub not_judged: Option<String>,
     /// Number of errors.
     pub errors: u64,
@@ -294,7 +296,8 @@ pub struct HardStateNote {
 pub struct VoteNote {
     /// Term of the vote.
     pub term: Option<u64>,
-    /// The candidate, as text or as a decimal number; null if it is not text.
+    /// The candidate's id as text. A numeric id is written in decimal. Null if the vote names no
+    /// candidate, or if the id consists of bytes that are not UTF-8.
     pub candidate: Option<String>,
     /// The candidate's bytes in hexadecimal. A numeric id is big-endian.
     pub candidate_hex: Option<String>,

@@ -41,8 +41,8 @@ use crate::vfs::{Clock, FileKind, Fs, OpenMode, Owner};
 /// # Errors
 /// [`Error::Store`] as from [`crate::store::open::open`]: locked, not found, refused.
 /// [`Error::Changed`], [`Error::Name`], [`Error::TooLarge`], [`Error::Io`]. [`Error::Mismatch`] if
-/// the archive differs when it is read back. [`Error::Cancelled`]. After an error there is no file
-/// at `destination`.
+/// the archive differs when it is read back. [`Error::Cancelled`]. After an error there is no new
+/// file at `destination`. A file that was already there is left unchanged.
 pub fn backup(
     fs: &Arc<dyn Fs>,
     clock: &dyn Clock,
@@ -92,8 +92,8 @@ pub fn backup(
 /// Reports what [`backup`] would pack into `dest` (`None` for a stream), and writes nothing.
 ///
 /// This makes the same checks and takes the same locks as a real backup, and opens every file, so
-/// it fails wherever those steps would fail the backup. It does not read the files or verify the
-/// store, because their contents never prevent a backup.
+/// it fails if one of these steps would fail in a real backup. It does not read the files or verify
+/// the store, because the contents of the files never prevent a backup.
 ///
 /// # Errors
 /// As [`backup`] before its first write.

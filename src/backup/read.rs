@@ -628,7 +628,8 @@ impl ReadResult {
         listed.extend([MANIFEST_NAME, END_NAME]);
         let mut others = Vec::new();
         for (name, member) in members.iter().filter(|(name, _)| !name.is_empty()) {
-            // Other programs can write longer names.
+            // A name that is too long for raftlog to write is not a fault here, because other
+            // programs can write longer names.
             let reason = check_name(name).err().filter(|reason| *reason != NameFault::TooLong);
             if let Some(reason) = reason {
                 let expected = "a path inside the target directory".to_owned();

@@ -25,7 +25,8 @@ use crate::store::{Level, StoreError};
 use crate::vfs::{FileKind, Fs, OpenMode, Owner, VfsFile, parent_of};
 
 /// A streamed archive is spooled to this file in the partial target, so that it can be verified
-/// before it is unpacked. The backslash keeps the name from colliding with any member.
+/// before it is unpacked. No file in an archive can have a backslash in its name, so this name
+/// cannot collide with a restored file.
 const SPOOL_NAME: &str = ".raftlog\\spool";
 
 /// The mode bits restored on files. Setuid bits do not belong in a data directory.
@@ -40,8 +41,9 @@ const PRIVATE_MODE: u32 = 0o700;
 /// Verifies the whole archive, then writes its files into the new directory `target`.
 ///
 /// The backup of a single file is restored as `target/<file name>`. Modes and modification times
-/// are restored, except for setuid bits. Owners are restored if this process may set them; see
-/// [`Restored::owner`]. A dry run checks everything that a real run checks before it writes.
+/// are restored, but the setuid bit is dropped, and files also lose their setgid and sticky bits.
+/// Owners are restored if this process may set them; see [`Restored::owner`]. A dry run checks
+/// everything that a real run checks before it writes.
 ///
 /// # Errors
 /// [`Error::Foreign`] if the archive is not a raftlog backup. [`Error::Damaged`] if it is damaged,
@@ -221,7 +223,8 @@ impl Job<'_> {
         writer.create_directories(manifest, &mut progress)?;
         let written = visit_files(input, manifest, &read.prefix, &mut |line, content| {
             writer.write_file(line, content, &mut progress)?;
-            // Each file is synced, so even empty ones take time.
+            // Even an empty file takes time, because it is synced. So report progress after every
+            // file, whether or not any bytes were written.
             Ok(progress.advance(0)?)
         });
         match written {

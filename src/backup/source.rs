@@ -315,7 +315,8 @@ fn follow_link(fs: &dyn Fs, path: &Path) -> Result<PathBuf, Error> {
     Ok(path.to_owned())
 }
 
-/// Checks that every file of the store is packed. A link could lead out of the source.
+/// Checks that every file of the store is packed. A file could be missed if it is reached through a
+/// symbolic link that leads out of the source.
 fn check_complete(fs: &dyn Fs, list: &FileList, description: &Description) -> Result<(), Error> {
     let packed: HashSet<(u64, u64)> =
         list.files.iter().map(|file| file.metadata.identity).collect();

@@ -326,7 +326,8 @@ impl Cell {
         Some(Cell { engine: Engine::Limit, operation, mode: None, ..self.clone() })
     }
 
-    /// The same cell with the smallest log, for the workload that compares logs of different sizes.
+    /// The same cell with the smallest log. `None` unless the cell belongs to workload S, which
+    /// compares logs of different sizes.
     pub fn smallest(&self) -> Option<Cell> {
         (self.workload == Workload::S).then(|| Cell { extent: 1, ..self.clone() })
     }

@@ -268,8 +268,9 @@ impl Choice {
             true => engine.is_built_in(),
             false => self.engines.contains(&engine),
         };
-        // The tour compares FastLog with the `limit` baseline at all value sizes, but other engines
-        // append only 1 KiB values. Feature-gated engines appear in workload A only.
+        // On the tour, only FastLog and the `limit` baseline append values of every size; the other
+        // engines append only 1 KiB values. The engines that need the `bench-peers` feature are
+        // measured in workload A only.
         let is_left_out = self.is_tour()
             && !matches!(engine, Engine::Limit | Engine::FastLog)
             && ((engine.is_peer() && cell.workload != Workload::A)

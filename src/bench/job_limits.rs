@@ -55,9 +55,10 @@ fn read_all(
 /// Makes sure that earlier work does not slow down the next measurement. Syncs the file system that
 /// holds `scratch`, and makes memory available for writing `writing_bytes` bytes.
 ///
-/// A virtual machine returns freed memory to its host after a few seconds. Reclaiming it takes
-/// seconds per GiB, which would skew the timings. Writing the `scratch` file pulls that memory into
-/// the page cache beforehand. The file is removed before its data reaches the disk.
+/// A virtual machine returns freed memory to its host after a few seconds. Getting it back from the
+/// host takes seconds per GiB, which would skew the timings. So this function gets it back early,
+/// by writing `writing_bytes` bytes to the file `scratch`, which fills the page cache. The file is
+/// removed before its data reaches the disk.
 pub fn prepare_machine(fs: &dyn Fs, scratch: &Path, writing_bytes: u64) -> Result<(), IoError> {
     if writing_bytes > 0 {
         let file = fs.open(scratch, OpenMode::CreateNew).map_err(io_error("create", scratch))?;

@@ -1,6 +1,6 @@
-//! Benchmarks jobs. A job is a command, such as `raftlog verify`, run on a generated log. Each
-//! round runs every job once, followed by its baseline ("limit"): the minimum work that the job
-//! needs, such as reading the same bytes.
+//! Measures how long jobs take. A job is a command, such as `raftlog verify`, run on a generated
+//! log. Each round runs every job once, followed by its baseline ("limit"): the minimum work that
+//! the job needs, such as reading the same bytes.
 
 mod list;
 

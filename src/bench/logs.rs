@@ -37,7 +37,8 @@ pub struct LogShape {
 }
 
 impl LogShape {
-    /// The default logs for jobs: 1 GiB in entries of 1 KiB, and 1 million entries of 128 B.
+    /// The default logs on which `bench` times commands: 1 GiB in entries of 1 KiB, and 1 million
+    /// entries of 128 B.
     pub const FULL: [LogShape; 2] = [
         LogShape { entries: 1 << 20, payload_bytes: 1 << 10 },
         LogShape { entries: 1_000_000, payload_bytes: 128 },

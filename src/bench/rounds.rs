@@ -1,5 +1,6 @@
 //! Measures all cells once in each round. A cell is one measurement of one engine. Each cell has
-//! its own process and an empty directory.
+//! its own process. It starts with an empty directory, unless it measures how long it takes to open
+//! a log: such a cell gets a directory with a generated log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -74,8 +75,9 @@ pub fn plan(fs: &dyn Fs, options: &CellsOptions) -> Result<Plan, Error> {
     let cells = options.cells.len() as u64;
     let (opening, others): (Vec<&Cell>, Vec<&Cell>) =
         options.cells.iter().partition(|cell| cell.opened().is_some());
-    // Logs generated for cells to open are kept until the end. Count each log size only once:
-    // several cells share it, and `room_bytes` already covers every engine's log.
+    // Some cells measure how long it takes to open a log. The logs that are generated for them are
+    // kept until the end. Count each log size only once: several cells share it, and `room_bytes`
+    // already covers every engine's log.
     let logs: BTreeMap<(u64, usize), u64> =
         opening.into_iter().map(|cell| ((cell.extent, cell.value.0), cell.room_bytes())).collect();
     let logs_bytes = logs.into_values().fold(0, u64::saturating_add);
@@ -107,7 +109,8 @@ pub(super) fn check_free_space(
 
 /// Estimates how long a round of these cells takes.
 pub(super) fn estimate_seconds(cells: &[Cell]) -> f64 {
-    // Logs that cells open are generated once for all rounds, so they do not count here.
+    // If a cell measures opening, its log is generated once for all rounds, so that time does not
+    // count here.
     let filled_bytes = |cell: &Cell| if cell.opened().is_some() { 0 } else { cell.filled_bytes() };
     let filling_seconds = |cell: &Cell| filled_bytes(cell) as f64 / FILLED_BYTES_PER_SECOND;
     // Warming up takes a tenth of the time of the measurement.

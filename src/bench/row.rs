@@ -37,7 +37,8 @@ impl From<Flush> for FlushNote {
     }
 }
 
-/// How long calls took, in microseconds. Calls that do not wait for the disk are sampled.
+/// How long calls took, in microseconds. Of the calls that do not wait for the disk, only a sample
+/// is timed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Latency {
     /// The median.
@@ -265,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn reads_are_judged_by_time_and_growth_by_the_smallest_log() {
+    fn reads_have_a_time_target_and_large_logs_are_compared_with_the_smallest() {
         let reads = "F random-read fastlog -1 disk-first immediate 1024 1 1 64 1";
         for (rate, met) in [(2_100_000.0, true), (1_900_000.0, false)] {
             let row = measured(reads, &[rate]).row(None, None);

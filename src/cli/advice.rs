@@ -100,8 +100,9 @@ fn for_fault(fault: Fault, context: &Context) -> Box<Failure> {
     failure.facts.push(("meaning", explain::risk(fault.code).to_owned()));
     let message = fault.kind.to_string();
     let hint = if message.contains("`raftlog backup`") {
-        // The message warns against deleting anything, because the other files in the data
-        // directory may hold the only copy of the data.
+        // The other files in the data directory may hold the only copy of the data. The fault's
+        // message therefore warns against deleting anything, and the hint is the command for a
+        // backup.
         match context.path.is_dir() {
             true => format!("{} NEW.tar.gz", context.on_path("backup")),
             false => "raftlog backup DATA_DIR NEW.tar.gz".to_owned(),
@@ -149,8 +150,8 @@ fn hints_while_in_use(path: &Path, holder: &Holder) -> Vec<String> {
     let product = product_of_process.or_else(|| found.as_ref()?.product());
     let mut hints = Vec::new();
     if let Some(save) = product.and_then(Product::snapshot_command) {
-        // Vault and OpenBao write identical logs, which are detected as Vault's. Only the process
-        // name distinguishes them.
+        // `recognise` does not read the commands in a log, so it reports an OpenBao log as Vault's.
+        // Here, only the process name can distinguish the two programs.
         let may_be_openbao = product_of_process.is_none() && product == Some(Product::Vault);
         let alternative = if may_be_openbao { " (or `bao`)" } else { "" };
         hints.push(format!(
@@ -213,7 +214,8 @@ pub fn restore_commands(path: &Path, outrun: &Outrun) -> Option<Vec<String>> {
             " --initial-cluster default={peer} --initial-advertise-peer-urls {peer}"
         ));
     }
-    // The store does not record which member it belongs to.
+    // The key-value store does not record which member it belongs to. So if the cluster also has
+    // learners, the operator must check that this member is the voter.
     let warning = (outrun.members.len() > 1).then(|| {
         "# only if this member is the voter; if it is a learner, remove it from the cluster and \
          add it again"

@@ -101,8 +101,8 @@ pub enum Command {
 }
 
 /// The flags of `inspect` that show something other than entries. Filters such as `--grep` require
-/// `--entries`, but `clap` waives a requirement when a flag that conflicts with the required one is
-/// present, as these three do. So each filter must also conflict with them explicitly.
+/// `--entries`. But these three flags conflict with `--entries`, so `clap` drops that requirement
+/// when one of them is given. Each filter must therefore conflict with them explicitly.
 const OTHER_VIEWS: [&str; 3] = ["records", "state", "stats"];
 
 #[derive(Debug, Args)]
@@ -233,8 +233,8 @@ pub struct Migrate {
     pub durability: Option<Durability>,
     /// Schema of a redb target [default: the schema of the source, else raft-boltdb]
     ///
-    /// --redb-format also applies to the target. The other --redb-* flags apply to SRC if it is a
-    /// redb file. If SRC is not a redb file, --redb-schema applies to the target.
+    /// This flag and --redb-format describe the target. The other --redb-* flags describe a redb
+    /// source. One exception: if SRC is not a redb file, --redb-schema describes the target.
     #[arg(long, value_name = "NAME", help_heading = ADVANCED)]
     #[arg(value_parser = PossibleValuesParser::new(schemas::all().map(schemas::Schema::name)))]
     pub to_redb_schema: Option<String>,
@@ -470,7 +470,7 @@ pub struct Simulate {
     /// Truncate longer payloads to this many bytes
     #[arg(long, value_name = "BYTES", help_heading = ADVANCED)]
     pub payload_max: Option<u32>,
-    /// Imitate the store that a case came from; SHAPE is printed with the case
+    /// Replay a case without the store that its workload imitated; copy SHAPE from the printed case
     #[arg(long, value_name = "SHAPE", conflicts_with = "path", allow_hyphen_values = true)]
     #[arg(help_heading = ADVANCED)]
     pub shape: Option<ShapeText>,

@@ -100,8 +100,9 @@ fn refuse_unfit(opened: &Opened) -> Result<()> {
         .hint(format!("{migrate} 3    for a program on redb 3 or newer")))
 }
 
-/// Writes the new log next to the old one with the suffix `.old`, then swaps the two names
-/// atomically. The old log ends up as `.old`, and a server always finds a log.
+/// Replaces the log with a compacted copy. The copy is first written under the log's name plus
+/// `.old`, and then the two names are swapped atomically. So the old log ends up with the suffix
+/// `.old`, and a server always finds a log.
 fn replace_in_place(
     session: &Session,
     migrate: &Migrate,
@@ -184,7 +185,8 @@ pub fn resolve_link(fs: &dyn Fs, store: &Path) -> io::Result<PathBuf> {
     if is_link { fs.canonicalize(store) } else { Ok(store.to_owned()) }
 }
 
-/// Instructions for replacing the log with its copy `out`.
+/// Instructions for replacing the log with its copy `out`. Empty if `out` is already where the
+/// server looks for its log, if the log is a stale copy, or if its path cannot be resolved.
 pub fn steps_to_replace(fs: &dyn Fs, opened: &Opened, out: &Path) -> Vec<String> {
     let description = &opened.description;
     if is_at_server_log_path(fs, description, out) || is_old_copy(description) {

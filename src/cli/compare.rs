@@ -220,9 +220,11 @@ fn inspect_commands(conflict: &Conflict, flags: &str) -> Vec<String> {
 
 /// Whether one of two stores with the same bytes must be a copy of the other.
 ///
-/// raft-wal records file creation times, so two nodes' logs always differ. In other formats, two
-/// nodes can have identical logs until their servers write to them. Those logs count as copies only
-/// if a server has written to them and the two data directories are identical.
+/// raft-wal records file creation times, so the logs of two real nodes always differ, and identical
+/// logs must be copies. In other formats, two real nodes can have identical logs as long as no
+/// server has written to them, because raftlog writes the same bytes for equal logs. In these
+/// formats, identical logs count as copies only if a server has written to them and the two data
+/// directories are identical too.
 fn is_clone(fs: &dyn Fs, a: &Opened, b: &Opened) -> bool {
     let dirs = a.description.data_dir.as_ref().zip(b.description.data_dir.as_ref());
     let depth = 0;

@@ -43,8 +43,9 @@ fn diff(session: &Session, arguments: &Diff, answer: &mut Answer<Difference>) ->
         let must_name_group = difference.groups.len() > 1 || options.group.is_some();
         let group = Some(&first.group).filter(|group| must_name_group || group.name().is_some());
         for (path, opened) in [(&arguments.a, &a), (&arguments.b, &b)] {
-            // A store with a single unnamed log needs no group flag. `diff` compares that log with
-            // a group of any name.
+            // `diff` matches a store's single unnamed log with a group of any name in the other
+            // store. That name does not exist in the store with the unnamed log, so the command for
+            // that store gets no group flag.
             let has_single_log = opened.store.groups().is_ok_and(|all| all == [GroupId::Unnamed]);
             let (path, group) = (quoted_path(path), group_flag(group.filter(|_| !has_single_log)));
             let flags = session.flags.redb.as_flags();

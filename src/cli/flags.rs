@@ -80,7 +80,7 @@ pub struct StoreArgs {
 pub struct ReadingArgs {
     /// Ignore snapshots and other files next to the store
     ///
-    /// The other files are leftovers, a second backend's log and a fastlog's archive.
+    /// These include leftover files, the log of a second backend, and a fastlog archive.
     #[arg(long, hide_short_help = true)]
     pub alone: bool,
     /// How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that

@@ -1,6 +1,7 @@
 //! `migrate`: copies a log into another format, and suggests what to do with the copy.
 //!
-//! The schema of a redb file defines which tables hold the log and how its entries are encoded.
+//! In this module, a "schema" is the schema of a redb file. It defines which tables hold the log
+//! and how the log's entries are encoded.
 
 mod grouped;
 
@@ -162,7 +163,8 @@ fn refuse_unreadable_format(arguments: &Migrate, opened: &Opened, target: &Path)
     let (log, target) = (quoted_path(&opened.description.store), quoted_path(target));
     let to = arguments.to;
     Err(Failure::new(Kind::Refused, message).hint("leave the log as it is").hint(format!(
-        "for another program: cp -r {log} copy, then raftlog migrate copy {target} --to {to}"
+        "to convert it for another program: cp -r {log} copy, then raftlog migrate copy {target} \
+         --to {to}"
     )))
 }
 
@@ -291,7 +293,8 @@ fn next_commands(
         "meant" => String::new(),
         reading => format!(" --reading {reading}"),
     };
-    // `diff` reads both stores with the same flags.
+    // `diff` reads both stores with the same flags, so it is suggested only if the same flags fit
+    // the source and the target.
     let diff = flags_fit_both
         .then(|| format!("raftlog diff {source} {target}{group}{flags}{alone}{reading}"));
     [verify].into_iter().chain(diff).collect()

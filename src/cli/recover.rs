@@ -111,7 +111,8 @@ fn refused(session: &Session, why: &Refusal, arguments: &Recover) -> Box<Failure
     })
 }
 
-/// Writes `peers.json` where the server looks for it, with the owner of the log.
+/// Writes `peers.json` where the server looks for it. The file gets the owner of the directory that
+/// it is written to.
 fn write(session: &Session, peers: &mut Peers) -> Result<()> {
     // Some servers delete `peers.json` unless there is a `peers.info` next to it, so write
     // `peers.info` first.

@@ -138,9 +138,10 @@ fn command_for_lost_entries(
     ))
 }
 
-/// The commands to run after a repair, usually ending with `verify`. If the result is complete, the
-/// commands first move it into the source's place. They also do so if the result depends on
-/// snapshots or a database next to the source, because `verify` finds those only there.
+/// The commands to run after a repair, usually ending with `verify`. If the new log is complete,
+/// the commands first move it into the source's place. They also move it if it depends on snapshots
+/// or a database next to the source, because `verify` looks for those files only next to the log
+/// that it checks.
 fn next_steps(
     session: &Session,
     arguments: &Arguments,
@@ -214,7 +215,7 @@ fn uncopied_files_line(
 ) -> String {
     let has_archive = session.fs.metadata(&description.store.join("archive.path")).is_ok();
     if description.format == Format::FastLog && has_archive {
-        let words = "the archived entries belong to the old log: keep it to read them";
+        let words = "the archived entries belong to the old log: keep that log to read them";
         return format!("  left       {words}\n");
     }
     let snapshots = snapshots.filter(|_| description.format == Format::EtcdWal);

@@ -58,7 +58,7 @@ fn list_strays(session: &Session, arguments: &Runbook, places: Places<'_>) -> Re
             failure.seen = sides;
             let keep: Vec<String> = names.iter().map(|name| format!("KEEP={name}")).collect();
             Err(failure.hint(format!(
-                "say which log to keep: {}. The cluster loses what only the other log holds",
+                "say which log to keep: {}. Data that is only in the other log will be lost",
                 keep.join(" or ")
             )))
         }

@@ -293,8 +293,9 @@ impl Session {
         Some(chown_command(owner, target))
     }
 
-    /// The exit code after writing to standard output: `exit`, unless writing failed or the reader
-    /// left early, as `head` does.
+    /// The exit code after writing to standard output. If writing succeeded, this is `exit`. If it
+    /// failed, the error is printed and its exit code is returned. If the reader left early, as
+    /// `head` does, the result is `Exit::Ok`, unless `exit` reports a failure or a signal.
     pub fn exit_after(&self, written: Result<(), Stopped>, exit: Exit) -> Exit {
         match written {
             Ok(()) => exit,

@@ -174,8 +174,8 @@ fn imitate_store(
     Ok(Some(source))
 }
 
-/// Simulates all modes, and prints each with `--details`. Returns the result, and the text that
-/// remains to be printed.
+/// Simulates all modes. If `--details` was given, prints a row for each mode as it finishes.
+/// Returns the result, and the text that remains to be printed.
 fn simulate(
     session: &Session,
     arguments: &Simulate,

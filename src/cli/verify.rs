@@ -34,7 +34,7 @@ struct Judged {
 pub fn run(session: &Session, arguments: &Verify) -> Result<Exit> {
     if arguments.paths.iter().filter(|path| is_stream(path)).count() > 1 {
         let failure = Failure::new(Kind::Usage, "standard input can be read only once");
-        return Err(failure.hint("give - once"));
+        return Err(failure.hint("give the path \"-\" only once"));
     }
     session.run("verify", |answer| {
         let mut results = Vec::new();
@@ -104,6 +104,7 @@ fn report(
 }
 
 /// The command to suggest next. It salvages the log, or shows or fixes the most severe finding.
+/// `None` if there is nothing to do, or if no command would help.
 fn next_step(context: &Context, format: Option<&str>, judged: &Judged) -> Option<String> {
     let verdict = &judged.verdict;
     // An archive without a verdict: `backup` could not judge the store that it packed.
@@ -283,7 +284,7 @@ fn judge_tree(
     let fs = fs.map_err(|error| {
         let has_excess_names =
             matches!(error, backup::Error::Store(StoreError::Unsupported { .. }));
-        // `unpacked` fails in this way only if the contents are too large.
+        // `unpacked_observed` returns `Error::Foreign` only if the contents are too large.
         let is_large = matches!(error, backup::Error::Foreign { .. });
         let mut failure = advice::for_backup(error, &session.context(path));
         if has_excess_names {

@@ -139,6 +139,6 @@ mod tests {
         for wrong in ["", "5", "soon", "2026-13-01", "25:00", "h"] {
             assert!(When::of(wrong).is_err(), "{wrong}");
         }
-        assert_eq!(at("15000 years"), "", "before every log");
+        assert_eq!(at("15000 years"), "", "too far in the past to be represented");
     }
 }

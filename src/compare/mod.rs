@@ -24,7 +24,8 @@ pub struct Options {
     /// Only these indexes. `~N` counts back from the last index of the longer log.
     pub index: Selection,
     /// Fields to leave out: `term`, `kind`, `payload`, `extensions`, `appended-at`, `snapshot`,
-    /// `presence`, `state:<key>`, or `state` for all of the state.
+    /// `presence`, `state:<key>`, or `state` for all of the state. Leaving out `presence` ignores
+    /// the entries that only one store has.
     pub ignore: Vec<String>,
 }
 

@@ -128,9 +128,10 @@ pub struct NodeView {
     pub differs_from: Option<LogIndex>,
     /// Term of this node's entry at `differs_from`.
     pub differs_term: Option<Term>,
-    /// Whether the given voters are a majority and can elect this node. Its log must be at least as
-    /// up to date as theirs, have no gaps, and contain every entry known to be committed. Null if a
-    /// store does not record terms.
+    /// Whether this node could be elected by the voters among the compared nodes. For that, these
+    /// voters must be a majority, and the node's log must be at least as up to date as theirs, have
+    /// no gaps, and contain every entry known to be committed. Null if a store does not record
+    /// terms.
     pub may_lead: Option<bool>,
     /// Whether the node is a voter, as far as its identity is known.
     pub votes: bool,
@@ -144,8 +145,8 @@ pub struct NodeView {
     #[serde(skip)]
     pub is_left_out_by_file: bool,
     /// Why the node cannot lead, even if all others vote for it. Null if it can lead or was left
-    /// out. A node that lost its stored vote has a reason here too, but may lead if no other node
-    /// can.
+    /// out. There is one exception: a node that lost its stored vote has a reason here, but may
+    /// still lead if no other node can.
     pub why_not: Option<WhyNot>,
     /// What the server will do with its `peers.json` at the next start; null if there is no such
     /// file.
@@ -233,7 +234,8 @@ pub struct GroupVerdict {
     pub common_through: Option<LogIndex>,
     /// The last index through which a majority has the same entries, or is known to have had them.
     pub majority_through: Option<LogIndex>,
-    /// The last index that may be committed, if servers that were not given have it too.
+    /// The last index that may be committed, assuming that the servers whose logs were not given
+    /// also have that entry.
     pub may_be_committed_through: Option<LogIndex>,
     /// The last index that a snapshot, a compaction or a recorded commit index proves to be
     /// committed.
@@ -302,8 +304,9 @@ pub enum ConflictKind {
     /// Entries of different terms that may both have been committed. This happens after somebody
     /// replaced the membership by force, or started nodes without their logs.
     Forked,
-    /// Different entries of one term, or equal entries of one term after different ones. A single
-    /// leader writes all entries of a term, so Raft cannot produce this.
+    /// Two entries have the same index and term but different contents, or two logs have an entry
+    /// with the same index and term although they differ at an earlier index. A single leader
+    /// writes all entries of a term, so Raft cannot produce either case.
     Impossible,
 }
 

@@ -61,8 +61,8 @@ pub enum Refusal {
     },
     /// The nodes have two histories, or logs that contradict each other.
     #[error(
-        "the nodes hold different entries, and each side may be committed. Name only the nodes \
-         whose history you want to keep"
+        "the nodes hold different entries, and each side may have committed its own. Name only the \
+         nodes whose history you want to keep"
     )]
     TwoHistories,
     /// No node has a log with entries.

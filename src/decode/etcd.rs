@@ -142,8 +142,9 @@ pub(crate) enum JointStep {
     Leave,
 }
 
-/// Whether a change enters or leaves joint consensus. `None` if it takes effect in one step. That
-/// is the case for a single change, unless its transition requests joint consensus.
+/// Whether a change enters or leaves joint consensus. `None` if the change cannot be decoded, or if
+/// it takes effect in one step. A change to a single node takes effect in one step, unless its
+/// `transition` field requests joint consensus.
 pub(crate) fn joint_step(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> Option<JointStep> {
     let decoded = conf_change(dialect, kind, payload)?;
     match (decoded["transition"].as_str()?, decoded["changes"].as_array()?.len()) {

@@ -194,8 +194,9 @@ pub enum Carries {
 
 /// Whether an entry carries a membership. `memberships` lists the entry kinds whose encoding is
 /// fixed by the Raft library or server that owns the store format, rather than by the application.
-/// `kind_code` is the kind's code on disk. Only hashicorp/raft configurations have code 5; a store
-/// can also hold another library's configurations, which have a different code or none.
+/// `kind_code` is the kind's code on disk. It matters because a store can also hold configurations
+/// that another library wrote. Those of hashicorp/raft have code 5, while those of other libraries
+/// have a different code or none.
 pub fn carries(kind: EntryKind, kind_code: Option<u32>, memberships: &[EntryKind]) -> Carries {
     match kind {
         EntryKind::Configuration if kind_code != Some(CONFIGURATION_CODE) => Carries::Any,

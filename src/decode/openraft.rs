@@ -334,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn nodes_of_any_type_and_text_ids_are_shown() {
+    fn node_data_may_have_any_type_and_ids_may_be_text() {
         let json = br#"{"configs":[["a"]],"nodes":{"a":{"region":7},"b":null}}"#;
         assert_eq!(servers_of(json), ["a  voter", "b  nonvoter"]);
     }

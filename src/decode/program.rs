@@ -60,8 +60,8 @@ pub(super) fn command(program: Program, payload: &[u8], values: Values) -> Optio
 pub struct RequestType {
     /// The name, or `type N` if the type has no known name.
     pub name: Cow<'static, str>,
-    /// The type number in the log. `None` if the request is marked as ignorable, so that servers
-    /// need not know its type.
+    /// The type number in the log. `None` if the request is marked as ignorable. A server may skip
+    /// such a request if it does not know the type.
     pub number: Option<u64>,
 }
 

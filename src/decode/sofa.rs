@@ -56,7 +56,8 @@ mod tests {
 
     #[test]
     fn members_and_learners_are_read_around_empty_data() {
-        // If an entry has data, even empty data, its note holds the bytes around that data.
+        // If an entry has a data field, even an empty one, its note consists of a zero byte, the
+        // length of `before`, the encoded bytes before the data, and those after the data.
         let before = [&[0xbb, 0xd2, 1, 0, 0, 0, 8, 3][..], &[0x22, 3], b"a:1", &[0x32, 0]].concat();
         let after = [&[0x42, 3][..], b"b:2"].concat();
         let len = (before.len() as u32).to_le_bytes();

@@ -58,7 +58,7 @@ pub enum Action {
     /// Removes all entries from the beginning through this one. The caller confirms that the
     /// removed entries were applied and synced.
     Compact(LogId, AppliedAndSynced),
-    /// Starts an empty group after this entry, as if the entry had been compacted.
+    /// Makes the log of an empty group begin after this entry, as if the entry had been compacted.
     StartAfter(LogId),
     /// Records a snapshot that replaces all entries through its index. The index may be past the
     /// last entry.
@@ -100,9 +100,9 @@ pub trait NodeLog: Send + Sync {
     /// # Errors
     /// When the engine fails.
     fn entries(&self, group: &GroupId, range: IndexRange) -> Result<Vec<Entry>, Failure>;
-    /// Applies all `changes` in order. They are durable when this returns `Ok`. Group creations and
-    /// removals split the changes into parts. Each part is applied atomically, even across an error
-    /// or a crash.
+    /// Applies all `changes` in order. They are durable when this returns `Ok`. The changes are
+    /// applied in parts, and the boundaries between the parts are where a group is created or
+    /// removed. Each part is applied completely or not at all, even if an error or a crash occurs.
     ///
     /// # Errors
     /// When the engine refuses a change or fails.

@@ -31,7 +31,7 @@ pub fn entries(
             ranges.push((group, range));
         }
     }
-    // A damaged group can claim any number of entries.
+    // The sum must saturate, because a damaged group can claim any number of entries.
     let total = ranges.iter().map(|(_, range)| range.entries).fold(0, u64::saturating_add);
     let mut meter = Meter::start(Phase::Reading, None, Some(EntryCount(total)), observer)?;
     let opening = store.opening_faults();
@@ -224,8 +224,9 @@ impl<'v> Stream<'v> {
         flow
     }
 
-    /// The decoded payload, if the filter selects the entry by its contents. Counts the entry as
-    /// `keyless` if the key that it writes is unknown.
+    /// Returns the decoded payload if the entry's contents match the filter, and `None` otherwise.
+    /// If the filter needs the key that the entry writes and this key is unknown, the entry is also
+    /// counted as `keyless`.
     fn matching_payload(&mut self, entry: &Entry) -> Option<PayloadView> {
         let payload = PayloadView::of(entry, PayloadMode::Readable, self.decoding);
         let is_selected = self.options.filter.selects(self.decoding.0, entry.kind, &payload);

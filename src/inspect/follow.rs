@@ -355,8 +355,8 @@ impl Following<'_> {
     }
 }
 
-/// The initial position for a group that has not been shown yet. Options that count from the end of
-/// the log, such as "the last 10 entries", do not apply to such a group.
+/// The initial position for a group that is created while the store is being followed. Options that
+/// count from the end of the log, such as "the last 10 entries", do not apply to such a group.
 fn new_position(options: &EntryOptions) -> Position {
     let range = |selection: Selection| match selection.needs_highest() {
         true => (0, u64::MAX),

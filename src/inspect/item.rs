@@ -249,7 +249,8 @@ impl UtcTime {
         u64::try_from(self.0.as_second().saturating_sub(earlier.0.as_second())).unwrap_or(0)
     }
 
-    /// `None` for times outside the years 0 to 9999, which RFC 3339 cannot express.
+    /// `None` for times outside the years 0 to 9999, which RFC 3339 cannot express, and for the
+    /// last 26 hours of 9999, which `jiff` cannot represent.
     pub fn of(instant: &AppendInstant) -> Option<UtcTime> {
         /// From 0000-01-01T00:00:00Z to 9999-12-30T22:00:00Z, the last second that `jiff` can
         /// represent.

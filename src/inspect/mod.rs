@@ -109,7 +109,7 @@ pub struct Outcome {
 /// What `--entries` or `--records` has shown, for the summary at the end.
 #[derive(Clone, Debug, Default)]
 pub struct Streamed {
-    /// Number of entries or records, without findings.
+    /// Number of entries or records that were shown. Findings are not counted.
     pub items: u64,
     /// How many of the records are damaged.
     pub damaged: u64,

@@ -19,7 +19,7 @@ const TERM_ROWS_MAX: usize = 10_000;
 /// Summarises every group, or the chosen one: bounds, counts, state and members.
 ///
 /// # Errors
-/// When the store cannot be read. Damage is a finding.
+/// When the store cannot be read. Damage is not an error: it is reported as a finding.
 pub fn overview(
     source: Source<'_>,
     group: Option<&GroupId>,
@@ -48,7 +48,8 @@ impl<'s> From<Source<'s>> for node::Source<'s> {
     }
 }
 
-/// As [`overview`] or [`stats`], for a store whose data directory may name its node.
+/// As [`overview`], or as [`stats`] if `with_stats` is true. Here `source` may also describe the
+/// store's data directory, which can tell which node the store belongs to.
 ///
 /// # Errors
 /// As [`overview`].

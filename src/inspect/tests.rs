@@ -202,7 +202,7 @@ fn findings_appear_between_the_entries_where_they_occur() {
     // R114: torn tail. R124: bytes after an entry. R122: an entry does not decode.
     store.opening.push(fault(Code::R114, 9));
     let log = &mut store.group(&GroupId::Unnamed).1;
-    // R127 (unusual index) is left out: the overview reports it.
+    // The list of entries must omit R127 (unusual index), because the overview reports it.
     log[1].as_mut().expect("readable").faults = vec![fault(Code::R124, 5), fault(Code::R127, 5)];
     log.insert(2, Err(Box::new(fault(Code::R122, 7))));
     let lines = list_items(&store, &EntryOptions::default());

@@ -8,8 +8,8 @@ use crate::model::{
 use crate::store::codec::in_time_form;
 use crate::store::{Profile, VoteForm};
 
-/// Each format has a numeric code for every entry kind. This bit is set in the code of a kind that
-/// the target does not support.
+/// A format stores the kind of an entry as a numeric code. If the target does not support a kind,
+/// the entry keeps its code from the source, but with this bit set.
 const FOREIGN_KIND_BIT: u32 = 0x80;
 /// The largest kind code that every target can hold.
 const KIND_CODE_MAX: u32 = 0xff;

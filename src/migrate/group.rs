@@ -68,8 +68,10 @@ impl Group {
         if loses_name {
             losses.insert(LossName::Groups, 1);
         }
-        // The source's program may use lower indexes than the target's program, which would treat
-        // them as damage.
+        // A format may be able to store lower indexes than its program ever writes, and that
+        // program would treat such indexes as damage. So they are allowed only if the target keeps
+        // the source's encoding, or if the source's program does not begin at a lower index than
+        // the target's program.
         let may_use_lowest = fit.keeps_encoding || source.index_usual_min >= target.index_usual_min;
         Group {
             written_as: if loses_name { GroupId::Unnamed } else { id.clone() },
@@ -181,7 +183,8 @@ impl Group {
 
     /// Checks the compaction mark, which identifies the last compacted entry. If the target cannot
     /// hold holes, either the first entry must directly follow the mark or a snapshot must cover
-    /// the gap. If the log itself does not record that snapshot, the mark is lost.
+    /// the gap. If that snapshot is only next to the log, and not recorded in the log itself, the
+    /// mark counts as lost.
     fn check_compaction_mark(&mut self, snapshot: Option<&SnapshotNote>) {
         let state = self.fit.reduced_state(&self.state);
         let mark = state.compacted.filter(|_| !self.target.holds.holes);

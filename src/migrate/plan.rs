@@ -142,7 +142,7 @@ macro_rules! losses {
 }
 
 losses! {
-    AppendedAt "appended-at" "when the leader received the entry; for information only"
+    AppendedAt "appended-at" "when the leader received the entry; Raft does not need this time"
     Extensions "extensions" "data that middleware adds to an entry, such as chunk numbers"
     UnknownFields "unknown-fields" "fields of the source's format that are not part of Raft"
     CommitIndex "commit-index" "the commit index; the leader sends it again"

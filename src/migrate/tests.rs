@@ -155,7 +155,8 @@ fn every_loss_is_counted_and_stops_the_migration_until_it_is_accepted() {
     // not vote again in this term.
     let nobody = Candidate::Bytes(SharedBytes::from(&b"node 7 (hex 7)"[..]));
     assert_eq!(state.hard.vote, Some(Vote { term: Some(Term(2)), candidate: Some(nobody) }));
-    // `CurrentTerm` is not copied: only the source's program can read this value.
+    // The stable key `CurrentTerm` is not copied, because its value is in a form that only the
+    // program that wrote the source can read.
     assert!(state.stable.is_empty(), "{:?}", state.stable);
     let last = written.unnamed_entry(1);
     assert_eq!((last.kind, &last.extra), (EntryKind::Unknown, &Default::default()));
@@ -418,7 +419,7 @@ fn overlapping_paths_and_unknown_groups_are_refused() {
     assert_eq!(inside, "the target is inside its source");
     std::fs::write(test.path("t.partial"), b"a store with an odd name").expect("source");
     let same_name = refuse(&test.path("t"), &test.path("t.partial"));
-    assert_eq!(same_name, "the source has the name that the unfinished target needs");
+    assert_eq!(same_name, "the source is at or below the target's temporary path (NAME.partial)");
     test.options.group = Some(GroupId::named("x"));
     assert!(matches!(test.run(&sound_log()), Err(Error::NoSuchGroup { .. })));
 }

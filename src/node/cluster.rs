@@ -41,8 +41,9 @@ struct ElectionFacts {
     recency: Option<(Term, LogIndex)>,
     /// The last index that the log of this node proves to be committed.
     committed: Option<LogIndex>,
-    /// A term in which others voted for this node, if it is later than the term in its files. A
-    /// candidate stores its term before others vote for it, so these files are an old copy.
+    /// A term in which other nodes voted for this node, if that term is later than the current term
+    /// in this node's files. A candidate stores its term before it asks for votes, so if such a
+    /// term exists, the node's files must be an old copy.
     later_candidacy: Option<Term>,
     /// The term of the node's last entry, if the node lost its current term and vote. Only set if
     /// another node stores a current term.
@@ -80,8 +81,8 @@ pub enum Hindrance {
     Gaps(Vec<IndexRange>),
     /// The node's log ends before this committed index.
     Behind(LogIndex),
-    /// The node's log ends in this term, but its stored term and vote are lost. It leads only if no
-    /// other node can.
+    /// The node has lost its stored term and vote. The value is the term of its last entry. Such a
+    /// node leads only if no other node can.
     LostVote(Term),
 }
 
@@ -204,8 +205,8 @@ impl Cluster {
             let recovery = node.recovery.as_ref().filter(|_| group.name().is_none());
             let in_file = recovery.map(|recovery| &recovery.members);
             let in_file = in_file.filter(|members| !members.is_empty());
-            // After a start with a `peers.json`, the membership in the log has index 1 or less. The
-            // node is one of its members.
+            // If the node has already started with a `peers.json`, the membership in its log has
+            // index 1 or less. The node must then be one of the servers in that membership.
             let recovered = log.and_then(|log| log.membership.as_ref());
             let recovered = recovered.filter(|known| known.since.index <= LogIndex(1));
             let possible_members = in_file.or(recovered.map(|known| &known.servers));
@@ -304,8 +305,8 @@ impl Cluster {
         (!is_member).then_some(membership.since.index)
     }
 
-    /// Number of servers from which a majority is computed: the voters, or the given nodes if no
-    /// voter is known.
+    /// Number of servers from which a majority is computed: the number of voters in the newest
+    /// membership, or the number of voters among the given nodes if that is larger.
     pub fn server_count(&self) -> usize {
         self.voter_count().unwrap_or_default().max(self.given_voter_count())
     }
@@ -422,9 +423,10 @@ impl Cluster {
     }
 
     /// Whether this node could be elected by the given voters that are able to start. Its log must
-    /// have no gaps and must include every entry known to be committed. Nodes with an empty log or
-    /// an old copy do not count as voters, because they forgot what they had acknowledged. Nodes
-    /// that lost only their vote count if no leader can be elected without them.
+    /// have no gaps and must include every entry known to be committed. A node does not count as a
+    /// voter if its log is empty or its files are an old copy, because it has forgotten what it had
+    /// acknowledged. Nodes that lost only their vote do count, but only if no leader can be elected
+    /// without them.
     pub fn may_lead(&self, node: usize) -> bool {
         let knows_vote =
             |at: usize| self.nodes.get(at).is_some_and(|it| it.term_of_lost_vote.is_none());
@@ -456,10 +458,11 @@ impl Cluster {
         self.hindrance_except_lost_vote(node).is_none() && self.is_majority(elects)
     }
 
-    /// The nodes that lack the fewest entries that may be committed; `lacks` returns this number
-    /// for a node. Ties are broken in this order: a sound log, being able to start, a stored vote,
-    /// being a voter, and the most recent log, because the leader of its last term had everything
-    /// that was committed before.
+    /// The nodes that lack the fewest possibly committed entries; `lacks` returns how many of these
+    /// entries a node lacks. Ties are broken in this order: a sound log, being able to start, a
+    /// stored vote, being a voter, and the most recent log. The most recent log is preferred
+    /// because the leader that wrote its last entry had every entry that was committed in earlier
+    /// terms.
     pub fn most_complete(&self, lacks: impl Fn(usize) -> u64) -> Vec<usize> {
         let order = |(at, node): &(usize, &ElectionFacts)| {
             let is_sound = !node.is_damaged && node.gaps.is_empty();
@@ -494,8 +497,9 @@ fn newest_membership<'n>(logs: impl Iterator<Item = &'n Log> + Clone) -> Option<
 }
 
 /// Whether a `peers.json` replaced the members of `log`. hashicorp/raft writes the new members into
-/// a snapshot as if they were the first members of the cluster. If the `other` log begins with
-/// different members, the members of `log` cannot have been the first.
+/// a snapshot as if they had founded the cluster, so `log` alone does not show the replacement. But
+/// if the `other` log begins with different founders, the members of `log` cannot have founded the
+/// cluster.
 fn is_recovered(log: &Log, other: &Log) -> bool {
     let first = log.membership.as_ref().filter(|known| known.since.index <= LogIndex(1));
     let first = first.filter(|_| log.founders.is_none());

@@ -49,8 +49,10 @@ fn membership_fault(message: String, expected: String, found: &str) -> Fault {
 fn not_a_member(node: &Node, members: &Membership) -> Option<Fault> {
     let Identity { id, evidence, .. } = node.identity.as_ref()?;
     let is_member = members.servers.iter().any(|server| server.id == *id);
-    // Only etcd's format records `node.cluster`, and etcd always writes addresses. So if no member
-    // has an address, another program wrote this log, and may use different ids for the members.
+    // If `node.cluster` is set, the log is in etcd's format, because no other format records the
+    // cluster. etcd itself always writes the addresses of the members. So if no member has an
+    // address, another program wrote this log, and that program may use different ids for the
+    // members.
     let is_from_another_program =
         node.cluster.is_some() && members.servers.iter().all(|it| it.address.is_empty());
     if *evidence != Evidence::Files || !members.has_ids() || is_member || is_from_another_program {

@@ -41,7 +41,9 @@ impl Identity {
 
 /// Looks up a node's member id in one group's `memberships`, which are ordered newest first. In
 /// TiKV, a node has a different id in each group, and the address of a member names its store, such
-/// as "store 4".
+/// as "store 4". If a TiKV node is known not to be a member of the group, the name of its store is
+/// returned instead. `None` if the node's identity is unknown, or if the memberships do not show
+/// whether a TiKV node is a member.
 pub(super) fn member_id<'m>(
     node: &Node,
     memberships: impl Iterator<Item = &'m Membership>,

@@ -89,9 +89,10 @@ impl Log {
             && !servers.any(is_tikv_peer)
     }
 
-    /// Indexes that are neither in the log nor in its snapshot, although the log has later entries.
-    /// Unlike [`Log::holes`], gaps exclude holes that the snapshot covers completely, and include
-    /// missing entries before the first one.
+    /// The gaps of the log: indexes that are neither in the log nor in its snapshot, although the
+    /// log has later entries. This differs from [`Log::holes`] in two ways. A hole that the
+    /// snapshot covers completely is not a gap, and indexes that are missing before the first entry
+    /// are a gap.
     pub fn gaps(&self) -> Vec<IndexRange> {
         let snapshot = self.state.snapshot.as_ref().map(|snapshot| snapshot.index);
         let covered = snapshot.max(self.state.compacted.map(|id| id.index));

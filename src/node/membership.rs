@@ -128,8 +128,8 @@ impl Members {
     }
 }
 
-/// Whether a member is a TiKV region peer. Such a peer has a store as its address, and a decimal
-/// id.
+/// Whether a member is a TiKV region peer. The address of such a peer is `store N`, where N is the
+/// id of the TiKV node that hosts it. The id of the peer is written in decimal.
 pub(crate) fn is_tikv_peer(server: &Server) -> bool {
     server.address.starts_with("store ")
 }
@@ -182,8 +182,9 @@ impl MembershipEntries {
     /// They are applied to the members in the newest `snapshot`. Without a snapshot they are
     /// applied to an empty list, if the log still has every change (`has_all_changes`).
     ///
-    /// The server may have refused a committed change. So if a database next to the log records the
-    /// members, its list overrides the changes that the database has already applied.
+    /// The server may have refused a committed change. A database next to the log may record the
+    /// members, and so show the real outcome. For each change that this database has already
+    /// applied, the database's list of members is used instead of the result of the change.
     pub(super) fn memberships(
         &self,
         (store, group, dialect): EncodedLog<'_>,

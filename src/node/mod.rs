@@ -130,8 +130,9 @@ impl Node {
     }
 
     /// Whether the server created a new, empty log next to an old snapshot, and so forgot its vote
-    /// and every entry after the snapshot. hashicorp/raft stores a term before it takes a snapshot
-    /// in that term, so an empty log with a lower term must be newer than the snapshot.
+    /// and every entry after the snapshot. hashicorp/raft stores its current term before it takes a
+    /// snapshot in that term. So if an empty log stores a lower term than the snapshot's, the log
+    /// must have been created after the snapshot was taken.
     pub(crate) fn began_empty_log(&self, log: &Log) -> bool {
         // Only hashicorp/raft servers look for a `peers.json`.
         let is_hashicorp = self.product.is_some_and(|product| product.server().peers.is_some());

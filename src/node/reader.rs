@@ -191,7 +191,8 @@ impl<'s> Reader<'s> {
         }
         let snapshots = check_snapshots(source.snapshots, level, observer)?;
         let reported = KnownFaults::of(&checked.faults);
-        // If the store reported the same damaged snapshot, prefer its fault, which has a remedy.
+        // If the store check has reported the same damaged snapshot, keep only the fault from that
+        // check, because it includes a remedy.
         let snapshot_faults = snapshots.faults.iter().filter(|fault| !reported.has(fault));
         // Info-level faults are notes, not damage, unless they were found while opening the store.
         let opening = store.opening_faults();
@@ -372,15 +373,17 @@ impl<'s> Reader<'s> {
         self.rule_findings.extend(unreadable_times.and_then(UnreadableTimes::fault));
         checker.finish_with(&mut self.rule_findings, &|index| place_of(store, &group, index));
         let newest = self.snapshots.newest.as_ref().filter(|_| group == GroupId::Unnamed);
-        // If the log itself names the newest snapshot, its size is not known.
+        // A snapshot's size is known only for a snapshot next to the log. Use that size only if
+        // this snapshot is newer than the one that the log itself records.
         let beside = newest.filter(|newest| recorded_snapshot < Some(newest.index));
         let snapshot_bytes = beside.map(|newest| newest.size_bytes);
         Ok(Log { snapshot_bytes, ..log.finish(self.source, (group, state), newest)? })
     }
 
     /// Checks the entries of a run in one step. If one of them may break a rule, they are checked
-    /// one by one. Often only the first entry needs that, for example at the start of a log, so the
-    /// rest of the run is then retried in one step.
+    /// one by one. Often only the first entry needs its own check, for example at the start of a
+    /// log. So after the first entry, this tries once more to check the rest of the run in one
+    /// step.
     fn check_run(
         &mut self,
         run: &HeadRun,

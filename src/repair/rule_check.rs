@@ -82,7 +82,7 @@ impl<'s> RuleCheck<'s> {
         let has_holes = group.holes_total > 0 || group.open_begin;
         let last_hole = group.holes.last().map(|hole| hole.last());
         let misses_end = group.open_end || lost.is_some() || last_hole > group.last_index;
-        // As far as raftlog can tell, term and vote come from the newest database commit.
+        // Whether term and vote come from the newest database commit, as far as raftlog can tell.
         let is_state_newest = salvaged.state < StateTaken::CommitBefore;
         let mut state = salvaged.state;
         for fault in found.into_sorted() {

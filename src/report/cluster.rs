@@ -405,7 +405,8 @@ fn log_after_start(node: &NodeView, verdict: &GroupVerdict) -> String {
             );
         }
         let advice = match node.group.name() {
-            // The directory also has the logs of other groups.
+            // Do not advise moving the data directory away, because it also holds the logs of other
+            // groups.
             Some(_) => String::new(),
             None => format!(". {}", rejoin()),
         };

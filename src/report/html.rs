@@ -131,7 +131,8 @@ pub fn table(columns: &[Column], rows: &[Vec<String>]) -> String {
     let heading = |column: &Column| format!("<th{}>{}</th>", class(column), escaped(column.title));
     let cell = |(column, cell): (&Column, &String)| {
         let text = escaped(cell);
-        // `measured` writes MISSED, and `simulation` writes NO with the number of violations.
+        // The module `measured` marks a missed target with "MISSED". The module `simulation` marks
+        // a violated guarantee with "NO", followed by the number of violations in parentheses.
         match cell.contains("MISSED") || cell.starts_with("NO (") {
             true => format!("<td{}><span class=\"missed\">{text}</span></td>", class(column)),
             false => format!("<td{}>{text}</td>", class(column)),

@@ -121,7 +121,8 @@ impl Write for Pipe {
         }
     }
 
-    /// Does nothing: the output flushes itself when it is full, or after a short time.
+    /// Does nothing. The output writes out its buffer when that is full, and also after a short
+    /// time if its flusher thread was started.
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }

@@ -71,7 +71,8 @@ pub fn text(source: &str, out: &str, repair: &Repair, found: &Findings, paint: P
             &format!("{range}   {count} after the damage: they are only in the source, so keep it"),
         );
     }
-    // A snapshot can replace missing entries, but not a missing vote.
+    // The snapshot is only mentioned if entries are missing, because it can replace missing entries
+    // but not a missing vote.
     if repair.misses_entries() {
         line("snapshot", &snapshot_words(repair));
         if !repair.covered_by_snapshot {
@@ -109,7 +110,7 @@ pub fn text(source: &str, out: &str, repair: &Repair, found: &Findings, paint: P
     }
     if repair.broken_rules > 0 {
         let count = words::count(repair.broken_rules, "error", "errors");
-        let effect = "carried over from the source, which repair cannot correct";
+        let effect = "carried over from the source; repair cannot correct such errors";
         line("not sound", &format!("{count} {effect}"));
     }
     if repair.dropped_total > 0 {

@@ -186,7 +186,8 @@ pub fn footer(outcome: &Outcome, paint: Paint) -> String {
         )
     } else {
         let lost = match sum(ModeResult::hazards) {
-            // Hazards are only the lost votes that no mode promised to keep.
+            // A lost vote counts as a hazard only if its mode did not promise to keep it. So if
+            // more votes were lost than there are hazards, a promise was broken.
             hazards if votes > hazards => "a PROMISED vote was lost".to_owned(),
             0 => "no vote lost".to_owned(),
             hazards => {

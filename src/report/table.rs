@@ -182,7 +182,8 @@ fn wrap_parts(text: &str, width: Option<usize>) -> Vec<String> {
     lines
 }
 
-/// Breaks `text` at spaces into lines of at most `width` columns; words are never broken.
+/// Breaks `text` at spaces into lines of at most `width` characters. Words are never broken, so a
+/// longer word makes its line too long. If `width` is `None`, the text stays on one line.
 pub fn wrap(text: &str, width: Option<usize>) -> Vec<String> {
     let Some(width) = width else { return vec![text.to_owned()] };
     let mut lines = Vec::new();

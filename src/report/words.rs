@@ -25,7 +25,7 @@ pub fn size(bytes: u64) -> String {
     }
     let mut value = bytes as f64 / 1024.0;
     for unit in UNITS {
-        // 1023.95 would be printed as 1024.0.
+        // A value of 1023.95 or more would be rounded to 1024.0, so it gets the next unit.
         if value < 1023.95 || unit == "EiB" {
             return format!("{value:.1} {unit}");
         }

@@ -3,7 +3,7 @@
 #
 # Save this as [[name]].yml. The same command with --render inventory prints hosts.yml.
 #
-#   ansible-playbook -i hosts.yml [[name]].yml --tags plan       before the window, servers running
+#   ansible-playbook -i hosts.yml [[name]].yml --tags plan       before maintenance, servers running
 #   ansible-playbook -i hosts.yml [[name]].yml                   every step; can be run again after a failure
 #   ansible-playbook -i hosts.yml [[name]].yml --tags rollback   back to [[from]], without losing an entry
 #   ansible-playbook -i hosts.yml [[name]].yml --tags clean      days later: moves the old logs to the backups
@@ -120,14 +120,16 @@
             argv: [sh, "{{ script }}", start]
           environment: "{{ settings }}"
       rescue:
-        # Two servers with empty logs would elect a leader and accept writes.
+        # A server that does not find its log creates an empty one. Two such servers would elect a
+        # leader and accept writes.
         - name: Stop all servers, because one did not open its log
           ansible.builtin.command:
             argv: [sh, "{{ hostvars[item].script }}", freeze]
           environment: "{{ hostvars[item].settings }}"
           delegate_to: "{{ item }}"
           loop: "{{ groups['raft'] }}"
-          # The step fails on a node that has two logs, but still stops its server.
+          # On a node that has two logs, `freeze` stops the server and then fails. That failure is
+          # ignored here.
           failed_when: false
         - name: Report the failure
           ansible.builtin.fail:

@@ -284,7 +284,7 @@ votes, membership and snapshots stay, and the cluster sees an ordinary restart."
 Prepare the options with which the servers open a FastLog, so that START can apply them.
 If the log has another name, set LOG. Set HEALTH to a command that reads data from the server.",
     losses: "nothing",
-    back_losses: "nothing is lost on the way back either",
+    back_losses: "nothing else is lost either",
     configure: "From now on the server must open a FastLog: `START` has to make sure of that.",
     unconfigure: "`START_OLD` starts them so that they open redb.",
 };

@@ -405,9 +405,10 @@ fn count_unique_commands(
     }
 }
 
-/// The first index from which `other` should have the same entries as `log`. This is 0, unless
-/// `other` begins directly after a snapshot whose last entry is in `log`: a server that creates a
-/// new log begins it after its newest snapshot.
+/// The index from which `other` is expected to have the same entries as `log`. Usually this is 0.
+/// But a server that creates a new log begins it after its newest snapshot. So if `other` begins
+/// directly after a snapshot whose last entry is in `log`, the result is the first index of
+/// `other`.
 fn first_expected_index(
     log: &FoundLog,
     other: &FoundLog,
@@ -428,7 +429,8 @@ fn first_expected_index(
 
 /// Finds snapshots next to `own` that were taken from a different log. Either sign is enough:
 /// - `other` began after `own` ended, and the snapshot was taken after `other` began.
-/// - The snapshot was taken well after the last entry of `own`, yet lacks some of its commands.
+/// - The snapshot was taken well after the last entry of `own` was appended, yet `own` has commands
+///   that the snapshot does not cover.
 fn foreign_snapshots(
     own: &FoundLog,
     other: Option<&FoundLog>,

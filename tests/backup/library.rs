@@ -245,7 +245,8 @@ fn a_restore_without_enough_free_space_is_refused_before_it_writes() {
         }
     };
     let file = || Source::File(archive.clone());
-    // Without a dry run, a stream is first written to the disk, which needs space too.
+    // Streams are tested only in dry runs: a real restore first copies the stream to the disk,
+    // which needs extra space.
     let stream = || Source::Stream(Box::new(fs::File::open(&archive).unwrap()));
     let (dry, real) = (true, false);
     assert!(is_refused(needed - 1, dry, file()) && is_refused(needed - 1, dry, stream()));

@@ -191,8 +191,9 @@ fn expect_refusal(bytes: &[u8]) -> (Code, Severity, String) {
         .expect_err("refused");
         let Error::Damaged { findings, .. } = error else { panic!("{error}") };
         let restore_fault = findings.kept().next().unwrap();
-        // Checking the manifest's sizes against the archive size only works for a file. A stream
-        // is refused for a different reason.
+        // The sum of the sizes in the manifest can only be checked against the size of the archive
+        // if the archive is a file. When the same archive is read from a stream, it is refused for
+        // a different reason.
         if !fault.to_string().contains("the sum of all sizes") {
             assert_eq!(
                 (restore_fault.code, restore_fault.to_string()),

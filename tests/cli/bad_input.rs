@@ -133,7 +133,8 @@ fn the_error_for_an_unsupported_database_names_a_tool_that_reads_it() {
     let message = "`cockroach debug raft-log";
     bolt::unpack("cockroach-mixed", files.dir.path());
     check_commands(&files, &cockroach, [15; 3], message);
-    // Any one of the options file, the manifest and a table is enough to recognise the database.
+    // A single file is enough to recognise the database. It can be the options file, the manifest
+    // or a table file.
     fs::remove_file(cockroach.join("OPTIONS-000003")).expect("removed");
     check_commands(&files, &cockroach, [15; 3], message);
     fs::remove_file(cockroach.join("MANIFEST-000001")).expect("removed");

@@ -46,7 +46,8 @@ fn pages() -> BTreeMap<String, String> {
 fn page(command: clap::Command) -> String {
     let examples = command.get_before_long_help().map(ToString::to_string).unwrap_or_default();
     let notes = command.get_after_long_help().map(ToString::to_string).unwrap_or_default();
-    // clap_mangen has one section for all other text, and prints its lines unchanged.
+    // clap_mangen puts the text after the help into a single section, EXTRA, and prints its lines
+    // unchanged. The examples and the notes both go there, and the section is renamed below.
     let verbatim = format!("{}\n{notes}", examples.trim_end()).trim_end().to_owned();
     // clap_mangen prints no text for options that `-h` hides, so let `-h` show all of them.
     let command = command.after_long_help(verbatim).mut_args(|arg| arg.hide_short_help(false));

@@ -180,8 +180,8 @@ fn operations_flushed_to_make_room_survive_even_if_the_next_one_fails() {
     if support::skip_if_quick() {
         return;
     }
-    // With this seed, call 42 fails while an operation waits for room in the queue. The two
-    // operations before it are durable.
+    // With this seed, disk call 42 fails while an operation waits for room in the queue. The two
+    // operations that precede the waiting operation are durable.
     let mode = "--durability 1 --strategy disk-first --flush immediate";
     let value = json(&format!("simulate --seed 3dde --points 1 --jobs none {mode}"), 0);
     assert_eq!(value["findings"], Value::Array(Vec::new()));

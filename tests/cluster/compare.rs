@@ -111,7 +111,7 @@ fn a_purged_log_agrees_with_a_complete_log_that_begins_at_0() {
     assert_eq!(json!(through), json!([200, 200, 50]), "{shown}");
     assert!(!shown.contains("missing"), "{shown}");
     assert!(shown.contains("all; not comparable below 51"), "{shown}");
-    // An empty log also lacks index 0.
+    // The complete log begins at index 0, so the range that an empty log lacks begins at 0 too.
     let (code, _, shown) = compare(&[&full, &purged, &empty]);
     assert_eq!(code, 0, "{shown}");
     assert!(shown.contains("lacks 0 … 200; the leader will send the missing entries"), "{shown}");
@@ -422,7 +422,7 @@ fn two_copies_of_a_log_without_a_data_directory_count_once() {
     let (code, report, shown) = compare(&[&a, &b]);
     assert_eq!((code, left_out(&report)), (3, vec![(text(&b).to_owned(), "copy".to_owned())]));
     assert_eq!(report["result"]["groups"][0]["may_lead"], json!([]), "{shown}");
-    // Two data directories show that the nodes are different members.
+    // If the same bytes are in two separate data directories, they count as two different members.
     let n3 = temp.path().join("compare/n3");
     fs::create_dir_all(n3.join("raft")).expect("a directory");
     fs::copy(&a, n3.join("raft/raft.db")).expect("copied");
@@ -453,7 +453,7 @@ fn only_voters_elect_and_are_elected() {
 }
 
 #[test]
-fn during_joint_consensus_a_majority_of_each_set_must_be_certain() {
+fn during_joint_consensus_nodes_must_be_a_majority_of_both_sets_whichever_members_they_are() {
     use redb::ReadableTable;
     let dir = tempfile::tempdir().expect("directory");
     let node = |name: &str, last: u64, sets: [[u64; 3]; 2]| {
@@ -491,7 +491,8 @@ fn during_joint_consensus_a_majority_of_each_set_must_be_certain() {
     assert!(shown.contains("on a majority of both sets: up to 200   "), "{shown}");
     assert!(shown.contains("old voters (1, 2, 3) and of the new ones (1, 2, 4)"), "{shown}");
     assert!(shown.contains("lacks nothing that may be committed"), "{shown}");
-    // The two longer logs form a majority if they belong to members 1 and 2, but not to 3 and 4.
+    // The two longer logs form a majority of both sets if they belong to members 1 and 2. They do
+    // not if they belong to members 3 and 4.
     let (group, shown) = verdict(overlapping, &[200, 200, 190, 190]);
     let through = json!([group["majority_through"], group["may_be_committed_through"]]);
     assert_eq!(through, json!([190, 200]), "{shown}");
@@ -675,7 +676,8 @@ fn a_peers_json_on_one_node_does_not_replace_a_healthy_majority() {
     assert!(shown.contains(&warning), "{shown}");
     assert!(shown.contains("Remove this file to keep the old cluster"), "{shown}");
     assert!(!shown.contains("move the data directory away"), "{shown}");
-    // Two of the three nodes are also enough: without `peers.json`, they can elect a leader.
+    // `compare` gives the same advice for only two of the three nodes, because these two can elect
+    // a leader once `peers.json` is removed.
     let (code, report, shown) = compare(&[&s1, &s2]);
     assert_eq!((code, &report["result"]["groups"][0]["may_lead"]), (3, &json!([])), "{shown}");
     assert!(shown.contains("Remove this file to keep the old cluster"), "{shown}");
@@ -837,7 +839,7 @@ fn an_older_copy_of_a_node_does_not_count_as_a_second_voter() {
 /// A data directory holds two logs. Its `node-id` file matches one of them, but the server may be
 /// using the other.
 #[test]
-fn moving_or_emptying_is_not_advised_if_a_directory_holds_two_logs() {
+fn compare_does_not_advise_moving_data_away_if_a_directory_holds_two_logs() {
     let temp = tempfile::tempdir().expect("directory");
     unpack("nomad-bolt", temp.path());
     unpack("nomad-wal", temp.path());

@@ -72,7 +72,8 @@ fn a_damaged_node_must_be_repaired_before_the_recovery() {
     let (code, out, err) = result_of(&raftlog(["recover", text(&n1), "--member", "n1"]));
     assert!(code == 12 && out.is_empty(), "{out}{err}");
     assert!(!n1.join("raft/peers.json").exists());
-    // Once n1's log is repaired, n1 and n3 are a majority.
+    // n1 and n3 would be a majority if n1's log were repaired. So `recover` refuses, and tells the
+    // operator to correct the damage first.
     let n3 = temp.path().join("dkron-3node/n3");
     let (code, out, err) = result_of(&raftlog(["recover", text(&n1), text(&n3), "--member", "n3"]));
     assert!(code == 12 && out.is_empty() && err.contains("Correct that first"), "{out}{err}");

@@ -108,8 +108,9 @@ const RAFT_FASTLOG: FormatRules = FormatRules {
         let changed = places.filter(|place| case.changes(place)).count();
         let is_lost = |key: &&_| !after.entries.contains_key(key);
         let lost = subject.sound.entries.keys().filter(is_lost).count();
-        // An entry whose index was changed is missing from its old index. Another entry may have
-        // replaced it at its new index, in which case it is lost but not counted as changed.
+        // If the damage changes an entry's index, the entry is lost from its old index and counts
+        // as changed at its new one. But another entry may replace it at the new index, and then it
+        // is not counted as changed. That is why `lost` may exceed `changed` by one.
         damage.kind != Kind::Flip
             || touches_record(case, "delete range")
             || touches_record(case, "set")
@@ -293,8 +294,9 @@ const ETCD: FormatRules = FormatRules {
                 let is_in_data = |frame: &Frame| {
                     (frame.data_at..frame.data_at + frame.data.len()).contains(&damage.at)
                 };
-                // An interrupted write leaves a sector of zeros, and no record after it. A flipped
-                // bit does not, so raftlog must not mistake it for an interrupted write.
+                // An interrupted write leaves a sector of zeros with no record after it. A flipped
+                // bit leaves no such sector, so raftlog must report it as damage, not as an
+                // interrupted write.
                 let is_right = after.has(DAMAGE) || !frames(case.original()).iter().any(is_in_data);
                 assert!(is_right, "{description}: not called damaged");
             }
@@ -400,7 +402,8 @@ const DGRAPH: FormatRules = FormatRules {
     entries_stand_alone: false,
     // The first 8 bytes of each slot are the term.
     may_invent: |case| case.damage.at < DGRAPH_SLOTS_BYTES && case.damage.at % 32 < 8,
-    // Entries after the commit index may never have been written.
+    // The loss of entries after the commit index cannot be detected, because the log looks as if
+    // they had never been written.
     may_lose: |case| {
         let Case { subject, after, .. } = case;
         let commits = subject.sound.states.values().filter_map(|state| state.hard.commit);
@@ -518,7 +521,8 @@ const ROCKSDB: FormatRules = FormatRules {
     can_damage: |path| path.extension().is_some_and(|suffix| suffix == "log" || suffix == "sst"),
     // Checksum, length and type of a record.
     numbers: &[(0, 4), (4, 2), (6, 1)],
-    // If part of the log is damaged, RocksDB shows the older values, and so does raftlog.
+    // If part of RocksDB's write-ahead log is damaged, RocksDB shows the values that the damaged
+    // records would have replaced, and so does raftlog.
     entries_stand_alone: false,
     // A log that ends at a record boundary looks as if the later records were never written: their
     // entries are gone, and the entries they replaced are back.

@@ -246,7 +246,7 @@ fn missing_swapped_duplicated_or_renamed_etcd_segments_break_the_chain() {
     assert_eq!(count_errors(), [0, 1], "duplicated");
     let full = frames(&files[2].1).last().expect("a frame").end;
     fs::write(path(2), &files[2].1[..full]).expect("written");
-    assert_eq!(count_errors(), [0, 1], "without reserved space, the checksums show it");
+    assert_eq!(count_errors(), [0, 1], "without reserved space, checksums reveal the duplicate");
     write(&path(2), 2);
     fs::remove_file(&third).expect("removed");
     let renamed = log.join("0000000000000007-00000000000000b5.wal");

@@ -96,11 +96,12 @@ fn a_relative_path_to_a_log_finds_its_data_directory() {
             assert_eq!(has_snapshot, product != "dkron", "{case}");
         }
     }
-    // raftlog notices a second log in the directory, and refuses to write append times that the
-    // server cannot read.
+    // Even with a relative path, raftlog notices a second log in the directory.
     fs::copy(dkron.join("raft/raft.db"), dkron.join("raft/raft.db.old")).expect("a copy");
     let (code, report) = run_in(&dkron.join("raft"), &["verify", "raft.db"]);
     assert_eq!((code, problem_codes(&report)), (3, vec![LEFTOVER]), "{report:#}");
+    // Give OpenBao a log with append times in the old form, which it cannot read. raftlog then
+    // refuses a migration that would keep this form.
     let (code, report) = run_in(
         &bao.join("raft"),
         &["migrate", "raft.db", "../old.db", "--to", "boltdb", "--time-form", "old"],
@@ -219,7 +220,8 @@ fn inspect_shows_what_the_next_start_does_with_peers_json() {
         || run_json(&["inspect", text(&dir)]).1["result"]["groups"][0]["recovery"].clone();
     assert!(recovery().as_str().is_some_and(|words| words.contains("from peers.json")));
     fs::remove_file(dir.join("server/raft/peers.info")).expect("removed");
-    assert!(recovery().as_str().is_some_and(|words| words.contains("deletes peers.json unused")));
+    let expected = "deletes peers.json without reading it";
+    assert!(recovery().as_str().is_some_and(|words| words.contains(expected)));
 }
 
 #[test]

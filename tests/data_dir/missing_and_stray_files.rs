@@ -53,7 +53,7 @@ fn a_log_without_its_first_entries_needs_the_snapshots_directory() {
             (1, pairs(&[(GAP_AFTER_SNAPSHOT, "error"), (UNKNOWN_MEMBERS, "warning")]))
         );
     }
-    // If only the log was copied, missing snapshots prove nothing.
+    // This is a copy of the log alone, so the absence of snapshots next to it proves nothing.
     let copy = dir.join("copy.db");
     fs::copy(dir.join("server/raft/raft.db"), &copy).expect("a copy");
     assert_eq!(verify(&copy).1, pairs(&[(NO_SNAPSHOT, "info"), (UNKNOWN_MEMBERS, "info")]));
@@ -83,7 +83,8 @@ fn a_copied_directory_is_a_leftover_and_still_backed_up() {
     assert!(temp.path().join("new/server/raft.bak/raft.db").is_file());
 }
 
-/// A server that is started without its log creates an empty one.
+/// If the log was renamed and the server was then started, the server has created an empty log. The
+/// renamed log is then newer than the one that the server uses.
 #[test]
 fn a_newer_log_next_to_the_active_log_is_an_error() {
     let (temp, dir) = unpacked("nomad-bolt", "nomad-bolt");
@@ -123,7 +124,7 @@ fn a_shorter_log_may_be_in_use_on_purpose() {
     write_bolt_log(&raft.join("raft.db.old"), &entries);
     let (code, _, shown) = verify(&temp.path().join("data"));
     assert_eq!(code, 3, "{shown}");
-    let choice = "If the whole cluster went back to this log on purpose, start the server";
+    let choice = "If the whole cluster went back to the older log on purpose, start the server";
     assert!(shown.contains(choice) && shown.contains("Otherwise the server began"), "{shown}");
     let command = shown.split('`').nth(1).expect("a command");
     let arguments: Vec<&str> = command.split(' ').skip(1).collect();
@@ -167,7 +168,8 @@ fn a_lost_log_is_an_error_even_if_a_copy_exists_elsewhere() {
     fs::rename(&log, dir.join("backup/raft/raft.db")).expect("moved");
     let (code, _, shown) = verify(&dir);
     assert!(code == 1 && shown.contains(text(&log)), "{shown}");
-    // An empty file at the log's path proves that `raft.db.gz` is a copy.
+    // A log that was moved away leaves no file at its path. If an empty file is there, raftlog
+    // therefore treats `raft.db.gz` as a copy from an earlier time.
     fs::rename(dir.join("backup/raft/raft.db"), log.with_extension("db.gz")).expect("moved");
     fs::write(&log, "").expect("an empty file");
     let (code, _, shown) = verify(&dir);
@@ -446,8 +448,9 @@ fn the_printed_commands_fix_a_log_that_is_one_level_too_deep() {
     }
 }
 
-/// The inner folder alone is a sound data directory. Only the path given by the operator shows that
-/// the log is one level too deep.
+/// In `data/raft/raft`, the log is one level too deep if `data` is the data directory, but in the
+/// right place if `data/raft` is. Only the path that the operator gives shows which of the two is
+/// meant.
 #[test]
 fn a_folder_that_holds_only_a_folder_of_the_same_name_is_reported() {
     for (fixture, folder) in [("dkron-single", "raft"), ("nomad-bolt", "server")] {
@@ -483,7 +486,8 @@ fn a_log_in_a_renamed_directory_is_not_found_by_its_server() {
     std::os::unix::fs::symlink("/not/mounted", &raft).expect("linked");
     let (code, _, shown) = verify(&dir);
     assert!(code == 1 && shown.contains("not mounted") && !shown.contains("mv "), "{shown}");
-    // An empty file at the log's path proves that the other log is a copy.
+    // A log that was moved away leaves no file at its path. If an empty file is there, raftlog
+    // therefore treats the log in `raft.old` as a copy from an earlier time.
     fs::remove_file(&raft).expect("removed");
     copy_tree(&old, &raft);
     fs::write(raft.join("raft.db"), "").expect("emptied");
@@ -631,10 +635,10 @@ fn peers_json_is_checked_with_the_rules_of_its_server() {
         (code, findings),
         (3, pairs(&[(UNKNOWN_MEMBERS, "warning"), (UNKNOWN_MEMBERS, "warning")]))
     );
-    assert!(shown.contains("deletes peers.json unused"), "{shown}");
+    assert!(shown.contains("deletes peers.json without reading it"), "{shown}");
     fs::write(consul.join("raft/peers.info"), "any").expect("written");
     let (_, _, shown) = verify(&consul);
-    assert!(!shown.contains("deletes peers.json unused"), "{shown}");
+    assert!(!shown.contains("deletes peers.json without reading it"), "{shown}");
     let (_other_temp, nomad) = unpacked("compacted-server", "nomad");
     let nomad_peers = nomad.join("server/raft/peers.json");
     for (dir, peers, content, words) in [

@@ -27,7 +27,8 @@ fn entries_that_are_written_during_a_purge_are_kept() {
             let log = &log;
             scope.spawn(move || log.create_group(&GroupId::named(name)).expect("created"));
         }
-        // Allow 20 ms for a faulty log to accept these batches too early.
+        // The log must not accept these batches while the purge is blocked. Wait up to 20 ms, so
+        // that an implementation with this bug has time to accept them.
         for _ in 0..20 {
             if log.watermarks().accepted == ticket.op() {
                 std::thread::sleep(Duration::from_millis(1));

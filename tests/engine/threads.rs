@@ -15,8 +15,9 @@ fn options_with_threads(level: Durability) -> Options {
     Options { level: Some(level), strategy, stepping: Stepping::Thread, ..options() }
 }
 
-/// An entry must reach the file within two flushes: one that may be running, and its own. At level
-/// 0 ([`Durability::Mid`]) a flush does not include a sync, so a flush must not wait for one.
+/// An entry must reach the file within two flushes: the flush that may already be running, and the
+/// flush that writes the entry. At level 0 ([`Durability::Mid`]), syncing is not part of a flush,
+/// so a flush must not wait for a running sync.
 #[test]
 fn a_slow_sync_does_not_delay_writes() {
     let gated = GatedFs::new(SimFs::new(Profile::StrictPosix));
@@ -175,7 +176,8 @@ fn assert_writers_poll_only_for_a_while(follow_load: bool) {
     let first_sync_ns = 100 * writers;
     let gated = GatedFs::new(SimFs::new(Profile::StrictPosix));
     let clock = Arc::new(CountingClock::default());
-    // With one segment and none created in advance, only the writers sync.
+    // The whole log fits into one segment, and no spare segment is created in advance. Every sync
+    // therefore comes from a writer.
     let (stepping, segment_bytes) = (Stepping::Thread, Some(64 << 20));
     let with_threads = Options { stepping, follow_load, spares: false, segment_bytes, ..options() };
     let with_threads = Options { queue_entries: u32::MAX, ..with_threads };

@@ -403,7 +403,8 @@ fn a_dry_run_and_the_migration_agree_on_entries_of_unknown_types() {
         let words = ["migrate", text(&data), text(&target), "--to", format, "--allow-loss"];
         let with_types = format!("{allowed},entry-kind");
         for losses in [allowed, with_types.as_str()] {
-            // FastLog holds any type, so both runs succeed.
+            // FastLog can hold entries of any type, so it never needs the loss `entry-kind`. Both
+            // iterations of this loop therefore succeed for FastLog.
             let losses = if format == "fastlog" { "commit-index" } else { losses };
             let run =
                 |options: &[&str]| result_of(&raftlog([&words[..], &[losses], options].concat()));
@@ -431,7 +432,7 @@ fn write_log_with_vote(data: &Path) -> (std::path::PathBuf, Vec<u8>, usize) {
 }
 
 #[test]
-fn a_record_with_only_a_lost_length_is_damage_and_not_a_torn_write() {
+fn a_record_that_is_intact_except_for_its_length_is_damage_and_not_a_torn_write() {
     let temp = tempfile::tempdir().expect("directory");
     let data = temp.path().join("data");
     let (segment, sound, state_at) = write_log_with_vote(&data);

@@ -112,9 +112,9 @@ fn format_request(payload: &[u8]) -> Option<String> {
     Some(format!("method={} path=\"{}\" val=\"{value}\"", string(method), string(path)))
 }
 
-/// Compares one entry as etcd-dump-logs and raftlog print it. `entry` and `decoded` both come from
-/// raftlog, with the payload in base64 and decoded respectively. `is_cut` is set if the dump
-/// truncates long payloads.
+/// Asserts that etcd-dump-logs and raftlog print the same entry. `dumped` comes from
+/// etcd-dump-logs. `entry` is raftlog's output with the payload in base64, and `decoded` is
+/// raftlog's output with the payload decoded. `is_cut` is set if the dump truncates long payloads.
 fn assert_same_entry(dumped: &DumpedEntry, entry: &Value, decoded: &Value, is_cut: bool) {
     assert_eq!(entry["index"], dumped.index);
     assert_eq!(entry["term"], dumped.term, "{}", dumped.index);
@@ -650,7 +650,7 @@ fn repair_starts_after_a_snapshot_that_covers_the_damage() {
 }
 
 #[test]
-fn repair_reports_a_replaced_entry_that_is_valid_again() {
+fn repair_reports_that_dropping_an_incomplete_write_brings_back_an_overwritten_entry() {
     let dir = tempfile::tempdir().expect("directory");
     let log = dir.path().join("log");
     fs::create_dir(&log).expect("directory");
@@ -672,8 +672,8 @@ fn repair_reports_a_replaced_entry_that_is_valid_again() {
     let target = dir.path().join("repaired");
     let report = json(4, &["repair", "--json", text(&log), "--out", text(&target)]);
     assert_eq!(report["result"]["last_index"], 2, "{report:#}");
-    let reason = "it did not save the term of entry 2. It had replaced older entries, up to 2, \
-                  which the result contains again";
+    let reason = "it did not save the term of entry 2. That write had replaced older entries \
+                  up to index 2, so the result contains those older entries again";
     assert!(report["result"]["dropped"].to_string().contains(reason), "{report:#}");
 }
 
@@ -686,8 +686,9 @@ fn a_marker_without_its_snap_file_is_reported() {
     let has = |report: &Value, code: &str, severity: &str| {
         findings(report).contains(&(code.to_owned(), severity.to_owned()))
     };
-    // Releases from 3.7 on need only the key-value store for earlier entries. This directory was
-    // written by an older release.
+    // Remove the `.snap` file. The key-value store still covers the entries before the log, which
+    // is enough for etcd 3.7 and newer. But this directory was written by an older release, so the
+    // missing file is an error.
     fs::remove_file(snap.join("0000000000000003-0000000000001539.snap")).expect("removed");
     let report = json(1, &["verify", "--json", text(&root)]);
     assert!(
@@ -716,7 +717,8 @@ fn a_marker_without_its_snap_file_is_reported() {
 #[test]
 fn a_damaged_snap_file_is_reported_once_and_the_members_are_known() {
     let dir = tempfile::tempdir().expect("directory");
-    // The second member was written by a release that does not need `.snap` files.
+    // The directory in the second case was written by an etcd release that does not need `.snap`
+    // files, so there the damage is only a warning.
     for (archive, member, name, (exit_code, severity)) in [
         (INSTALLED, INSTALLED, "0000000000000003-0000000000001539.snap", (1, "error")),
         (

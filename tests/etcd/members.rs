@@ -174,7 +174,8 @@ fn a_key_value_store_of_another_cluster_is_reported_and_ignored() {
     let replace_store = |from: &str| {
         fs::copy(member(from).join("member/snap/db"), one.join("member/snap/db")).expect("copied");
     };
-    // Only the store of `learner` has applied more entries than this log contains.
+    // Both stores come from other clusters, and both must be reported. The first has applied more
+    // entries than this log contains, and the second has not.
     for from in ["learner", "older-than-snap"] {
         replace_store(from);
         let problem = expect_problem(&one, 1, UNKNOWN_MEMBERS, "error");

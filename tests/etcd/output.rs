@@ -84,8 +84,9 @@ fn entries_written_before_a_leader_snapshot_are_reported_and_kept() {
     let words = ["migrate", "--to", "fastlog", text(&data), text(&target), "--accept", "R102,R118"];
     expect_exit(0, &words);
     assert_eq!(indexes(0, &target), (16..=20).collect::<Vec<_>>());
-    // Without the snapshot, a node reads the log from its start, and its entries up to 15 count as
-    // committed.
+    // Without the snapshot file, a node reads the log from its start. The commit index is 15, so
+    // the old entries up to 15 count as committed, although they are from term 1 and the marker
+    // says that entry 15 is from term 3.
     fs::remove_dir_all(data.join("member/snap")).expect("removed");
     let out = expect_exit(1, &["inspect", text(&data)]);
     assert!(out.contains(OTHER_TERM), "{out}");
@@ -107,7 +108,8 @@ fn a_log_that_ends_with_a_leader_snapshot_needs_no_repair() {
     let target = temp.path().join("repaired");
     let out = expect_exit(0, &["repair", text(&data), "--out", text(&target)]);
     assert!(out.contains("the log needs no repair") && !out.contains("set aside"), "{out}");
-    // Without the key-value store, the old entries do not replace the snapshot.
+    // If the key-value store is missing, raftlog must not advise moving the snapshot away, because
+    // the old entries cannot take its place.
     fs::remove_file(store).expect("removed");
     let out = expect_exit(1, &["verify", text(&data)]);
     assert!(out.contains(STATE_MACHINE_DIFFERS) && !out.contains("move the .snap"), "{out}");

@@ -103,8 +103,8 @@ fn a_log_and_its_archive_are_read_as_one() {
         assert_eq!(shown_indexes(&log, &[]), (1..=60).collect::<Vec<_>>());
         assert_eq!(shown_indexes(&log, &["--alone"]), (51..=60).collect::<Vec<_>>());
         assert_eq!(result_of(&raftlog(["verify", text(&log)])).0, 0);
-        // With `--alone`, the archive is not read. The log then begins with a compaction record,
-        // which boltdb cannot hold.
+        // With `--alone`, the archive is not read, so the log begins with a compaction record.
+        // boltdb cannot hold such a record, which is why that case migrates to fastlog.
         for (flags, count, format) in [(&[][..], 60, "boltdb"), (&["--alone"], 10, "fastlog")] {
             let target = dir.path().join(format!("{count}.db"));
             let paths = [text(&log), text(&target)];

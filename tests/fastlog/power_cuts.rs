@@ -157,8 +157,9 @@ fn a_power_cut_while_segments_are_archived_loses_nothing() {
             for image in moment.disk.images(tries).distinct() {
                 let case = format!("level {level}, before {}, image {}", moment.before, image.no.0);
                 let fs = SimFs::on(image.disk);
-                // Until the purge removes the first segment, the 22 compacted entries are still in
-                // the log. They are hidden from readers until they reach the archive.
+                // Readers do not see the 22 compacted entries while these are only in the log and
+                // not yet in the archive. So they may be absent from `found`, but only if the purge
+                // has not removed the first segment yet.
                 let found = read_with_archive(&fs);
                 let is_purged = fs.open(Path::new("/log/00000001.seg"), OpenMode::Read).is_err();
                 let is_complete = found == all || (!is_purged && found.as_slice() == &all[22..]);

@@ -25,7 +25,8 @@ fn without_lost_fields(mut line: Value) -> Value {
     line
 }
 
-/// Converts the lines of a BoltDB log to those that raft-fastlog must read after a migration.
+/// Takes the dump of a BoltDB log, with one line for each stable key and entry. Returns the dump
+/// that raft-fastlog must produce after the log was migrated to its format.
 fn as_raft_fastlog(lines: &[Value]) -> Vec<Value> {
     lines.iter().map(with_other_byte_order).map(without_lost_fields).collect()
 }

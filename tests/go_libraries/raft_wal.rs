@@ -78,8 +78,9 @@ fn raft_wal_appends_to_and_truncates_migrated_logs() {
         // raft-wal appends 150 entries and deletes the first one.
         let count = entries + 150 - 1;
         assert_eq!(count_sound_entries(&target), count, "{shape}: appended");
-        // raft-wal 0.4.0 can no longer read the last segment once it has truncated it. raftlog can,
-        // and writes a copy that the library accepts. `cut` deletes three entries and appends two.
+        // `cut` deletes three entries and appends two. After such a truncation, raft-wal 0.4.0 may
+        // be unable to read its own last segment. raftlog can still read that segment, and writes a
+        // copy that the library accepts.
         output_of(program, &["cut", text(&target), "3"]);
         let (code, report) = run_json(&["verify", text(&target)]);
         assert_eq!(code, if is_refused(program, &target) { 3 } else { 0 }, "{shape}: {report}");

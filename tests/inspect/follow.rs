@@ -375,7 +375,8 @@ fn an_etcd_log_is_followed_through_partial_records_and_new_segments() {
 #[test]
 fn etcd_entries_after_a_conflict_or_a_snapshot_are_shown() {
     let dir = tempfile::tempdir().expect("directory");
-    // After a snapshot from the leader, the log lacks the entries from this index on.
+    // `hole` is the first index that the log lacks because it received a snapshot from the leader.
+    // It is `None` for the log with a conflict.
     for (archive, hole) in [(etcd::OVERWRITE, None), (etcd::INSTALLED, Some(34))] {
         let path = dir.path().join(archive);
         fs::create_dir(&path).expect("directory");

@@ -82,7 +82,7 @@ fn following_waits_for_a_removed_log_to_reappear() {
         if shown.entries.len() < 8 { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     });
     assert_eq!(shown.entries, [ids(1..=5, 1), ids(1..=3, 2)].concat());
-    assert_eq!(shown.gone, 1, "the number of reports");
+    assert_eq!(shown.gone, 1, "the removal of the log is reported once");
 }
 
 #[test]

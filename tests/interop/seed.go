@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// seed generates a log. Its contents depend only on the shape and the seed, so they are the same
-// with every library.
+// seed generates a log. Its contents depend only on the shape and on number, which seeds the random
+// generator, so they are the same with every library.
 func seed(version, form, shape string, number uint64, path string) error {
 	logs, err := open(version, form == "new", path)
 	if err != nil {

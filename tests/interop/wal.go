@@ -36,6 +36,6 @@ func migrateToWAL(source, target string) error {
 	if err := migrate.CopyLogs(context.Background(), out, in, 64<<20, nil); err != nil {
 		return err
 	}
-	// migrate.CopyStable fails on a node that never voted.
+	// Use our own copyStable, because migrate.CopyStable fails on a node that never voted.
 	return copyStable(out, in)
 }

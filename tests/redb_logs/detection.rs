@@ -193,8 +193,9 @@ fn a_damaged_row_of_a_short_log_is_reported_as_damage() {
             let at = usize::try_from(damaged - 1).expect("small");
             rows[at].1.truncate(20);
             let path = dir.path().join("short.redb");
-            // raftlog knows `raft_log` and `raft_meta` from the program tatara, so it finds that
-            // log even if its only entry is damaged. Other table names need one sound entry.
+            // The program tatara names its tables `raft_log` and `raft_meta`. raftlog knows these
+            // names, so it finds such a log even if its only entry is damaged. With other table
+            // names, the log needs one sound entry.
             for (table, meta, entries_min) in [("raft_log", "raft_meta", 1), ("mine", "other", 2)] {
                 write_redb(
                     &path,

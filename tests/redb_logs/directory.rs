@@ -317,7 +317,8 @@ fn repair_names_the_group_that_lost_its_first_entry() {
         let report = result(&[4], &["repair", text(source), "--out", text(&out(name))]);
         assert_eq!(report["open_begin"], true, "{report}");
         assert_eq!(report["covered_by_snapshot"], false, "{report}");
-        // The other groups still have the first entry.
+        // When the whole directory is repaired, the reported first index does not change, because
+        // the other groups still have their first entry.
         assert_eq!(report["first_index"] == first_index, name == "all", "{report}");
         let groups = report["groups"].as_array().expect("groups").iter();
         let open = groups.filter(|one| one["open_begin"] == true).map(|one| one["group"].clone());

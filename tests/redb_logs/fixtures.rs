@@ -317,7 +317,7 @@ macro_rules! rows_by {
             let copy = dir.path().join("copy.redb");
             std::fs::copy(path, &copy).expect("copy");
             let mut database = $package::Database::open(&copy).expect("the package opens it");
-            assert!(database.check_integrity().expect("check"), "sound to the package");
+            assert!(database.check_integrity().expect("check"), "redb finds the file sound");
             let transaction = database.begin_read().expect("read");
             let mut rows = BTreeMap::new();
             let definition = $package::TableDefinition::<u64, &[u8]>::new(logs);
@@ -533,7 +533,8 @@ fn the_record_scan_covers_every_entry_and_all_damage() {
     for (archive, name, entries, damaged) in [
         ("redb-basic", "synth", 400, vec![]),
         ("redb-damaged", "dmg-leaf-value", 399, vec![Some((151, 151))]),
-        // After the last key in a branch page, the end of the damaged range is unknown.
+        // The damaged leaf comes after the last key in its branch page, so no key shows where the
+        // damaged range ends.
         ("redb-damaged", "dmg-zero-leaf", 394, vec![None]),
         ("redb-damaged", "dmg-cut-page", 397, vec![Some((109, 111))]),
         // The damaged page holds state keys, not entries.

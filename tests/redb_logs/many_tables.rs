@@ -20,8 +20,8 @@ fn group_count(path: &Path) -> usize {
     shown["result"]["groups"].as_array().expect("groups").len()
 }
 
-/// For postcard-encoded entries, it takes a vote to prove that their table is a log. The vote may
-/// be in any other table.
+/// A table of postcard-encoded entries is recognised as a log only if a vote is found too. That
+/// vote may be in any other table.
 #[test]
 fn the_votes_of_many_logs_are_found_quickly() {
     let dir = tempfile::tempdir().expect("directory");

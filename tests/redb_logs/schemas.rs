@@ -267,7 +267,7 @@ fn blanks(last: u64) -> Rows {
 }
 
 #[test]
-fn postcard_entries_in_an_arbitrary_table_are_only_found_with_a_vote() {
+fn postcard_entries_in_an_arbitrary_table_are_found_only_if_the_file_also_has_a_vote() {
     let dir = tempfile::tempdir().expect("directory");
     for (rows, has_vote) in [(1, true), (3, true), (8, true), (3, false), (8, false)] {
         let path = dir.path().join(format!("{rows}-{has_vote}.redb"));

@@ -72,7 +72,7 @@ fn votes(path: &Path, flags: &[&str]) -> Vec<(Value, Value, Value)> {
 }
 
 #[test]
-fn the_vote_is_read_if_only_its_table_has_a_known_name() {
+fn a_vote_table_with_a_known_name_is_read_even_if_the_project_is_unknown() {
     // The project is unknown, but one of its tables has the same name as in a known project.
     for logs in ["raft_logs", "entries", "log_entries_2"] {
         let file = RedbFile::new().with_log(logs, 9);

@@ -117,7 +117,7 @@ fn the_suggested_commands_convert_append_times_that_the_server_cannot_read() {
 }
 
 #[test]
-fn a_snapshot_that_covers_the_holes_is_named_although_the_vote_is_lost() {
+fn repair_mentions_a_snapshot_that_covers_the_holes_even_if_the_vote_is_lost() {
     let dir = tempfile::tempdir().expect("directory");
     let node = with_truncated_log("nomad-bolt", "server/raft/raft.db", 150_000, dir.path());
     let out = dir.path().join("new");
@@ -138,8 +138,8 @@ fn repair_lists_the_missing_entries_that_the_tikv_database_needs() {
     let (code, output) = run_json(&["repair", text(&node), "--out", text(&out)]);
     let holes = &output["result"]["holes"];
     assert_eq!((code, holes), (4, &json!([{"first": 50, "last": 52}])), "{output}");
-    // Only TiKV's database shows what is missing, so the suggested commands move the new log next
-    // to the database before verifying it.
+    // `verify` can tell that entries are missing only by comparing the log with TiKV's database. So
+    // the suggested commands first move the new log next to the database, and then verify the node.
     fs::remove_dir_all(&out).expect("removed");
     let output = expect_exit(4, &["repair", text(&node), "--out", text(&out)]);
     let steps =
@@ -220,7 +220,7 @@ fn repair_is_suggested_for_a_damaged_meta() {
         output.contains("613 entries") && output.contains("a server would use the previous"),
         "{output}"
     );
-    // One wrong byte can be corrected. With eight, the newest commit is lost.
+    // One wrong byte can be corrected. If eight bytes are wrong, the newest commit is lost.
     let wiped = dir.path().join("wiped.db");
     fs::copy(&log, &wiped).expect("copied");
     let wiped_file = fs::OpenOptions::new().write(true).open(&wiped).expect("the copy");

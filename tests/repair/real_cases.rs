@@ -1,5 +1,6 @@
-//! Runs `repair` and the commands that it suggests on damaged data directories and logs. Most of
-//! them come from `fixtures/repair/`. `fixtures/README.md` says what is wrong with each.
+//! Runs `repair` on damaged data directories and logs, and then runs the commands that it suggests.
+//! Most of the damaged stores come from `fixtures/repair/`. `fixtures/README.md` says what is wrong
+//! with each.
 
 use std::fs;
 use std::os::unix::fs::FileExt;

@@ -211,7 +211,7 @@ fn a_log_without_its_root_page_is_reported_as_damaged() {
 fn purged_entries_do_not_come_back_if_the_purge_mark_is_lost() {
     let dir = tempfile::tempdir().expect("directory");
     for (name, pages) in [
-        // The table list.
+        // Each case names a file and the pages to zero. This page holds the table list.
         ("real-mocra-purged", &[561_152][..]),
         ("real-tatara-purged", &[77_824]),
         // The first entries, and the page with the purge mark.

@@ -143,7 +143,7 @@ fn without_a_table_list_the_only_log_of_a_closed_file_keeps_its_name_and_vote() 
 
 /// Without its root page, a log's other pages are unreachable, and each looks like a tree root.
 #[test]
-fn the_only_log_is_recovered_as_one_log_without_its_root_page() {
+fn a_single_log_that_lost_its_root_page_is_still_recovered_as_one_log() {
     for name in ["real-tatara-full", "real-mocra-purged", "real-zlayer-full", "real-rivven-purged"]
     {
         let from = support::redb("redb-real", name);

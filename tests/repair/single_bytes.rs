@@ -44,6 +44,7 @@ struct Store {
 }
 
 /// Returns the readable indexes, and whether `verify` finds the store free of errors and warnings.
+/// Returns `None` if the store cannot be opened or `verify` cannot finish.
 fn read(fs: &Arc<dyn Fs>, path: &Path) -> Option<(Log, bool)> {
     let opened = open(fs, &OsClock, path, &OpenOptions::default()).ok()?;
     let found = verify::verify((&opened).into(), &verify::Options::default(), &mut Unobserved);
@@ -282,7 +283,9 @@ fn losses_after_a_wrong_byte_in_raft_wal_are_reported() {
 
 #[test]
 fn losses_after_a_wrong_byte_in_etcd_are_reported() {
-    // An etcd server preallocates 64 MB per segment, which is slow to read.
+    // An etcd server preallocates 64 MB per segment, which is slow to read. So only the `deep`
+    // level uses logs from servers. The other levels use a small log that etcd's `wal` package
+    // wrote.
     let archives = ci_or_deep(&[etcd::PACKAGE][..], &etcd::ALL[..]);
     scan(
         archives.iter().map(|archive| etcd::wal(archive)).collect(),

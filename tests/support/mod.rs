@@ -36,9 +36,9 @@ pub mod schema;
 pub mod stores;
 pub mod strace;
 
-/// Copies the binary into `directory`, where another user may run it. The copy is left to `cp`
-/// because a file that is open for writing cannot be executed. If this process wrote the file, a
-/// child forked by another test could inherit the descriptor and keep it open.
+/// Copies the binary into `directory`, where another user may run it. It runs `cp` to do so: if
+/// this process wrote the copy, a child forked by another test could inherit the descriptor, and a
+/// file that is open for writing cannot be executed.
 pub fn copied_binary(directory: &Path) -> PathBuf {
     let binary = directory.join("raftlog");
     let copied = Command::new("cp").arg(env!("CARGO_BIN_EXE_raftlog")).arg(&binary).status();

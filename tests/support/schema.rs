@@ -1,7 +1,8 @@
 //! Checks JSON against the schemas that raftlog prints.
 //!
-//! Existing JSON Schema validators take longer to build than raftlog's command line. This one
-//! supports only the keywords that raftlog's schemas use. Any other keyword fails the test.
+//! The existing JSON Schema validator crates take longer to compile than raftlog's own command-line
+//! code. This validator supports only the keywords that raftlog's schemas use. Any other keyword
+//! fails the test.
 
 use data_encoding::HEXLOWER;
 use serde_json::Value;

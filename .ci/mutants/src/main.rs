@@ -126,11 +126,11 @@ impl VisitMut for Mutants {
                 let above = &self.lines[at.start().line.saturating_sub(5)..at.start().line];
                 // A comment can mark a sync as optional. Then no test has to notice its absence.
                 let is_optional = above.iter().any(|line| line.contains("not needed for safety"));
-                let kind = if is_optional { "no promise: no sync" } else { "no sync" };
+                let kind = if is_optional { "no sync (optional)" } else { "no sync" };
                 let is_on = self.add(at, kind, &original);
                 *expr = parse_quote!((if #is_on { Ok(()) } else { #expr }));
             }
-            // The call may move its arguments. Later assignments give them new values.
+            // The call may move its arguments, so a later assignment to them cannot be left out.
             Expr::MethodCall(call) => {
                 let moved = call.args.iter().map(|moved| moved.to_token_stream().to_string());
                 self.unset.extend(moved);

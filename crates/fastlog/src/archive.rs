@@ -192,7 +192,8 @@ pub struct ArchiveOptions {
 }
 
 impl Options {
-    /// Opens logs with these options, and hands their purged segments to `archive`.
+    /// Adds `archive` to these options. A log that is opened with the result hands its purged
+    /// segments to `archive`.
     pub fn with_archive(self, archive: Arc<dyn Archive>) -> ArchiveOptions {
         ArchiveOptions { options: self, archive }
     }

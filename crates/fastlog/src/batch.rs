@@ -211,7 +211,7 @@ impl Batch {
         Ok(())
     }
 
-    /// Sets a stable key.
+    /// Sets a stable key: a key-value pair that the group stores besides its entries.
     ///
     /// # Errors
     /// `TooLarge`.

@@ -136,7 +136,8 @@ impl BulkWriter {
     /// `Io`, `Poisoned`.
     pub fn seal(mut self) -> Result<BulkReport, Error> {
         self.writer.seal(Duration::ZERO, true)?;
-        // The first file is the anchor, all others are segments.
+        // The count starts with the anchor, the small file that lists the segments in use. The loop
+        // adds the segments.
         let mut report =
             BulkReport { files: 1, bytes: self.writer.syncs.with_anchor(|anchor| anchor.size())? };
         for number in self.writer.files.segments()? {

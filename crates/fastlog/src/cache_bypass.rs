@@ -56,8 +56,9 @@ impl Trial {
         if self.cached.len() < FLUSHES_MEASURED {
             return;
         }
-        // The first flushes that bypass the cache must also evict old pages from it, so they may
-        // be a little slower.
+        // The first flushes that bypass the cache must also evict old pages from it, which slows
+        // them a little. So bypassing counts as clearly slower only if it takes an eighth longer
+        // than the median cached flush.
         let limit = median(&mut self.cached).saturating_mul(9) / 8;
         let fastest_bypassed = self.bypassed.iter().min().copied();
         self.choice = match self.bypassed.len() {

@@ -49,8 +49,8 @@ pub(super) struct Core {
     state: Mutex<State>,
     /// Wakes the threads that wait for operations to make progress.
     progress: Condvar,
-    /// Incremented on progress while a thread waits for its own batch. Polling threads watch it
-    /// without the lock.
+    /// Incremented whenever operations make progress, provided that some thread is waiting for its
+    /// own batch. Polling threads watch this counter without taking the lock.
     wakeups: AtomicU64,
     /// Wakes the log's own threads.
     chores: Chores,
@@ -398,7 +398,8 @@ impl Core {
     pub(super) fn watch(&self, watcher: Watcher) {
         let mut state = self.state();
         self.add_watcher(&mut state, watcher);
-        // A sync that fails after this check calls the watcher itself.
+        // The check below catches earlier failures. If a sync fails later, the thread that ran the
+        // sync calls the watcher.
         let broken = self.check_open(&state).err();
         self.notify(state, broken.as_ref());
     }
@@ -425,8 +426,9 @@ impl Core {
         known
     }
 
-    /// Leaves `op`, whose ticket was dropped, for a background thread to write. Unless the ticket
-    /// has reported an error, the log keeps the error of `op` for the next `sync` or `close`.
+    /// Called when the ticket of `op` is dropped. If `op` is not written yet, a background thread
+    /// will write it. Unless the ticket has reported an error, the log keeps the error of `op` for
+    /// the next `sync` or `close`.
     pub(super) fn abandon(&self, op: OpNo, failure: &Failure, is_reported: bool) {
         let mut state = self.state();
         match failure.of(op) {

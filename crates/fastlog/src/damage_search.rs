@@ -147,8 +147,9 @@ impl Walk<'_> {
         Ok(next_batch)
     }
 
-    /// Makes the next [`Walk::run`] continue with `frame`, which is at `place`. The previous frame
-    /// is damaged or missing, so the copy of its checksum in `frame` is taken on trust.
+    /// Makes the next [`Walk::run`] continue with `frame`, which is at `place`. Every frame stores
+    /// the checksum of the frame before it. Here that earlier frame is damaged or missing, so the
+    /// stored checksum is accepted without a check.
     pub(super) fn resume_at(&mut self, place: FramePlace, frame: &Frame) -> Result<(), Error> {
         self.tables.accept_missing_records();
         self.head = ChainHead { next: frame.sequence, previous: frame.previous };

@@ -59,7 +59,7 @@ pub(super) fn frame_fault(found: &Found, next: Sequence, previous: Masked) -> Fa
             FaultKind::field(what, "the next number", frame.part.to_string())
         }
         Found::Newer { what, value, .. } => {
-            FaultKind::field(what, "a type of version 1", value.to_string())
+            FaultKind::field(what, "a type that format version 1 defines", value.to_string())
         }
     }
 }

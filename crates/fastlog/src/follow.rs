@@ -2,8 +2,9 @@
 //! call, a "look", reads the new entries.
 //!
 //! Each frame contains the checksum of the previous frame, so a new frame proves that it continues
-//! what was read before. Frames never change. So if the last bytes read have changed by the next
-//! look, either the file belongs to another log, or a recovery has cut the frame off.
+//! what was read before. Each look also rereads the last bytes that the previous look read. A frame
+//! never changes once it is written. So if these bytes differ, either the file now belongs to
+//! another log, or a recovery has cut off their frame.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -62,7 +63,8 @@ impl LogView {
     pub fn follower(&self) -> Option<Follower> {
         let (segment, offset) = self.ends.last_key_value()?;
         let names = self.tables.groups.iter().map(|(number, group)| (*number, group.id.clone()));
-        // This is the file that the view has read. Another file may have its name by now.
+        // Use the file that the view has read instead of opening the segment by name, because
+        // another file may have that name by now.
         let file = self.files.segment(*segment).ok();
         let place = FramePlace { segment: *segment, offset: *offset };
         Some(Follower {
@@ -118,7 +120,8 @@ impl Follower {
         }
     }
 
-    /// Where an incomplete batch began at the previous look.
+    /// The start of the batch that was still incomplete at the previous look; `None` if there was
+    /// no such batch.
     pub fn begun(&self) -> Option<&Place> {
         self.unfinished.as_ref()
     }

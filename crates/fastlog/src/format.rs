@@ -71,7 +71,8 @@ pub const BATCH_BYTES_MAX: u64 = 1 << 30;
 pub const SEGMENT_NO_MAX: u64 = u32::MAX as u64;
 /// Smallest segment size that can be configured.
 pub const SEGMENT_BYTES_MIN: u64 = 16 << 10;
-/// Largest segment size that can be configured. Only a segment with one large batch is larger.
+/// Largest segment size that can be configured. A segment grows beyond its configured size only if
+/// it holds a single large batch.
 pub const SEGMENT_BYTES_MAX: u64 = 1 << 30;
 
 /// A stored checksum is rotated right by `MASK_ROTATE` bits, and then `MASK_DELTA` is added.

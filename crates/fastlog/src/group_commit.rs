@@ -1,6 +1,6 @@
 //! Helps threads share a sync. When a synced flush ends, the threads that waited for it usually
-//! submit their next batches at once. The next flush waits for these batches, because one sync for
-//! all costs no more than one for the first.
+//! submit their next batches at once. The next flush waits for these batches, because syncing all
+//! of them together costs no more than syncing the first batch alone.
 
 use std::time::Duration;
 

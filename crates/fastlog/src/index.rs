@@ -1,9 +1,10 @@
 //! The in-memory index that maps a Raft group's entries to their positions in the files.
 //!
-//! The index is a list of chunks, and each chunk is a list of spans. A span is a range of entries
-//! in one record that differ only in their lengths. (A record holds the entries that were appended
-//! to a group at once.) So the index takes about 20 bytes per entry for a log that was written
-//! entry by entry, and almost nothing for a log that was written in large batches.
+//! The index is a list of chunks, and each chunk is a list of spans. A record holds the entries
+//! that were appended to a group at once. A span is a range of entries in one record that have the
+//! same shape (mainly term and kind); their lengths may differ. Each span takes 20 bytes. So the
+//! index takes about 20 bytes per entry for a log that was written entry by entry, and almost
+//! nothing for a log that was written in large batches.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -330,7 +331,8 @@ impl EntryIndex {
 
     /// The chunk that contains the entry `index`.
     pub(super) fn chunk(&self, index: LogIndex) -> Option<&Arc<Chunk>> {
-        // If each span has one entry, the guess is right.
+        // First guess the chunk's position by assuming that each span has one entry. If the guess
+        // is wrong, use a binary search.
         let (first, _) = self.0.front()?;
         let guess = usize::try_from(index.0.checked_sub(first.0)?).ok()? / CHUNK_SPANS;
         let holds = |chunk: &&Arc<Chunk>| chunk.first <= index && index <= chunk.last;

@@ -90,7 +90,7 @@ pub const BATCH_ENTRIES_LIMIT: Limit = Limit {
     default: BATCH_ENTRIES as u64,
     least: 1,
     most: u32::MAX as u64 / 2,
-    reason: "with memory first, up to twice as many entries are lost when the process ends",
+    reason: "with memory first, up to twice this number of entries are lost when the process ends",
 };
 
 /// How long the oldest queued entry waits before it triggers a flush, in milliseconds.

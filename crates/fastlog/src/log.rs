@@ -309,8 +309,8 @@ impl FastLog {
     }
 
     /// Does the work that is due in a log opened with [`Stepping::Caller`], such as flushes and
-    /// syncs. Returns the time (see [`FastLog::now`]) at which to call this again. Submitting a
-    /// batch in the meantime may make work due earlier.
+    /// syncs. Returns the time (see [`FastLog::now`]) at which to call this again, or `None` if no
+    /// work is waiting. Submitting a batch in the meantime may make work due earlier.
     ///
     /// # Errors
     /// `Poisoned`.

@@ -129,7 +129,8 @@ impl Opener<'_> {
             Some(_) => return Err(Error::NotEmpty { path: self.dir.to_owned() }),
             None => {
                 match self.vfs.create_dir(self.dir) {
-                    // Another process created it first. Only one process can create the anchor.
+                    // Another process created the directory first. That is harmless, because only
+                    // one of the two processes can create the anchor below.
                     Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
                     created => created.map_err(|error| IoError::new("create", self.dir, error))?,
                 }
@@ -289,8 +290,8 @@ fn repair(
         // number shows that it is old, and it is removed again.
         files.sync_dir()?;
     }
-    // `newest` is the newest segment that is kept. If none is kept, numbering restarts at the
-    // anchor's `oldest`.
+    // `newest` is the newest segment that is kept. If none is kept, `newest` is one less than the
+    // anchor's `oldest`, so that the next segment to be created gets the number `oldest`.
     let (mut active, mut newest) = (None, SegmentNo(anchor.current().oldest.0 - 1));
     if let Some((number, walked)) = walk.walked.last_key_value() {
         newest = *number;

@@ -117,8 +117,8 @@ pub enum Loss {
 /// What one combination of level, strategy and flush policy promises.
 ///
 /// In every combination, all operations up to [`Watermarks::durable`](crate::Watermarks::durable)
-/// are durable, except those that failed. With the same exception, a successful `sync` or `close`
-/// makes every previously accepted operation durable. See [`Ticket`](crate::Ticket) for how
+/// are durable, and a successful `sync` or `close` makes every previously accepted operation
+/// durable. Neither guarantee covers operations that failed. See [`Ticket`](crate::Ticket) for how
 /// failures are reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Promise {

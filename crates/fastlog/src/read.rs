@@ -101,8 +101,8 @@ impl RangeReader {
         }
     }
 
-    /// Returns the index of the next entry and the span that contains it. If entries are missing
-    /// there, returns one error for all of them.
+    /// Returns the index of the next entry and the span that contains it; `None` at the end of the
+    /// range. If the next entry is missing, returns a single error for the whole gap.
     fn next_span(&mut self) -> Result<Option<(LogIndex, Span)>, Error> {
         let Some(wanted) = self.next.filter(|next| *next <= self.last) else { return Ok(None) };
         let same = self.span.filter(|span| span.range.contains(wanted));
@@ -177,8 +177,9 @@ impl RangeReader {
             self.next = run.range.last().next();
             return Ok(Some(run));
         }
-        // The index has only the total length of a span. If just a part of the span is in the
-        // range, one entry is read to get its length.
+        // For each span, the index stores only the total length of its entries. So if the range
+        // covers just a part of a span, the next entry is read to get its length, and is returned
+        // as a run of one entry.
         let view = self.next_view()?;
         Ok(view.and_then(|(view, span)| Span::of(span.frame, &view).summary()))
     }

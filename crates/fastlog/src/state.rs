@@ -38,8 +38,9 @@ const COLLECT_BYTES: u64 = 1 << 20;
 /// buffer. The thread's next batch then uses memory that is still in the CPU cache.
 const LARGE_BYTES: usize = 16 << 10;
 
-/// The error slot shared by all operations since the previous failed flush. A failing flush stores
-/// the last operation that is still in the log, and the error.
+/// The error slot shared by all operations since the previous failed flush. When a flush fails, its
+/// error is stored here, together with the number of the last operation that is still in the log.
+/// All later operations that share the slot have failed.
 #[derive(Default)]
 pub(super) struct Failure(OnceLock<(OpNo, Error)>);
 
@@ -180,10 +181,11 @@ pub(super) struct State {
     pub(super) tail: Tail,
     /// A copy of [`Writer::oldest_file`].
     pub(super) oldest_file: SegmentNo,
-    /// The last entry-removing operation that came from `submit`, whose caller may not have waited
-    /// for it.
+    /// The last operation that removes entries and was passed to `submit`. `submit` does not wait
+    /// for the flush, so its caller may go on to purge before the operation is written.
     pub(super) submitted_removal: OpNo,
-    /// The last operation whose ticket was dropped before the operation was written.
+    /// The last operation whose ticket (the handle that `submit` returns) was dropped before the
+    /// operation was written.
     pub(super) abandoned: OpNo,
     /// The error of an operation whose ticket was dropped. The next `sync` or `close` returns it.
     pub(super) unreported: Option<Error>,
@@ -604,8 +606,10 @@ impl State {
         until.filter(|until| self.clock.now() < *until)
     }
 
-    /// When to sync, in the same form as [`State::flush_due`]: at the interval of the level, or at
-    /// once if a watcher waits for a sync.
+    /// When to sync. Zero means now, and is returned if a watcher waits for a written operation to
+    /// become durable. Otherwise the sync is due one sync interval after the previous sync began.
+    /// That time may have passed already. `None` if everything written is durable, or if the level
+    /// has no sync interval and no watcher waits.
     pub(super) fn sync_due(&self) -> Option<Duration> {
         let Watermarks { written, durable, .. } = self.marks;
         let wanted = |watcher: &Watcher| watcher.mark == Ack::Durable && watcher.op <= written;

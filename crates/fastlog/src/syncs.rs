@@ -148,7 +148,8 @@ impl Syncs {
     pub(super) fn sync_file(&self, file: &NamedFile) -> Result<(), Error> {
         let _state = lock(&self.state);
         self.check()?;
-        // This sync is not needed for safety. It only ensures that erased bytes stay erased.
+        // After a failed write, the caller overwrites the partly written bytes with zeros. This
+        // sync is not needed for safety. It only makes those zeros durable.
         file.sync().map_err(|error| self.poison(error))
     }
 
@@ -171,7 +172,8 @@ impl Syncs {
         let through = if is_all { written } else { newest.last };
         if through <= self.durable() {
             if !is_all {
-                // A sync that ran during a rotation leaves the full segment in the list.
+                // These segments are already durable, so remove them. A full segment can still be
+                // in the list if the next segment was begun while a sync was running.
                 lock(&self.segments).retain(|segment| segment.number > newest.number);
             }
             return Ok(());
@@ -183,14 +185,15 @@ impl Syncs {
         synced.map_err(|error| self.poison(error))?;
         self.sync_names(&segments)?;
         if state.anchor.current().newest < newest.number {
-            // This is not needed to survive a power cut, because a segment with a valid header is
-            // part of the log. But without it, damage to that header would look like a crash during
-            // the segment's creation.
+            // Record the new segment in the anchor. The segment would survive a power cut anyway,
+            // because a segment with a valid header is part of the log. But if the anchor did not
+            // list the segment, damage to its header would look like a crash during its creation.
             self.advance_anchor(&mut state, newest.number, through)?;
         }
         state.synced_at = now;
         self.durable.fetch_max(through.0, Ordering::Release);
-        // Unless the newest segment is full, frames may have been added to it during the sync.
+        // Remove the synced segments from the list. Keep the newest of them unless it was already
+        // full, because frames may have been added to it during the sync.
         let kept = if is_all { newest.number } else { newest.number.next() };
         lock(&self.segments).retain(|segment| segment.number >= kept);
         Ok(())

@@ -21,7 +21,8 @@ pub(super) struct Group {
     schema: Option<String>,
     note: SharedBytes,
     pub(super) hard: HardState,
-    /// Shared, so that copying many keys does not block writers.
+    /// The stable keys. They are in an `Arc`, so that a reader can copy them after it has released
+    /// the lock, and does not block writers meanwhile.
     stable: Arc<StableMap>,
     pub(super) compacted: Option<LogId>,
     snapshot: Option<SnapshotNote>,
@@ -29,8 +30,8 @@ pub(super) struct Group {
     pub(super) entries: EntryIndex,
     /// The last compacted entry that is retained as history; see [`Tables::keeps_history`].
     pub(super) history_end: Option<LogIndex>,
-    /// Compacted entries that were not kept as history, because the log did not continue after
-    /// them.
+    /// Compacted entries that could not be kept as history, because the group had no entry with the
+    /// index and term at which the compaction ended.
     pub(super) skipped_history: Option<IndexRange>,
 }
 
@@ -58,9 +59,10 @@ impl Group {
         self.bounds = first.previous().and_then(|last| IndexRange::new(bounds.first(), last));
     }
 
-    /// Removes the entries up to `through`. With `keeps_history`, they are retained as history if
-    /// the group has an entry that matches `through` in index and term. If it has none, the
-    /// snapshot covers different entries, so the old ones are removed anyway.
+    /// Removes the entries up to `through`, the last entry of a snapshot. With `keeps_history`,
+    /// they are retained as history instead, provided that the group has an entry with the index
+    /// and term of `through`. Without such an entry, the group's entries are not the ones that the
+    /// snapshot covers, so they are removed even with `keeps_history`.
     fn compact(&mut self, through: LogId, keeps_history: bool) {
         if self.compacted.is_some_and(|known| known.index > through.index) {
             return;
@@ -193,7 +195,8 @@ impl Tables {
         Ok(())
     }
 
-    /// Ends a batch. If it had a base, this removes all groups that are not in the base.
+    /// Ends a batch. If the batch had a base that was not skipped, this removes all groups that are
+    /// not in the base.
     pub(super) fn end_batch(&mut self) {
         if !matches!(self.base, BaseProgress::None) {
             self.is_complete |= matches!(self.base, BaseProgress::Replacing(_));

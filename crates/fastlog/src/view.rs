@@ -415,8 +415,9 @@ fn read_past_damage(
             }
             Err(error) => return Err(error),
         };
-        // The first search already read the rest of the log. If it showed that the log continues
-        // past this stop, the stop is damage and there is no need to search again.
+        // `judge` searches the rest of the log to tell a torn tail from damage. If an earlier
+        // search showed that the log continues past the place where the walk has now stopped, this
+        // is damage, and there is no need to search again.
         let is_known_damage = searched
             && stop.place.is_some()
             && (walk.head.next <= walk.sync_point || walk.lost_header(&stop, newest)?.is_some());

@@ -1,6 +1,7 @@
 //! Replays a log into [`Tables`], from its oldest segment until the next frame is missing or
-//! invalid. The walk also collects the sync points with which `recovery.rs` tells the end of the
-//! log from a torn write or damage.
+//! invalid. The walk also collects sync points, which record how far the log was synced.
+//! `recovery.rs` uses them to decide whether the walk stopped at the end of the log, at a torn
+//! write or at damage.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;

@@ -36,8 +36,9 @@ pub(super) struct GroupOps(Vec<OpNo>);
 
 impl GroupOps {
     /// Adds the newest operation. `watermarks` holds the log's current watermarks and the targets
-    /// of any running flush or sync. Every later watermark is at least `op`, so between two
-    /// adjacent `watermarks` only the group's last operation needs to be kept.
+    /// of any running flush or sync. In the future, a watermark can only have one of these values,
+    /// or a value of at least `op`. So between two adjacent values in `watermarks`, only the
+    /// group's last operation needs to be kept.
     pub(super) fn push(&mut self, op: OpNo, watermarks: &[OpNo]) {
         self.0.push(op);
         self.0.dedup_by(|next, at| {

@@ -24,8 +24,9 @@ const ZEROS_BYTES: u64 = 64 << 10;
 static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
 /// If no sync follows, a write that extends the file is padded with zeros to a multiple of this.
 const PADDING_BYTES: u64 = 32 << 10;
-/// Files are zero-filled in advance as long as the average flush is at most this large.
-/// Zeros would only delay larger flushes, because the disk would write everything twice.
+/// Files are zero-filled in advance as long as the average flush is at most this large. If flushes
+/// are larger, zero-filling only slows them down, because the disk writes every byte twice: first
+/// as a zero and then as data.
 const SMALL_FLUSH_BYTES_MAX: u64 = 128 << 10;
 /// If a sync follows, a large batch is written in pieces of this size. The disk can then write one
 /// piece while the next is copied into the page cache, which shortens the sync.
@@ -188,8 +189,9 @@ impl Writer {
         let (Some(active), Some(last)) = (&mut self.active, batches.last()) else { return Ok(()) };
         let (from, end) = (active.end, last.end.place.offset);
         if let Err(error) = active.write(batches, end, &self.options) {
-            // This sync is not needed for safety: nobody was told that the batch is in the log, and
-            // the next sync of this file makes the zeros durable too.
+            // The write failed, so whatever part of it reached the file is overwritten with zeros.
+            // Syncing these zeros is not needed for safety: nobody was told that the batches are in
+            // the log, and the next sync of this file would make the zeros durable anyway.
             return match active.erase(from, end) {
                 Ok(()) => self.syncs.sync_file(&active.file).and(Err(error.into())),
                 Err(_) => Err(self.syncs.poison(error)),
@@ -235,14 +237,16 @@ impl Writer {
         self.bypass.record_time(time);
     }
 
-    /// Requests the next segment when the active one is full enough. Returns whether it did.
+    /// Requests a spare file for the next segment once the active segment is full enough. Returns
+    /// whether it made the request.
     pub(super) fn request_spare(&mut self) -> bool {
         let WriterOptions { segment_bytes, fill_step, spares, syncing, .. } = self.options;
         let is_small = self.average_bytes <= SMALL_FLUSH_BYTES_MAX;
         let (due_after_quarters, size) = match syncing {
             RotationSync::Always if fill_step > 0 && is_small => (1, segment_bytes),
-            // An empty spare is quick to create, but a growing file is slow to sync. Request it
-            // late, in case a purge provides a full-size file first.
+            // The spare will be empty. Such a file is quick to create, but slow to sync while it
+            // grows. So request the spare late, in case a purge first provides a full-size file to
+            // recycle.
             RotationSync::Always => (3, FRAMES_OFFSET),
             // A zero-filled spare has to be synced, which is extra work below level 1.
             _ => (1, FRAMES_OFFSET),
@@ -375,8 +379,9 @@ impl Writer {
         self.syncs.seal()
     }
 
-    /// Removes the segments before `oldest`. The newest base, a batch with the state of every
-    /// group, replaces them, so it is synced first. Returns the number of removed segments.
+    /// Removes the segments before `oldest`, and returns how many were removed. The newest base (a
+    /// batch with the state of every group) takes the place of these segments, so the base is
+    /// synced before they are removed.
     pub(super) fn purge(&mut self, now: Duration, oldest: SegmentNo) -> Result<u64, Error> {
         self.syncs.sync(now)?;
         let (newest, written) = (self.end().place.segment, self.syncs.written());

@@ -256,7 +256,8 @@ impl HeadRun {
     }
 }
 
-/// An entry without its data. This is enough to check the rules and to list entries.
+/// An entry without its data. This is enough to list entries, and to check that a log follows the
+/// rules of Raft.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EntryHead {
     /// Position in the log.

@@ -240,8 +240,9 @@ impl Fault {
     }
 
     /// Whether this fault adds nothing to `known`. The groups must match, because one damaged range
-    /// can hold entries of many groups. The indexes may differ, because a reader reports the first
-    /// entry that it tried to read.
+    /// can hold entries of many groups. The indexes may differ, because the index in a reader's
+    /// fault is just the first entry that the reader tried to read. But a fault with an index does
+    /// add something if `known` has none.
     pub fn repeats(&self, known: &Fault) -> bool {
         let group = |fault: &Fault| fault.group.clone().unwrap_or(GroupId::Unnamed);
         (self.code, &self.place, &self.kind) == (known.code, &known.place, &known.kind)

@@ -29,8 +29,9 @@ impl FaultsOfCode {
         self.counts[Severity::Error as usize]
     }
 
-    /// Keeps `fault` if there is room. Otherwise it replaces the newest fault of a lower severity,
-    /// so that harmless faults cannot hide an error.
+    /// Keeps `fault` if there is room. If there is none, `fault` takes the place of the newest kept
+    /// fault of a lower severity, so that harmless faults cannot hide an error. If no kept fault
+    /// has a lower severity, `fault` is dropped.
     fn keep(&mut self, fault: Fault) {
         if self.kept.len() == Findings::KEPT_PER_CODE {
             // Usually all faults of a code have the same severity, and no search is needed.

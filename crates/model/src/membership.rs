@@ -79,7 +79,8 @@ pub enum Dialect {
     DEngine,
 }
 
-/// The type of node ids. postcard and bincode do not store types, so the reader must know it.
+/// The type of node ids. postcard and bincode do not store types, so a reader must be told which
+/// type the ids have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NodeIds {
     /// Numbers.

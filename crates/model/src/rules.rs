@@ -207,8 +207,8 @@ impl<'s> Checker<'s> {
         }
         let purge_mark = self.surroundings.purge_mark;
         let before = head.index.previous();
-        // The last purged entry. It justifies a log that begins late only if the program can start
-        // without a snapshot of the purged entries.
+        // The record of the last purged entry. This record explains why a log begins after index 1,
+        // but only if the program can start without a snapshot of the purged entries.
         let record = self.state.compacted.filter(|_| purge_mark != PurgeMark::Nothing);
         let is_explained = record.is_some_and(|purged| before <= Some(purged.index));
         // Most logs begin at 1, even if the format allows an entry 0.
@@ -462,7 +462,9 @@ impl<'s> Checker<'s> {
             let fault = self.fault(Code::R106, message, values, None);
             findings.add(self.with_log_end(fault, last, place_of));
         }
-        // If the log has the entry, `check_entry_alone` has already compared its term.
+        // The state may also record the term of the last purged and of the last committed entry.
+        // Check only records that point past the end of the log. If the log has the entry,
+        // `check_entry_alone` has already compared its term with the recorded one.
         let is_missing = |id: &LogId| end.is_none_or(|end| end.index < id.index);
         for (what, id) in self.recorded_ids().filter(|(_, id)| current < id.term && is_missing(id))
         {
@@ -484,8 +486,8 @@ impl<'s> Checker<'s> {
     }
 
     /// Reports when one of the [`SERVER_KEYS`] is missing and another key differs from it in a
-    /// single byte. The similar key is the damaged original, and a server would not notice that its
-    /// term or vote is gone.
+    /// single byte. That other key must be the missing one with a damaged name. A server would
+    /// start without noticing that its term or vote is gone.
     fn check_stable_keys(&self, findings: &mut Findings) {
         let stable = &self.state.stable;
         let missing = SERVER_KEYS.iter().filter(|key| !stable.contains_key(key.as_bytes()));

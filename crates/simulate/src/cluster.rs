@@ -8,7 +8,7 @@ use crate::oracle::{Loss, OpNumber};
 use crate::tally::Histogram;
 use raftlog_vfs::sim::{Dice, Seed};
 
-/// How many random clusters are tried for each moment.
+/// How many random clusters are tried for each moment at which the simulator cuts the power.
 const CLUSTERS_TRIED: u64 = 32;
 
 /// What a power cut does to a cluster whose nodes all had the same log.

@@ -108,7 +108,8 @@ pub fn describe_case(options: &Options, config: RunConfig, case: &Case) -> Vec<S
 pub fn is_dropped(decision: &Decision) -> bool {
     match decision {
         Decision::Name { kept, .. } => !kept,
-        // The decision does not record whether this size is the newest one.
+        // The decision does not record whether this size is the newest one, so a size never counts
+        // as dropped.
         Decision::Size { .. } => false,
         Decision::Page { version, versions, torn, .. } => version + 1 < *versions || *torn,
     }
@@ -134,7 +135,8 @@ fn changed_part(decision: &Decision, trace: &[TracedCall]) -> Option<String> {
             Some(format!("{} at {size_bytes} bytes", file_name(path)))
         }
         Decision::Page { path, page, version, torn, .. } => {
-            // Version 0 is usually the page without any pending write.
+            // Version 0 is usually the page without any pending write, and the last version has all
+            // of them. A version in between, or a torn page, has only a part of the writes.
             let part = if *torn || *version > 0 && is_dropped(decision) { " in part" } else { "" };
             Some(format!("page {page} of {}{part}", file_name(path)))
         }

@@ -56,8 +56,8 @@ pub struct Run {
     log: Option<Arc<FastLog>>,
     /// How many operations had been submitted in total when the log was opened.
     opened_at: OpNumber,
-    /// How many operations failed since the log was opened, after it had assigned them a sequence
-    /// number.
+    /// Number of operations that were assigned a sequence number and then failed. Counted since the
+    /// log was opened.
     failed_operations: usize,
     /// Checks that failed during the run itself, without any crash.
     failed_checks: Vec<Wrong>,

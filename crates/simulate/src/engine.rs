@@ -134,7 +134,7 @@ pub fn open_and_read(
         // A crash alone must never look like corruption.
         Ok(Err(Error::Fault(fault))) => {
             let place = fault.place.as_ref().map(|place| format!(", {place}")).unwrap_or_default();
-            let message = format!("the trace of a crash is reported as damage: {fault}{place}");
+            let message = format!("what a crash left behind is reported as damage: {fault}{place}");
             return Err(Wrong::new(Check::S17, message));
         }
         Ok(Err(error)) => return Err(Wrong::new(Check::S01, format!("does not open: {error}"))),
@@ -149,8 +149,9 @@ pub fn open_and_read(
     }
 }
 
-/// Recovers the log on `disk`. Returns how many operations of `history` it holds, or the checks
-/// that fail. `standing` holds the promises at the time of the crash.
+/// Recovers the log on `disk`. Returns how many operations of `history` the recovered log holds, or
+/// the checks that fail. `standing` says how many operations the log had accepted, acknowledged and
+/// promised to keep at the time of the crash.
 pub fn judge(
     disk: Disk,
     options: &Options,

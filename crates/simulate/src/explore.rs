@@ -1,8 +1,9 @@
 //! Cuts the power at every moment of a run, and judges what is left of the log.
 //!
 //! A point is a moment at which the power is cut. An image is one state of the disk that a power
-//! cut at a point may leave, and each point has many images. Identical images whose points carry
-//! the same promises are tried only once.
+//! cut at a point may leave, and each point has many images. The same image can occur at several
+//! points. It is tried only once if, at each of these points, the log has accepted the same
+//! operations and has promised that the same ones will survive.
 
 use std::collections::HashMap;
 use std::ops::ControlFlow;

@@ -44,7 +44,8 @@ pub const AT_REST: Profile = Profile::Drop;
 const PAGE_BYTES: usize = 4096;
 /// Distance in bytes between the bit flips that are tried, one at a time, in a file.
 const BYTE_STRIDE: usize = 211;
-/// The progress reported to [`Watch`] after each fault. The caller adds the real share at the end.
+/// [`Watch`] expects the share of the work that was done since its previous call. A single fault
+/// reports a share of 0, because the caller adds the real share at the end.
 const NO_SHARE: u64 = 0;
 /// How many earlier moments of the run supply the stale page contents for lost writes.
 const EARLIER_MOMENTS: usize = 6;
@@ -272,7 +273,7 @@ pub fn try_failing_calls(
     for fault in faults {
         let config = RunConfig { fault: Some(fault), ..config };
         let record = record_run(options, config, &steps);
-        // Without a failure, the run ended before the call that was to fail.
+        // If no call failed, the run ended before it reached the call that was meant to fail.
         let Some(failure) = record.failure else { continue };
         let tries = options.tries_of(config.fault);
         let budget = Budget { tries, points: Some(POINTS), ..Budget::default() };
@@ -509,9 +510,10 @@ fn pages(fs: &SimFs, path: &Path) -> Vec<Vec<u8>> {
     bytes.chunks(PAGE_BYTES).map(<[u8]>::to_vec).collect()
 }
 
-/// Blocks that end with their own checksum, for use as payloads. FastLog sync slots are a realistic
-/// example, since an entry may hold a copy of a log. Swapping one such block for another leaves an
-/// enclosing plain CRC unchanged, which is why FastLog masks its checksums.
+/// Payloads for testing a weakness of CRCs. If some data contains a block that ends with its own
+/// CRC, swapping this block for another such block does not change the CRC of the data. FastLog
+/// masks its checksums to avoid this. The payloads are FastLog's own sync slots, which end with a
+/// checksum. They are a realistic example, because an entry may hold a copy of a log.
 fn sync_slots() -> impl Iterator<Item = Vec<u8>> {
     (1..=8).map(|number| {
         let uid = LogUid(*b"simulated crash.");

@@ -1,6 +1,6 @@
-//! Cuts the power at every file system call of a job such as `migrate` or `backup`. A job reads a
-//! source and creates a new file or directory, its target. Check S18 requires that a power cut
-//! leaves the target either missing or complete, and the source unchanged.
+//! Runs a job such as `migrate` or `backup`, and cuts the power before each call that changes the
+//! disk. A job reads a source and creates a new file or directory, its target. Check S18 requires
+//! that a power cut leaves the target either missing or complete, and the source unchanged.
 //!
 //! The caller passes in the jobs as functions that work on a file system.
 
@@ -69,11 +69,12 @@ pub struct JobResult {
     pub images: u64,
     /// Distinct images.
     pub images_distinct: u64,
-    /// Images without a target.
+    /// Distinct images without a target, from before the end of the job.
     pub absent: u64,
-    /// Images with a complete target.
+    /// Distinct images with a complete target.
     pub whole: u64,
-    /// Images with an incomplete target or a changed source. Each breaks S18.
+    /// Distinct images that break S18: the target is incomplete, or is missing although the job is
+    /// done, or the source has changed.
     pub partial: u64,
 }
 

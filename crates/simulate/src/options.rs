@@ -86,8 +86,8 @@ pub struct Options {
     pub disk: DiskModel,
     /// Number of power cuts per mode; `None` cuts at every moment that matters.
     pub points: Option<usize>,
-    /// How many random images to try per moment. A moment with at most `8 * images` images is tried
-    /// exhaustively instead.
+    /// How many random images to try per moment. If a power cut at some moment can leave at most `8
+    /// * images` different images, all of them are tried instead.
     pub images: u64,
     /// Whether to inject device faults too.
     pub faults: bool,

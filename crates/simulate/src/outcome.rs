@@ -40,7 +40,7 @@ pub struct Simulated {
     pub torn: &'static str,
     /// What is assumed about the device, and how the log is set up.
     pub assumptions: Vec<String>,
-    /// What callers did. It is the same in each mode.
+    /// The operations that callers submitted to the log. They are the same in each mode.
     pub workload: WorkloadShape,
     /// How long calls to the simulated disk take.
     pub disk: DiskShape,
@@ -171,8 +171,9 @@ pub struct ModeResult {
     pub profile: &'static str,
     /// What the mode promises, assuming that every flush is as slow as the slowest in this run.
     pub promise: Promise,
-    /// All moments at which the power could be cut. Only some of them, the points, need to be
-    /// tried: a power cut between two points leaves an image that the later point can also produce.
+    /// The number of moments at which the power could be cut. Only some of these moments need to be
+    /// tried, and only those are called points. A power cut between two points leaves an image that
+    /// a cut at the later point can also leave.
     pub points_covered: u64,
     /// Points at which the power was cut.
     pub points_enumerated: u64,

@@ -231,7 +231,7 @@ impl Rounds {
                 }
             }
         }
-        // How long a flush took in the child is unknown, so it counts as zero.
+        // The duration of the child's flushes is not known here, so it is recorded as zero.
         history.disk_took(now);
         let (_power_cut, standing) = history.standing(now);
         let options = options(&mode, &self.shape);

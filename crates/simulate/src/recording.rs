@@ -37,9 +37,9 @@ pub struct Record {
     pub log: LogOptions,
     pub history: History,
     pub points: Vec<Point>,
-    /// How many moments the points cover: one before each call that changes the disk, and one after
-    /// each acknowledgement. A moment that is not a point need not be tried, because a crash at the
-    /// next point can leave the same disk states.
+    /// The number of possible crash times: one before each call that changes the disk, and one
+    /// after each acknowledgement. Only some are kept in `points`. The others need no test, because
+    /// a crash at the next point can leave the same disk states.
     pub points_covered: u64,
     /// All calls to the disk.
     pub trace: Vec<TracedCall>,
@@ -184,8 +184,8 @@ impl Recorder {
         self.clock.advance(time);
     }
 
-    /// Records that operation `op` was acknowledged. `seen` is the newest operation that a reader
-    /// sees now, or `None` if readers also see operations that are not durable.
+    /// Records that operation `op` was acknowledged. If the mode shows readers only durable
+    /// operations, `seen` is the newest one that they see now. In other modes it is `None`.
     pub fn acknowledge(&self, op: OpNumber, seen: Option<OpNumber>) {
         let (disk, now) = (self.fs.disk(), self.clock.monotonic());
         let mut notes = self.notes();

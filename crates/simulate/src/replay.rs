@@ -181,7 +181,8 @@ pub fn replay_of(options: &Options, steps: &[Step], case: &Case) -> Result<Found
     Ok(Found { replayed, findings, image: verdict.image, root: engine::dir().to_owned() })
 }
 
-/// Judges a case of the run in `record`. Also returns what became of each pending change.
+/// Judges a case of the run in `record`. Also returns what became of each pending change, that is,
+/// each change to the disk that was not yet synced when the power was cut.
 pub fn judge_case(
     options: &Options,
     record: &Record,
@@ -266,8 +267,9 @@ fn judge_fastlog(
         return Ok(judge_recovery(record, standing, disk));
     };
     let tries = second_tries(case.seed, moment);
-    // The two reserved moment numbers mean a second crash after recovery. Any other number means a
-    // crash during recovery.
+    // `moment` says when the second crash happens. The reserved values `AFTER_APPENDING` and
+    // `AFTER_REPLACING` mean that recovery finished and the log was written to again. Any other
+    // value identifies a moment during recovery.
     if !matches!(moment, AFTER_APPENDING | AFTER_REPLACING) {
         let moments = moments_of_recovery(disk, log);
         let crash = moments.get(moment);

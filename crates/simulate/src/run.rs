@@ -114,7 +114,7 @@ struct Work<'a> {
     steps: Vec<Step>,
     /// Number of the next part.
     next: AtomicUsize,
-    /// Images tried so far.
+    /// Number of images tried so far. An image is a state of the disk that a power cut may leave.
     images: AtomicU64,
     /// Progress so far. Each part adds [`PROGRESS_PER_PART`]: a [`Part::Mode`] adds it gradually,
     /// and any other part adds it on completion.

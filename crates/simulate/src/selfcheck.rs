@@ -59,8 +59,9 @@ const LOW: Mode = mode(Low, Order::DiskFirst);
 const MEMORY: Mode = mode(High, Order::MemFirst);
 
 /// A workload that reuses purged segments. Each term rewrites entries 1 to 9, so older segments can
-/// be purged without a compaction. All frames have the same length, so a stale frame begins exactly
-/// where the log ends, and may even hold the next index.
+/// be purged without a compaction. A reused file still contains its old frames. All frames have the
+/// same length, so one of the old frames begins exactly where the log ends, and may even hold the
+/// next index.
 fn steps_that_recycle_segments() -> Vec<Step> {
     let id = GroupId::named("again");
     let submit = |action| Step::Submit(vec![vec![(id.clone(), action)]]);
@@ -175,7 +176,7 @@ fn the_sound_engine_passes_on_xfs() {
 }
 
 #[test]
-fn the_sound_engine_passes_on_a_disk_that_keeps_the_order() {
+fn the_sound_engine_passes_on_a_disk_that_does_not_reorder_writes() {
     assert_engine_passes(Profile::NoReorder);
 }
 

@@ -22,8 +22,8 @@ const SIZES: usize = 16;
 /// Payload sizes taken from a store are capped at this value, because a run reads thousands of disk
 /// images in full.
 const STORE_PAYLOAD_MAX_BYTES: u64 = 16 << 10;
-/// Largest payload that `--shape` accepts. Earlier versions printed shapes with payloads this
-/// large.
+/// Largest payload size that `--shape` accepts. It exceeds [`STORE_PAYLOAD_MAX_BYTES`] so that
+/// `--shape` still accepts the shapes that earlier versions of raftlog printed.
 const PAYLOAD_MAX_BYTES: usize = 64 << 10;
 /// Allowed segment sizes.
 const SEGMENT_BYTES: RangeInclusive<u64> = 16 << 10..=1 << 20;

@@ -47,10 +47,12 @@ pub fn explain(options: &Options, config: RunConfig, tally: &mut Tally) {
 }
 
 /// Looks for the smallest workload in which `check` still fails, and returns that failure. `None`
-/// if the workload in `options` could not be made smaller.
+/// if the workload in `options` could not be made smaller, or if the case has a device fault that
+/// happens after the run.
 pub fn shrink(options: &Options, config: RunConfig, check: Check) -> Option<Violation> {
     if config.fault.is_some_and(|fault| !fault.kind.is_during_run()) {
-        // Such a fault happens after the run, and its number depends on everything the run wrote.
+        // This fault happens after the run. It is identified by a number that depends on everything
+        // the run wrote, so the number would mean a different fault in a smaller workload.
         return None;
     }
     let mut search =
@@ -84,8 +86,8 @@ struct Search<'a> {
     check: Check,
     /// How many more workloads may be tried.
     workloads_left: u32,
-    /// How many calls change the disk in the smallest workload found so far. 0 unless the case has
-    /// a device fault.
+    /// The number of disk-changing calls in the smallest workload found so far. It is 0 unless the
+    /// case has a device fault.
     calls: u64,
     /// The failure in the smallest workload found so far; `None` until a smaller workload fails.
     best: Option<Violation>,

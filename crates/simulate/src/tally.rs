@@ -206,7 +206,8 @@ pub fn result_of(
     let RunConfig { mode, profile, .. } = config;
     let pace = match &record.pace {
         Some(pace) => pace.clone(),
-        // If the log fails without any crash, the run has already reported it.
+        // An error here means that the log fails even without a crash. The run has already reported
+        // such a failure, so the error is ignored.
         None => throughput::pace(&mode, options.disk.times()).unwrap_or_default(),
     };
     ModeResult {
@@ -342,7 +343,7 @@ mod tests {
     }
 
     #[test]
-    fn every_image_that_lost_a_vote_or_a_term_is_one_hazard() {
+    fn an_image_counts_once_even_if_it_lost_several_votes_or_terms() {
         let mut tally = Tally::default();
         let case = "7f3a:1:2".parse().expect("a case");
         for (votes, terms) in [(1, 0), (0, 1), (2, 2), (0, 0)] {

@@ -102,7 +102,8 @@ mod tests {
                 let [strict, mid, low] = [High, Mid, Low].map(|level| rate(level, order, flushing));
                 let name = format!("{order:?} {flushing}: {strict} {mid} {low}");
                 assert!(strict < mid && mid <= low + low / 10, "{name}");
-                // Callers share syncs. A single caller would reach ten thousand entries per second.
+                // A single caller would reach only ten thousand entries per second. A higher rate
+                // shows that the callers share syncs.
                 assert!(strict > 20_000, "{name}");
             }
         }

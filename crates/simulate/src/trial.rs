@@ -29,8 +29,8 @@ const SECOND_IMAGES: u64 = 4;
 /// Reserved moment number in a [`Case`]: the second crash comes after one more entry was appended
 /// to each group of the recovered log.
 pub const AFTER_APPENDING: usize = 9999;
-/// Reserved moment number in a [`Case`]: the second crash comes after the lost entries were
-/// replaced by different ones.
+/// Reserved moment number in a [`Case`]: the second crash comes after the entries of the first lost
+/// operation were replaced by different ones.
 pub const AFTER_REPLACING: usize = 9998;
 
 /// Tests FastLog on crash images. Equal images recover to equal logs, so the result is cached. An
@@ -62,8 +62,9 @@ impl<'a> FastlogTrial<'a> {
         }
     }
 
-    /// The cached result for an image, if it satisfies the promises in `standing`: the number of
-    /// operations that survived, and whether the torn tail could be damage.
+    /// Looks up an image in the cache. Returns the number of operations that survived, and whether
+    /// the torn tail could be damage. `None` if the image is not cached, or if its log breaks the
+    /// promises in `standing`.
     fn known_result(
         &self,
         image_digest: u128,
@@ -163,7 +164,8 @@ impl Trial for FastlogTrial<'_> {
                 if self.recovered.is_multiple_of(CONTINUE_EVERY) && is_known {
                     self.write_and_crash(tally, (case, point), recovered, kept);
                 } else if self.recovered % CRASH_AGAIN_EVERY == 2 {
-                    // Use remainder 2: images with remainder 1 get a crash during recovery.
+                    // Recover one image in eight a second time. The remainder is 2 so that these
+                    // are not the images that get a crash during recovery (remainder 1).
                     tally.add_failures(recovered.check_second_recovery(self.options), case, point);
                 }
                 kept

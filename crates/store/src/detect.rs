@@ -150,7 +150,9 @@ pub struct Description {
     pub data_dir: Option<PathBuf>,
     /// The files that belong to the store, sorted by name.
     pub files: Vec<StoreFile>,
-    /// Leftover files next to the store (R117). Empty with [`OpenOptions::alone`].
+    /// Faults about the store's files, such as leftover files next to the store (R117). With
+    /// [`OpenOptions::alone`], files next to the store are not reported, but a log file that was
+    /// compressed inside the store's directory still is.
     pub faults: Vec<Fault>,
     /// Other logs in the same data directory, which the server may use instead.
     pub other_logs: Vec<PathBuf>,
@@ -205,7 +207,7 @@ impl Description {
 
     /// The shell commands that move a log aside, and then migrate it to the path and format that
     /// its server expects. The log is moved first, so that the data directory never has two logs.
-    /// `None` if raftlog does not write that format.
+    /// `None` if the server or its format is not known, or if raftlog does not write that format.
     pub fn conversion_for_server(&self) -> Option<String> {
         let usual = self.product()?.server().stores.first()?.format;
         if !usual.driver().can_write() {
@@ -434,8 +436,9 @@ fn path_with_data_dir(fs: &dyn Fs, driver: &dyn Driver, store: &Path) -> PathBuf
     }
 }
 
-/// The program that wrote a log, according to its stable keys, which survive a conversion to
-/// another format.
+/// The program that wrote a log, according to the log's stable keys, which survive a conversion to
+/// another format. Only etcd and Dgraph can be recognised in this way; for any other log the result
+/// is `None`.
 pub fn product_of(state: &LogState) -> Option<Product> {
     let is_etcd = state.stable.contains_key(CLUSTER_ID_KEY);
     is_etcd.then_some(Product::Etcd).or_else(|| dgraph::product_of(state))

@@ -192,8 +192,9 @@ pub(crate) trait Driver: Sync {
     /// but not read.
     fn profile(&self, options: &SinkOptions) -> Option<&'static Profile>;
 
-    /// The rules of the program that writes logs with this schema; `None` if this format does not
-    /// have the schema. A log keeps its schema when it is converted to another format.
+    /// The rules of the program that writes logs with this schema ([`LogState::schema`]); `None` if
+    /// the schema does not belong to this format. A converted log keeps its schema, so its rules
+    /// may come from the driver of another format than the one it is stored in.
     fn log_rules(&self, _schema: &str) -> Option<LogRules> {
         None
     }
@@ -235,7 +236,7 @@ pub(crate) trait Driver: Sync {
     }
 
     /// Recognises the directory `dir`, whose listing is `names`, as a store. Returns the evidence
-    /// as lines of text.
+    /// as lines of text, or `None` if the directory is not a store of this format.
     ///
     /// # Errors
     /// Only when a file cannot be read.
@@ -341,8 +342,9 @@ pub(crate) trait Driver: Sync {
         Vec::new()
     }
 
-    /// What a target of this format stores as the [`LogState::note`] of a log with this `state`.
-    /// If the log comes from a redb file, the note describes that file.
+    /// The [`LogState::note`] that a target of this format stores for a log with this `state`. A
+    /// log that comes from a redb file has a note that describes that file. By default, such a note
+    /// is dropped unless it names the log's tables, and any other note is kept.
     fn note_in_target(&self, _options: &SinkOptions, state: &LogState) -> SharedBytes {
         crate::redb::note_elsewhere(state)
     }

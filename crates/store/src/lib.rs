@@ -481,9 +481,12 @@ pub trait Store: LogSource + RecordScan {
     fn segment_bytes(&self) -> Option<u64> {
         None
     }
-    /// Whether a server has written to the store. Such a store differs bytewise from every other
-    /// node's, even if the logs are equal. By contrast, raftlog writes identical bytes for equal
-    /// logs.
+    /// Whether the store shows that a server has written to it. Only BoltDB stores show this, so
+    /// the answer is false for all other formats.
+    ///
+    /// The answer helps to recognise copies. Once servers have written to them, the stores of two
+    /// nodes differ in their bytes, even if their logs are equal. By contrast, raftlog writes
+    /// identical bytes for equal logs.
     fn is_in_use(&self) -> bool {
         false
     }
@@ -492,8 +495,9 @@ pub trait Store: LogSource + RecordScan {
     fn starts_from(&self, _snapshot: LogId) -> bool {
         true
     }
-    /// The first entry of an interrupted write at the end of `group`. Such entries were never
-    /// acknowledged, so it is not a fault if term and vote are missing or older.
+    /// The index of the first entry of an interrupted write at the end of `group`; `None` if no
+    /// such write is known. The entries of that write were never acknowledged, so it is not a fault
+    /// if the stored term and vote are missing, or are older than these entries.
     fn unfinished_from(&self, _group: &GroupId) -> Option<LogIndex> {
         None
     }

@@ -56,8 +56,8 @@ pub(crate) fn report_newer_logs(
         // `raftlog repair` suggests this suffix for the damaged log that it replaces.
         let suffix = other.extension().unwrap_or_default().to_string_lossy();
         let is_replaced = suffix.starts_with("damaged");
-        let may_be_opened = description.other_logs.iter().any(|log| log.as_path() == other);
-        if other.parent() != path.parent() || is_replaced || may_be_opened {
+        let server_may_use_it = description.other_logs.iter().any(|log| log.as_path() == other);
+        if other.parent() != path.parent() || is_replaced || server_may_use_it {
             continue;
         }
         let mut watch_other = |step: OpeningStep| {
@@ -66,7 +66,8 @@ pub(crate) fn report_newer_logs(
                 total_bytes: read_bytes.saturating_add(step.total_bytes),
             })
         };
-        // Some formats report no progress while they are opened.
+        // Some formats report no progress while they are opened, so give `watch` a chance to stop
+        // the search before each file.
         if watch_other(OpeningStep { done_bytes: 0, total_bytes: place.len_bytes }).is_break() {
             return Err(StoreError::Stopped);
         }
@@ -130,10 +131,10 @@ fn message(
             path.display()
         ),
         index => format!(
-            "{} ends with entry {index} of term {}. `raftlog diff {log} {other}` shows what this \
-             log lacks. If the whole cluster went back to this log on purpose, start the server \
-             and move {other} out of the directory. Otherwise the server began a new log, or got \
-             an older copy: do not start it",
+            "{} ends with entry {index} of term {}. `raftlog diff {log} {other}` shows what the \
+             older log lacks. If the whole cluster went back to the older log on purpose, start \
+             the server and move {other} out of the directory. Otherwise the server began a new \
+             log, or got an older copy: do not start it",
             path.display(),
             own.last.term
         ),

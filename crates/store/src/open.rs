@@ -343,8 +343,8 @@ pub fn target_profile(
     profile.ok_or_else(|| unwritable_error(driver.id(), target))
 }
 
-/// The note (extra bytes) that a target would store for this `state`. It describes the redb file
-/// that the log was read from.
+/// The note that a target of `format` would store with this `state`. A note is a few extra bytes
+/// that describe the redb file from which the log was read.
 pub fn note_in_target(format: Format, options: &SinkOptions, state: &LogState) -> SharedBytes {
     format.driver().note_in_target(options, state)
 }

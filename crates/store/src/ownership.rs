@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use crate::{StoreError, io_error};
 use raftlog_vfs::{FileKind, Fs, Metadata, OpenMode, Owner};
 
-/// Limit on the number of files per target whose owner is changed.
+/// Setting the owner fails if a target contains more files and directories than this.
 const FILES_MAX: usize = 1_000_000;
 /// Mode bits that every file gets: its owner, the server, must be able to read and write it.
 const FILE_MODE_MIN: u32 = 0o600;

@@ -35,7 +35,8 @@ pub enum Releases {
     All,
     /// All releases before this one.
     Before(Release),
-    /// All releases up to and including this one. Newer ones are not known.
+    /// All releases up to and including this one. It is not known whether the fact also holds for
+    /// newer releases.
     Through(Release),
     /// This release and newer ones.
     From(Release),
@@ -353,8 +354,8 @@ static CONSUL: Server = Server {
         },
     ],
     lock_wait_s: None,
-    source: "agent/consul/server.go; go.mod (go-msgpack 0.5.5 to 1.22, raft-wal 0.4.0 in 1.15 and \
-             1.16); its change log",
+    source: "agent/consul/server.go; go.mod (Consul through 1.22 uses go-msgpack 0.5.5; Consul \
+             1.15 and 1.16 use raft-wal 0.4.0); Consul's change log",
 };
 
 static VAULT: Server = Server {
@@ -389,7 +390,8 @@ static VAULT: Server = Server {
         },
     ],
     lock_wait_s: Some(1),
-    source: "physical/raft/raft.go; go.mod (go-msgpack, raft-wal 0.4.0 to 1.21.4); its change log",
+    source: "physical/raft/raft.go; go.mod (the version of go-msgpack; Vault through 1.21.4 uses \
+             raft-wal 0.4.0); Vault's change log",
 };
 
 static OPENBAO: Server = Server {

@@ -10,8 +10,8 @@ const PAGE_BYTES: u64 = 4 << 10;
 const ROW_OVERHEAD_BYTES: u64 = 128;
 /// Maximum size of a page header.
 const PAGE_HEADER_BYTES: u64 = 64;
-/// A redb file consists of regions. It doubles in size until the first region has this size, and
-/// then grows by at most two regions at once.
+/// A redb file consists of regions of at most this size. The file grows by doubling until its first
+/// region is full. After that, it grows by at most two regions at once.
 const REGION_BYTES: u64 = 4 << 30;
 /// Maximum overhead per entry in a FastLog segment: header, index, term, kind, times and checksum.
 const RECORD_OVERHEAD_BYTES: u64 = 96;
@@ -147,8 +147,8 @@ impl Room {
     }
 }
 
-/// At least half the size of an empty redb file, which is 1 MiB, or 3.5 MiB in format 2. Half is
-/// enough because [`Room::file_bytes`] doubles it.
+/// Returns at least half the size of an empty redb file. An empty file has 1 MiB in format 3, and
+/// 3.5 MiB in format 2. Half is enough because [`Room::file_bytes`] doubles the result.
 fn half_of_empty_file(format: RedbFormat) -> u64 {
     match format {
         RedbFormat::V2 => 2 << 20,

@@ -58,7 +58,8 @@ pub trait PieceFacts: Copy {
     fn of_part(self) -> Self;
     /// Merges in the facts about the next entry.
     fn add(&mut self, next: Self);
-    /// All entries of the piece as one run, if they differ only in their lengths.
+    /// A summary of all entries of the piece, as one [`HeadRun`]. `None` unless the entries are
+    /// known to have the same term and kind.
     fn run(&self) -> Option<HeadRun>;
     /// If the data just before the piece is unreadable, the index of its fault in the fault list.
     fn damage_before(&self) -> Option<usize>;

@@ -97,7 +97,7 @@ impl Target {
         let what = if path == source {
             "target and source are the same"
         } else if source.starts_with(&partial) {
-            "the source has the name that the unfinished target needs"
+            "the source is at or below the target's temporary path (NAME.partial)"
         } else if path.starts_with(&source) {
             "the target is inside its source"
         } else if source.starts_with(&path) {

@@ -105,7 +105,7 @@ impl Source {
     }
 
     /// Whether any sector in the byte range `at..end` contains only zeros. A torn write can leave
-    /// such sectors.
+    /// such sectors. If a sector is only partly inside the range, only that part is checked.
     pub fn has_zero_sector(&self, mut at: u64, end: u64) -> Result<bool, StoreError> {
         let end = end.min(self.size_bytes);
         let mut window = Window::new(self);

@@ -4,7 +4,7 @@
 //! [`Vfs`] has the calls that the FastLog log engine needs. Callers may rely only on the documented
 //! behaviour of each call. [`Fs`] adds calls that only tools such as `raftlog migrate` need.
 //!
-//! There are three implementations: [`os`] is the real file system, [`overlay`] reads from another
+//! The main implementations: [`os`] is the real file system, [`overlay`] reads from another
 //! file system and keeps writes in memory, and [`sim`] is a simulated disk whose power can be cut
 //! at any call.
 

@@ -181,7 +181,7 @@ fn names_are_listed_sorted_and_walked_parents_first() {
 }
 
 #[test]
-fn renaming_replaces_files_and_keeps_directories() {
+fn renaming_replaces_only_a_file_or_an_empty_directory() {
     on_each_fs(|fs, root| {
         let path = |name: &str| root.join(name);
         write_new(fs, &path("a"), b"a");

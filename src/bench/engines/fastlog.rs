@@ -28,8 +28,8 @@ pub(super) struct Log {
 /// Writes of at least this size run at different speeds in new and reused segments.
 const REUSE_FROM_BYTES: u64 = 64 << 10;
 
-/// Keeps entries in memory only for cells that read them, as a node that reads its log would. The
-/// setting does not affect writes.
+/// The log caches entries in memory if the cell reads entries, as a node that reads its log would.
+/// For all other cells, it keeps only its index in memory. The setting does not affect writes.
 fn memory_of(setup: &Setup<'_>) -> Memory {
     match setup.cell.operation {
         Operation::RandomRead | Operation::RangeRead | Operation::GetLog => Memory::EAGER,

@@ -1,5 +1,5 @@
-//! Measures one cell, in the process that was started for it. A cell is one measurement of one
-//! engine, and each of its calls performs the same operation.
+//! Measures one cell, in the process that was started for that cell. A cell is one measurement of
+//! one engine: it times many calls to the engine, which all perform the same operation.
 
 mod appends;
 mod repeater;
@@ -94,8 +94,9 @@ fn fill(log: &dyn Log, setup: &Setup<'_>, entries: u64) -> Result<u64, Error> {
         setup.cell.engine == Engine::FastLog && setup.cell.workload != Workload::S;
     let batch = if has_single_entries { 1 } else { FILL_BATCH };
     let mut batches = BatchSource::new(setup.cell.value, batch);
-    // After `append_unmeasured`, which does not wait, the engine may still be preparing the next
-    // segment. That would disturb the measurement of `delete-range`, which writes.
+    // `append_unmeasured` does not wait, so the engine may still be preparing the next segment when
+    // the log is filled. That would disturb the measurement of `delete-range`, which writes to the
+    // disk. For that operation, the log is therefore filled with `append` only.
     let must_wait = setup.cell.operation == Operation::DeleteRange;
     while !must_wait && batches.next_index().0 + u64::from(batch) <= entries {
         log.append_unmeasured(0, batches.next_batch())?;

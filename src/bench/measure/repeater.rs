@@ -12,8 +12,8 @@ use crate::vfs::Clock;
 
 /// Warm-up time, as a fraction of the measurement time.
 const WARM_UP_SHARE: f64 = 0.1;
-/// Minimum number of calls in the warm-up. In its first calls, FastLog compares buffered with
-/// direct writes.
+/// Minimum number of calls in the warm-up. FastLog uses its first calls to compare buffered with
+/// direct writes, and these calls should not be part of the measurement.
 const WARM_UP_CALLS_MIN: u32 = 50;
 /// Fast calls are sampled, one in eight, to keep the cost of reading the clock low.
 const CALLS_PER_SAMPLE: u32 = 8;

@@ -133,7 +133,8 @@ struct Notes {
     copies: Vec<Fault>,
 }
 
-/// Opens every store. Adds its description to `sources`, and notes about its snapshots to `notes`.
+/// Opens every store. Adds each store's description to `sources`, and notes about its snapshots to
+/// `notes`. Returns the combined store and the path of each store.
 fn open(
     session: &Session,
     arguments: &Migrate,

@@ -1,6 +1,6 @@
-//! The jobs that `simulate` tests besides the log engine: other commands, such as `migrate` and
-//! `backup`. Each job is a function that runs on a simulated disk. `simulate` cuts the power before
-//! each call that changes the disk.
+//! Besides the log engine, `simulate` also tests commands such as `migrate` and `backup`. Each of
+//! them is wrapped in a job: a function that runs on a simulated disk. `simulate` cuts the power
+//! before each call that changes the disk.
 
 use std::fmt::Display;
 use std::ops::ControlFlow;
@@ -66,7 +66,8 @@ const ALL: [TargetJob; 10] = [
     TargetJob {
         name: "archive",
         source: LOG,
-        // The id of the log, "simulated crash.", in hexadecimal.
+        // The directory is named after the id of the log, in hexadecimal. In a simulation, that id
+        // consists of the bytes of the text "simulated crash.".
         target: "/made/73696d756c617465642063726173682e/00000001.seg",
         prepare: compact,
         run: |fs| open_purged(fs)?.purge().map(drop).map_err(error_text),
@@ -147,8 +148,8 @@ fn make_corrupt_redb(fs: &SimFs) -> Result<(), String> {
     let file = fs.open(Path::new(REDB), OpenMode::ReadWrite).map_err(error_text)?;
     let mut bytes = vec![0; usize::try_from(file.size().map_err(error_text)?).map_err(error_text)?];
     read_exact_at(file.as_ref(), 0, &mut bytes).map_err(error_text)?;
-    // The workload fills each payload with one byte from this range. Nothing else in a small file
-    // repeats such a byte eight times.
+    // Every payload in the simulated log repeats a single byte from the range below. Nothing else
+    // in a small file repeats such a byte eight times, so such a run must be part of a payload.
     let is_payload = |part: &[u8]| {
         part.first().is_some_and(|byte| (0xd1..0xf0).contains(byte) && part == [*byte; 8])
     };

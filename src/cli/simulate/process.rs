@@ -46,7 +46,7 @@ pub(super) fn run(
     let mut watch = session.watch();
     let started = Event::Started { phase, total_bytes: None, total_entries: Some(count) };
     // A request to stop can be ignored here, because the observer is polled again after each child.
-    let _asked_again = watch.on(&started);
+    let _wants_to_stop = watch.on(&started);
     while done < count {
         let round = rounds.next_round();
         let ended = start_and_kill(session, &round, dir);

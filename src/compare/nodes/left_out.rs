@@ -77,8 +77,8 @@ fn rank(node: &Node, at: usize) -> impl Ord + use<> {
     (last_state(node), is_sound, Reverse(at))
 }
 
-/// A node's current term, and the term and index at which its log ends. Of two copies, the one that
-/// stopped later has the higher pair.
+/// A node's current term, and the term and index at which its log ends. If there are two copies of
+/// a node, the result is higher for the more recent copy.
 fn last_state(node: &Node) -> (Option<Term>, Option<(Term, LogIndex)>) {
     node.logs.iter().map(|log| (log.state.hard.term, log.recency())).max().unwrap_or_default()
 }

@@ -212,7 +212,7 @@ fn an_entry_that_contradicts_a_snapshot_is_reported() {
 }
 
 #[test]
-fn voters_that_were_not_given_count_for_the_majority() {
+fn a_majority_is_computed_from_all_voters_even_if_some_logs_are_not_compared() {
     // The first entry is a membership with five voters, in msgpack, as hashicorp/raft writes it.
     // 0x81 and 0x83 begin a map with 1 and 3 fields, 0x95 an array of 5, and 0xa1 to 0xa8 a string
     // of 1 to 8 bytes. Suffrage 0 is a voter.

@@ -65,7 +65,7 @@ pub(super) fn judge(
         view.why_not = cluster.hindrance(at).as_ref().map(|hindrance| why_not(hindrance, &cluster));
         view.member = cluster.likely_id(at).map(ToOwned::to_owned);
         view.no_member_since = cluster.not_member_since(at);
-        // The membership was replaced if it comes from a `peers.json`.
+        // This flag is set if the membership comes from a `peers.json` that leaves this node out.
         view.is_left_out_by_file = cluster.is_replaced && view.no_member_since.is_some();
         view.lacks =
             missing_entries(node.content.log(group), lane, (lowest, may_be_committed_through));
@@ -138,9 +138,12 @@ pub(super) fn judge(
 /// Whether two different histories were committed. Either of these cases proves it:
 ///
 /// - Two nodes have different entries at one index, and each proves that its own is committed.
-/// - At one index, a majority has an entry of an older term than another node (`outvoted`), and
-///   no log of that majority ends after the newer term. Nodes with the older entry would not have
-///   voted for the leader that wrote the newer one, so a different set of members elected it.
+/// - At one index, a majority has the same entry, while another node has an entry of a newer term.
+///   Also, no log of that majority ends in a term later than this newer term. The nodes with the
+///   older entry would not have voted for the leader that wrote the newer entry, so that leader was
+///   elected by a different set of members.
+///
+/// For the second case, `outvoted` holds the newer term, and which nodes have the older entry.
 fn are_both_committed(
     lanes: &[Lane<'_>],
     outvoted: Option<&(Term, Vec<bool>)>,
@@ -212,8 +215,8 @@ fn why_not(hindrance: &Hindrance, cluster: &Cluster) -> WhyNot {
             WhyNotKind::Outdated,
             format!(
                 "it is an old copy, or its name is wrong: another node voted for it in term \
-                 {term}, which it has not seen. It has forgotten later entries, and its vote could \
-                 elect a node that lacks committed entries"
+                 {term}, but its own files end in an earlier term. It has forgotten later entries, \
+                 and its vote could elect a node that lacks committed entries"
             ),
         ),
         Hindrance::LostVote(term) => (

@@ -104,8 +104,9 @@ const REQUESTS: &[(u64, &str, Shape)] = &[
     (1201, "auth_role_delete", &[(1, "role", Kind::Text)]),
     (1202, "auth_role_get", &[(1, "role", Kind::Text)]),
     (1203, "auth_role_grant_permission", &[(1, "name", Kind::Text), (2, "permission", Kind::Key)]),
-    // The key is not shown. An `authenticate` request has its password in the same field, and one
-    // corrupt byte can turn that request's number into 1204.
+    // The key of the permission is not shown, because the field could hold a password: an
+    // `authenticate` request has its password in the field with the same number, and one corrupt
+    // byte can change that request's number from 1012 to 1204.
     (1204, "auth_role_revoke_permission", &[(1, "role", Kind::Text)]),
     (1300, "cluster_version_set", &[(1, "version", Kind::Text)]),
     (1301, "cluster_member_attr_set", &[(1, "member", Kind::Id), (2, "attributes", Kind::Value)]),
@@ -287,7 +288,7 @@ fn decode_v2(message: &[u8], values: Values) -> Result<Map<String, Value>, NoMes
     let values = if is_secret { Values::Sizes } else { values };
     let depth = 0;
     add_fields(message, V2_FIELDS, (depth, values), &mut decoded)?;
-    // A flag that is not set is left out.
+    // Flags whose value is false are left out.
     decoded.retain(|_, value| *value != Value::Bool(false));
     if is_secret {
         decoded.insert("redacted".to_owned(), true.into());

@@ -42,7 +42,8 @@ pub(super) const ZERO_TYPES: [(u64, &str); 12] = [
 ];
 const CLUSTER_ID: u64 = 9;
 
-/// The name and number of a proposal's type. `names` is [`ALPHA_TYPES`] or [`ZERO_TYPES`].
+/// The name and field number of a proposal's type. `names` is [`ALPHA_TYPES`] or [`ZERO_TYPES`].
+/// Returns `None` if no field that is listed in `names` can be read from the payload.
 pub(super) fn type_of(
     names: &[(u64, &'static str)],
     payload: &[u8],

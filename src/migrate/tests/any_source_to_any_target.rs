@@ -120,7 +120,8 @@ proptest! {
         cases: 200, failure_persistence: None, ..Default::default()
     })]
 
-    /// If nothing is lost, every field must be equal in source and target. If something is lost,
+    /// If nothing is lost, source and target must have the same state and the same number of
+    /// entries, and a target that holds notes must have equal entries too. If something is lost,
     /// nothing may be written until the loss is accepted.
     #[test]
     fn plan_copy_and_comparison_agree(

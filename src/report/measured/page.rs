@@ -39,8 +39,8 @@ pub fn html(result: &BenchResult, command: &str) -> String {
 const ASSUMED: &str = "Every figure is the median of all rounds, followed by the minimum and \
                        maximum. Each measurement ran in a new process and a new directory. The \
                        engines and jobs being compared took turns within each round, and ratios \
-                       were computed per round. A write that is acknowledged early counts only \
-                       once it has reached the operating system.";
+                       were computed per round. If a write is acknowledged early, it is not \
+                       counted until it has reached the operating system.";
 
 /// The page's headline: how fast FastLog is on this machine, in one sentence.
 fn headline(result: &BenchResult) -> String {
@@ -57,10 +57,10 @@ fn headline(result: &BenchResult) -> String {
         _ => format!("FastLog meets {met} of {judged} targets here"),
     };
     let Some(fastlog) = ratio_of("fastlog") else { return format!("{verdict}.") };
-    let redb = ratio_of("redb").map_or(String::new(), |redb| format!(", redb {redb}"));
+    let redb = ratio_of("redb").map_or(String::new(), |redb| format!(" (redb: {redb} times)"));
     format!(
-        "{verdict}; with an entry of 1 KiB per sync it reaches {fastlog} of the rate of bare \
-         writes and syncs{redb}."
+        "{verdict}; with an entry of 1 KiB per sync, FastLog runs at {fastlog} times the rate of \
+         bare writes and syncs{redb}."
     )
 }
 

@@ -18,8 +18,8 @@ fn shown_modes(result: &Simulated, each_mode: bool) -> Vec<&ModeResult> {
     modes.filter(|(at, mode)| each_mode || is_first(*at, mode)).map(|(_, mode)| mode).collect()
 }
 
-/// Whether raft-fastlog may refuse its own log after a power cut. In FastLog that would be a broken
-/// promise, which the findings report.
+/// Whether raft-fastlog may refuse its own log after a power cut. Always `false` for FastLog: if
+/// FastLog refuses its own log, it has broken a promise, and a finding reports that instead.
 fn may_not_load(mode: &ModeResult, result: &Simulated) -> bool {
     mode.refused > 0 && is_raft_fastlog(result)
 }
@@ -46,8 +46,10 @@ pub fn table(result: &Simulated, each_mode: bool) -> Grid {
     grid
 }
 
-/// Describes what `bound` allows a crash to lose. With immediate flushing, that is a full queue.
-/// The simulation shortens the queue, so the default queue length is shown instead of the bound.
+/// Describes what `bound` allows a crash to lose. With immediate flushing, a crash that can lose
+/// entries may lose as many as the write queue holds. The simulation uses a shorter queue than a
+/// real log does, so in this case the default queue length is shown instead of the number in
+/// `bound`.
 fn loss_words(bound: &Bound, mode: &ModeResult, busiest_second: Option<u64>) -> String {
     let entries = |count| words::count(count, "entry", "entries");
     match (bound.entries, bound.ms) {

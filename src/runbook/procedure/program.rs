@@ -16,8 +16,9 @@ pub(in crate::runbook) struct Program {
     /// What the health check tests. The template puts it after "if" or "whether".
     sign_of_health: &'static str,
     /// The shell commands that check whether a server works. `$1` is the node, `$2` its data
-    /// directory, `$3` the address. `$LAST` is the last index that every node had before the
-    /// switch. If the check fails on a server that may be fine, they set `$advice` to a hint.
+    /// directory, and `$3` the address of its API. `$LAST` is the last index that every node had
+    /// before the log format was switched. If the check fails although the server may be fine, the
+    /// commands set `$advice` to a hint.
     health: &'static str,
 }
 

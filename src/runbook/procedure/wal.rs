@@ -12,7 +12,7 @@ of more than 64 MiB, which raft-wal does not read, stops the script with exit co
 const UNSEAL: &str = "\
 A node is ready when it is unsealed: unseal it while the script waits, and set PATIENCE to the \
 number of seconds that this takes.";
-const NOTHING_BACK: &str = "nothing is lost on the way back either";
+const NOTHING_BACK: &str = "nothing else is lost either";
 
 // The last argument of `ServerLog::boltdb` is the encoding of append times that the program can
 // read, "old" or "new". It is empty if the program reads both; the times are then left unchanged.
@@ -48,7 +48,8 @@ restart.",
     configure: "\
 From now on the server needs `raft_logstore { backend = \"wal\" }`. Otherwise it creates an empty
 `raft.db`.",
-    unconfigure: "`START_OLD` starts them; `raft.db` wins over `raft_logstore`.",
+    unconfigure: "\
+`START_OLD` starts them. They open `raft.db`, whatever `raft_logstore` says.",
 };
 
 pub(super) static CONSUL_BOLTDB: Procedure = Procedure {
@@ -112,7 +113,7 @@ an ordinary restart.",
     back_losses: NOTHING_BACK,
     configure: "\
 From now on the server needs `raft_wal = \"true\"`. Otherwise it creates an empty `raft.db`.",
-    unconfigure: "`START_OLD` starts them; `raft.db` wins over `raft_wal`.",
+    unconfigure: "`START_OLD` starts them. They open `raft.db`, whatever `raft_wal` says.",
 };
 
 pub(super) static VAULT_BOLTDB: Procedure = Procedure {

@@ -30,7 +30,8 @@ type Failure = StorageError<u64>;
 // Keys in the group's key-value state. Their values are JSON.
 const VOTE: &[u8] = b"vote";
 const COMMITTED: &[u8] = b"committed";
-/// The full id of the last purged entry. openraft needs its leader, which FastLog does not record.
+/// The full id of the last purged entry. An openraft log id includes the node id of the leader that
+/// wrote the entry, which FastLog does not record.
 const PURGED: &[u8] = b"purged";
 
 /// One group of a FastLog.

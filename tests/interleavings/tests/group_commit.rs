@@ -52,8 +52,9 @@ impl SlowDisk {
 
     fn begin_sync(&self) -> io::Result<()> {
         shuttle::thread::yield_now();
-        // Syncs must take time, or a flush would never wait for the threads woken by the previous
-        // flush.
+        // Before a flush, FastLog may wait for new batches from the threads that the previous flush
+        // woke. The length of this wait depends on how long flushes take. If syncs took no time,
+        // FastLog would never wait.
         self.clock.advance(SYNC_TIME);
         let number = self.syncs.fetch_add(1, Ordering::SeqCst);
         if self.fails_at != Some(number) {
@@ -279,8 +280,8 @@ fn a_failed_sync_stops_all_waiting_threads_and_loses_no_acknowledged_entry() {
             let acknowledged = run_threads(&log);
             check_after_a_power_cut(&disk, &options, &acknowledged);
         };
-        // The PCT scheduler with depth 3 switches threads only where a thread waits or yields, and
-        // at two random steps.
+        // With depth 3, shuttle's PCT (probabilistic concurrency testing) scheduler switches
+        // threads only where a thread waits or yields, and at two random steps.
         shuttle::check_pct(run, SCHEDULES / 5, 3);
     }
     assert!(failures.load(Ordering::SeqCst) > SCHEDULES, "too few syncs failed");

@@ -15,7 +15,7 @@ const UNCOMPRESSED: u32 = 1 << 31;
 /// Maximum number of blocks in a copy. The largest segment has fewer.
 const BLOCKS_MAX: usize = 1 << 15;
 
-/// A block of length 0 ends the frame.
+/// The format of compressed copies. Its trailer is a block of length 0, which ends the LZ4 frame.
 pub(super) const FORMAT: CopyFormat =
     CopyFormat { suffix: LZ4_SUFFIX, header: &HEADER, encode_block: pack, trailer: &[0; 4] };
 

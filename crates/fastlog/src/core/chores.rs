@@ -66,8 +66,10 @@ impl Core {
         Ok(due.map(|due| due.max(now)))
     }
 
-    /// Runs a chore if it is due. Returns the time at which the next sync point is due, which
-    /// [`Core::due`] does not cover.
+    /// Runs a chore if it is due. The sync chore also writes a sync point (a record of how far the
+    /// log is durable) once the log is idle. [`Core::due`] does not cover sync points, so this
+    /// returns the time at which the next one is due. Returns `None` if none is waiting, and for
+    /// all other chores.
     fn work(&self, chore: Chore) -> Result<Option<Duration>, Error> {
         let mut state = self.state();
         let now = state.clock.now();

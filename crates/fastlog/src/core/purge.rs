@@ -12,8 +12,8 @@ use crate::{Error, Purged};
 
 impl Core {
     pub(crate) fn purge(&self) -> Result<Purged, Error> {
-        // The sync below runs callbacks, which may call `purge`. So the archive stays unlocked
-        // until the sync has ended.
+        // The sync below runs callbacks, which may call `purge` again and lock the archive. So the
+        // lock is taken only for this check, and is not held during the sync.
         let has_archive = lock(&self.archive).is_some();
         // A node may call `purge` after each group's snapshot, and most of these calls can remove
         // nothing. They return here, without pausing the log. A log with an archive runs the full

@@ -99,8 +99,8 @@ thread_local! {
 }
 /// Maximum size of the buffer that a thread keeps for its next batch.
 pub(crate) const REUSABLE_BYTES_MAX: usize = 8 << 20;
-/// A buffer is reused only if it is at most twice the size of the new batch. Smaller batches count
-/// as this size.
+/// A buffer is reused only if it is at most twice the size of the new batch. For this comparison, a
+/// batch smaller than this number of bytes is treated as having this size.
 const REUSABLE_BYTES_MIN: usize = 512;
 
 /// Keeps the buffer of a written batch for the next batch of this thread, unless the thread already

@@ -145,7 +145,8 @@ fn damage_to_the_last_entry_is_a_fault_if_that_entry_was_synced() {
         if level == Durability::Low {
             let ticket = log.submit(appended(group, &[entry(2, 1, 100)])).expect("accepted");
             ticket.wait_for(Ack::Durable).expect("durable");
-            // The disk as a killed process leaves it.
+            // Continue with a copy of the disk, in the state that killing the process would leave
+            // it in.
             fs = SimFs::on(fs.disk());
         }
         drop(log);

@@ -146,8 +146,8 @@ fn memory_stays_near_its_budget_and_drops_entries_that_were_not_read() {
     }
 }
 
-/// A lookup that misses between two blocks does not mark the first one as read, so that block is
-/// evicted first.
+/// The test looks up a frame that lies between two cached blocks, and is in neither. This must not
+/// mark the earlier block as read. The earlier block is therefore still the first to be evicted.
 #[test]
 fn a_read_of_a_missing_frame_does_not_keep_the_block_before_it() {
     let place = |offset| FramePlace { segment: SegmentNo(1), offset };
@@ -218,8 +218,8 @@ fn unwritten_groups_count_once_towards_the_limit() {
     assert_eq!(refusal, Refusal::TooManyGroups { limit: 3 });
 }
 
-/// New entries replace the oldest ones in memory, even though opening a log loads the newest ones
-/// first.
+/// Opening a log loads its newest entries first. If entries were evicted in the order of loading,
+/// the newest would go first. Instead, the oldest entries must make room for new ones.
 #[test]
 fn after_opening_a_log_the_oldest_entries_leave_memory_first() {
     let (fs, log, group) = fresh(&Options { segment_bytes: Some(4 << 20), ..options() });

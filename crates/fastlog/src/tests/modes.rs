@@ -117,7 +117,8 @@ fn a_full_segment_that_became_durable_during_a_rotation_is_closed_later() {
     let state = log.core.state();
     let writer = state.writer.as_ref().expect("idle");
     let (syncs, file) = (&writer.syncs, &writer.active.as_ref().expect("a segment").file);
-    // Like a sync that overlaps the rotation, this makes all frames durable and closes no segment.
+    // Imitate a sync that overlaps the rotation to a new segment: this empty write marks all frames
+    // as durable, but leaves the full segment in the list of unsynced segments.
     syncs.write_past_cache(Duration::ZERO, 0, file, &[], syncs.written()).expect("synced");
     assert_eq!(syncs.unsynced_segments(), 2);
     syncs.sync_oldest(Duration::ZERO, 1).expect("synced");
@@ -168,7 +169,8 @@ fn once_a_vote_is_durable_new_commit_indexes_need_no_sync() {
     let vote = log.submit(vote_batch(group, 5, 0)).expect("accepted");
     let repeated = log.submit(vote_batch(group, 5, 1)).expect("accepted");
     assert_eq!(repeated.ack(), Ack::Durable);
-    // As if the sync of the vote had been running when the second batch was submitted.
+    // Mark only the first batch as durable. This is what happens if its sync was already running
+    // when the second batch was submitted.
     log.core.state().record_sync(vote.op());
     assert_eq!(log.submit(vote_batch(group, 5, 2)).expect("accepted").ack(), Ack::Written);
 }
@@ -429,7 +431,7 @@ fn callbacks_and_futures_work_without_a_runtime() {
     assert!(durable.as_mut().poll(&mut context).is_pending());
     log.step().expect("stepped");
     assert_eq!(receiver.try_recv(), Ok(("written", true)));
-    assert_eq!(wakes.0.load(Ordering::SeqCst), 1, "the future makes the step sync");
+    assert_eq!(wakes.0.load(Ordering::SeqCst), 1, "the step syncs because a future is waiting");
     assert!(matches!(durable.as_mut().poll(&mut context), Poll::Ready(Ok(()))));
     let ticket = log.submit(appended(group, &[entry(2, 1, 1)])).expect("accepted");
     let mut never = pin!(ticket.reaching(Ack::Durable));
@@ -494,7 +496,8 @@ fn dropping_a_log_writes_all_accepted_batches_and_unlocks_the_store() {
     assert!(matches!(ticket.wait_for(Ack::Durable), Err(Error::Closed)));
 }
 
-/// The check includes batches that readers do not see yet, and earlier changes of the same batch.
+/// A new batch is checked against accepted batches even if readers do not see them yet. Each change
+/// in the batch is also checked against the earlier changes in the same batch.
 #[test]
 fn a_batch_is_checked_against_all_previously_accepted_batches() {
     let (_, _, log, group) =

@@ -1,5 +1,5 @@
-//! After a power cut, recovery cuts off a log's torn tail. The removed data must not come back,
-//! even if the log later rewrites the bytes that preceded it.
+//! After a power cut, recovery cuts off a log's torn tail. An entry that was cut off must not come
+//! back, even if the lost entry before it is later written again with the same bytes.
 
 use super::*;
 

@@ -268,8 +268,8 @@ impl Group<'_> {
         failed_checks.push(self.wrong(check, message).at(entry.index, Some(entry.term)));
     }
 
-    /// The lowest operation count at which the group had the recovered state, ignoring its entries;
-    /// 0 if that state never occurred.
+    /// The lowest operation count at which the group's state equalled the recovered state, or 0 if
+    /// it never did. Entries are ignored in this comparison.
     fn state_since(&self, found: &Held) -> usize {
         let is_same = |held: &Held| {
             let bounds = found.state.bounds;

@@ -1,5 +1,6 @@
 //! Records what callers did to a log and what the log acknowledged. Computes which operations must
-//! survive a crash at a given moment, and what is lost if fewer survive.
+//! survive a crash at a given moment, and what the callers lose if only a given number of
+//! operations survive.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
@@ -69,8 +70,9 @@ pub struct History {
     /// How many operations readers saw. Only set in modes that show readers nothing but durable
     /// operations.
     seen: OpNumber,
-    /// The longest that any earlier call to the log kept the disk busy. Every call counts, because
-    /// a flush may have to begin a new segment or wait for a purge.
+    /// The longest time for which any earlier call to the log kept the disk busy. This is taken as
+    /// the longest time that a flush can take. Calls of every kind count, because a flush may have
+    /// to begin a new segment or wait for a purge.
     longest_call: Duration,
     /// How long the disk has been busy with the current call. `None` while the log is being opened:
     /// opening delays no operation, so it does not count as a flush.
@@ -307,8 +309,9 @@ impl History {
         OpNumber(self.ops.iter().rposition(is_safe).map_or(0, |position| position + 1))
     }
 
-    /// The largest operation count from `min` to `max` at which the log has this digest, if any.
-    /// Failed operations are not counted, even if they are in the log.
+    /// The largest number of operations, from `min` to `max`, after which the log has this digest;
+    /// `None` if there is no such number. If the digest is that of a log in which failed operations
+    /// reached the disk, the result counts only the successful operations before them.
     pub fn fitting(&self, digest: u128, min: OpNumber, max: OpNumber) -> Option<OpNumber> {
         let known = (min.0..=max.0).rev().map(OpNumber).find(|op| self.is_after(*op, digest));
         let is_allowed = |op: &OpNumber| (min..=max).contains(op);

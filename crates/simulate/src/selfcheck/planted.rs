@@ -98,8 +98,9 @@ const ALSO_PLANTED: &[Planted] = &[
     planted(0, &[Bug::RecoversAlways], LOW, Crashes, &[S13]),
 ];
 
-/// Defences that are removed in [`PLANTED`]. Removing a defence alone must not fail these checks.
-/// Otherwise a failure in [`PLANTED`] would not prove that a check catches the bug itself.
+/// The bugs in [`PLANTED`] that only remove a defence. On its own, such a bug must not fail the
+/// checks listed with it. Otherwise a failure in [`PLANTED`] would not prove that a check catches
+/// the bug that the defence masks.
 const DEFENCES: &[Planted] = &[
     planted(10, &[Bug::DamageIsTorn], STRICT, FailingReads, &[S12]),
     // At level 1 a segment is synced before the next one is started.
@@ -250,12 +251,13 @@ fn bugs_that_need_a_fault_are_caught_by_the_checks_named_for_them() {
 }
 
 #[test]
-fn without_a_bug_a_removed_defence_fails_no_check() {
+fn removing_only_a_defence_does_not_fail_its_checks() {
     const IMAGES_PER_SEED: u64 = 5_000;
     for Planted { number, bugs, mode, search, checks } in DEFENCES {
         for seed in 0..amount(1, 40) {
             plant(bugs);
-            // With an empty `until`, only the image limit ends the search.
+            // The last argument names no checks to wait for, so only the image limit ends the
+            // search.
             let profile = Profile::StrictPosix;
             let tally = try_seed(*mode, *search, seed, profile, IMAGES_PER_SEED, &[]);
             plant(&[]);

@@ -301,8 +301,8 @@ fn choose(mut slots: [Slot; 2]) -> Metas {
         slots.iter().filter_map(rank).max().map_or(0, |(_, transaction)| transaction);
     for slot in &mut slots {
         if let SlotState::Broken(_, transaction) = &mut slot.state {
-            // The two metas belong to consecutive transactions, so any other number is itself
-            // corrupt.
+            // The two metas belong to consecutive transactions. If the damaged meta's transaction
+            // number is not next to that of the sound meta, the number is itself corrupt.
             *transaction = transaction.filter(|number| number.abs_diff(used_transaction) == 1);
         }
     }

@@ -133,9 +133,9 @@ impl Pages {
         PageHeader::read(&bytes).ok_or_else(|| fault(no_header()))
     }
 
-    /// Reads a page that may be orphaned (no branch refers to it). Returns the leaf, if it is one,
-    /// and the number of its pages, including overflow pages. Returns the fault R119 if the page is
-    /// damaged or has an unknown type.
+    /// Reads a page that may be orphaned (no branch refers to it). Returns the page as a leaf, or
+    /// `None` if it is a branch or a freelist. Also returns how many pages it occupies, including
+    /// its overflow pages. Fails with the fault R119 if the page is damaged or has an unknown type.
     pub fn read_orphan(&self, page: PageId) -> Result<(Option<Leaf>, u64), StoreError> {
         let header = self.header(page)?;
         let own_pages = u64::from(header.overflow) + 1;

@@ -292,7 +292,8 @@ fn a_long_page_with_many_parents_is_not_read_once_per_parent() {
     const LONG_PAGE: u64 = 4;
     // In pages.
     const LONG_PAGE_LEN: u32 = 16;
-    // First one bucket whose branch has a thousand children, then a thousand buckets.
+    // In the first round, a single bucket has a branch that refers to the long page a thousand
+    // times. In the second round, a thousand buckets have the long page as their root.
     for (buckets, first) in [(1, 3), (1_000, LONG_PAGE)] {
         let mut bytes = vec![0; 2 * PAGE_BYTES as usize];
         bytes.extend(parent_page(2, LEAF, buckets, first));

@@ -60,8 +60,9 @@ impl Driver for BoltDbDriver {
         true
     }
 
-    /// These codes mean damage. R123 means that the reader uses the previous commit, because the
-    /// newest one is damaged. A repair often finds the pages of the newest commit.
+    /// A repair can help with all codes that report damage. That includes R123, which means that
+    /// the newest commit is damaged and the reader has fallen back to the previous commit. In that
+    /// case a repair often still finds the pages of the newest commit.
     fn is_repaired_after(&self, code: Code) -> bool {
         use Code::{R115, R116, R119, R120, R122, R123};
         matches!(code, R115 | R116 | R119 | R120 | R122 | R123)

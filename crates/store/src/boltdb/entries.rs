@@ -134,7 +134,8 @@ pub fn zeroed_sectors(pages: &Pages, leaf: &Leaf) -> Vec<Fault> {
         let zeros = zeroed_sectors_in(leaf.slice(&element.value), offset)?;
         let found = format!(
             "{} bytes are zero: one or more whole disk sectors. BoltDB has no checksums, so \
-             only another server can show whether they are damaged: `raftlog compare`",
+             only a comparison with another server's log can show whether this is damage: \
+             `raftlog compare`",
             zeros.len()
         );
         let place = pages.place(offset.saturating_add(zeros.start as u64), zeros.len() as u64);

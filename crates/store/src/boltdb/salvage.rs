@@ -36,9 +36,10 @@ use raftlog_model::{
 };
 use raftlog_vfs::{Fs, Held, OpenMode};
 
-/// Budget for reading overflow pages, in multiples of the file size. A search has one such budget
-/// for pages in use and one for unused pages. In a sound file, each overflow page belongs to one
-/// page, but old copies of pages may claim it too.
+/// Budget for reading overflow pages, in multiples of the file size. Overflow pages continue a page
+/// whose contents do not fit into it. In a sound file, each of them belongs to one page, but old
+/// copies of pages may claim it too, so a search may read it several times. A search has one such
+/// budget for pages in use and one for unused pages.
 const OVERFLOW_READS_MAX: u64 = 8;
 
 /// Offset and length of a leaf. The leaf is a page, or a small log stored inline in the root
@@ -145,9 +146,10 @@ impl BoltDbSalvage {
             let page_bytes = salvage.all_pages.page_bytes();
             mend_leaves(&mut leaves, path, page_bytes)?;
             let corrected = BoltDbSalvage::open(leaves.fs().as_ref(), path, None)?;
-            // If a leaf has the number of another page, either the number is corrupt, or a
-            // misdirected write put the leaf over a branch. In the second case, correcting the
-            // number would hide all entries below this branch.
+            // Every page begins with its own page number. If a leaf has the number of another page,
+            // either the number is corrupt, or a misdirected write put the leaf in the place of a
+            // branch. In the second case, correcting the number would hide all entries below that
+            // branch.
             let number_bytes = 8;
             let is_page_number =
                 |place: &Place| place.offset_bytes % page_bytes.max(1) < number_bytes;
@@ -476,8 +478,8 @@ fn inline_log(pages: &Pages, leaf: &Leaf) -> Option<Leaf> {
 }
 
 /// Adds entries from leaves of the newest commit whose parent branches are damaged. `unreadable` is
-/// the number of damaged pages in use. If these branches account for all of them, the log is
-/// complete again.
+/// the number of damaged pages in use. If all of those pages turn out to be such branches, no leaf
+/// was lost, and the log is complete again.
 fn add_in_use(
     recovered: &mut Recovered,
     in_use: NewestEntries<LeafPlace>,

@@ -13,8 +13,9 @@ use raftlog_vfs::{VfsFile, read_exact_at};
 /// Maximum length of the first read of a page. If the page is larger, later reads stop at the end
 /// of its used part.
 const FIRST_READ_BYTES: u64 = 64 * 1024;
-/// The default of [`PageBuffer::reads_max`]. Sound trees stay below 2: their pages do not overlap,
-/// and at most the first part of a page is read twice.
+/// The default of [`PageBuffer::reads_max`], the read budget as a multiple of the file size.
+/// Reading a sound tree takes less than twice the file size, because its pages do not overlap and
+/// at most the first part of a page is read twice.
 const READS_MAX: u64 = 4;
 
 /// A file that consists of pages. `Geometry` describes how the file is divided into pages.
@@ -125,9 +126,11 @@ impl<Geometry> Pages<Geometry> {
     }
 
     /// Reads a page of `len` bytes at `offset`, from `buffer` if it contains the page.
-    /// `needed_bytes` returns the read-ahead length, measured from `offset`. If it exceeds `len`,
-    /// that many bytes are read into `buffer`. Otherwise only the used part of the page is read:
-    /// `used` returns its length, or `None` if it needs more bytes to compute it.
+    ///
+    /// `needed_bytes` returns the read-ahead length, measured from `offset`. If this length exceeds
+    /// `len`, that many bytes are read into `buffer`. Otherwise only the used part of the page is
+    /// read. `used` receives the bytes read so far and returns the length of the used part, or
+    /// `None` if these bytes are not enough to tell.
     ///
     /// Returns a `Fault` (R119) if the read budget of `buffer` is exhausted.
     pub fn read_page(

@@ -139,8 +139,8 @@ impl Recovered {
     }
 
     /// Adds missing entries from the previous commit, and returns them. `runs` is the log of the
-    /// previous commit, and `begin` its first index. The newest log cannot begin earlier, because
-    /// the entries before `begin` were already purged.
+    /// previous commit, and `begin` is its first index. The entries before `begin` were already
+    /// purged at that time, so the log of the newest commit cannot begin before `begin` either.
     ///
     /// Terms never decrease in a Raft log, so an entry whose term does not fit the terms around it
     /// was replaced, and is left out. `terms_may_fall` disables this check, for programs whose logs
@@ -170,10 +170,10 @@ impl Recovered {
         added
     }
 
-    /// Adds missing entries from unused pages, and returns them. An entry is added only if the log
-    /// has a later entry of the same term. This proves that the entry belongs to the log: the same
-    /// leader wrote both, and a log that contains one of a leader's entries also contains that
-    /// leader's earlier entries.
+    /// Adds missing entries from unused pages, and returns them. As long as any entry of the log is
+    /// known, an entry is added only if the log has a later entry of the same term. The later entry
+    /// proves that the earlier one belongs to the log: the same leader wrote both, and a log that
+    /// contains one of a leader's entries also contains that leader's earlier entries.
     pub fn add_proven<Leaf: Copy>(
         &mut self,
         found: NewestEntries<Leaf>,

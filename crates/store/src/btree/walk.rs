@@ -47,8 +47,8 @@ pub trait Tree {
     /// The n-th child of a branch.
     fn child(branch: &Self::Branch, n: usize) -> Option<Self::Child>;
 
-    /// Reads and checks a page. `needed_bytes` returns the read-ahead length, measured from the
-    /// start of the page.
+    /// Reads and checks a page. The callback `needed_bytes` returns how many bytes to read into
+    /// `buffer`, counted from the start of the page, so that the next pages are read ahead.
     fn read(
         &self,
         child: &Self::Child,
@@ -267,8 +267,8 @@ impl<T: Tree> Walk<T> {
             let kind = FaultKind::Bounds { what: "depth of a tree", value, limit };
             return Err(self.tree.fault(child, kind).into());
         }
-        // The siblings of a leaf are leaves too, and a forward walk needs them next. So they are
-        // read together.
+        // If the parent has already yielded a leaf, all its children are leaves. A forward walk
+        // needs these leaves one after the other, so they are read together.
         let parent = self.stack.last().filter(|level| level.has_leaves && !self.is_backwards);
         let needed = || parent.map_or(0, |parent| bytes_to_next_gap(&self.tree, parent, child));
         let node = self.tree.read(child, &mut self.buffer, &needed)?;

@@ -156,7 +156,8 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Skips `bytes` if they come next.
+    /// Skips `bytes` if they come next, and returns the reader so that calls can be chained.
+    /// Returns `None` if something else comes next.
     #[inline]
     pub(super) fn skip_exact(&mut self, bytes: &[u8]) -> Option<&mut Reader<'a>> {
         let is_next = self.rest().starts_with(bytes);
@@ -266,9 +267,9 @@ pub(super) fn write_map(out: &mut Vec<u8>, pairs: usize) {
     write_header(out, pairs, (0x80, 16), [Marker::Map16, Marker::Map32]);
 }
 
-/// Appends a code and a length. A length below `short_end` is added to `short_code`, so that both
-/// take one byte. A greater length is written as two bytes after the code `medium`, or as four
-/// bytes after `long`.
+/// Appends a code and a length. A length below `short_end` is added to `short_code`, so that code
+/// and length share a single byte. A greater length is written as two bytes after the code
+/// `medium`, or as four bytes after `long`.
 fn write_header(
     out: &mut Vec<u8>,
     len: u32,

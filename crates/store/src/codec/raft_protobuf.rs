@@ -87,8 +87,9 @@ pub(super) fn hard_state(value: &[u8]) -> Option<HardState> {
 }
 
 /// Reads a Snapshot (1 data, 2 metadata) or its metadata alone (1 ConfState, 2 index, 3 term).
-/// Returns the id of the snapshot's last entry, and the encoded ConfState, which lists the members.
-/// Missing fields are zero.
+/// Missing fields are zero. Returns the id of the snapshot's last entry, and the encoded ConfState,
+/// which lists the members. Returns `None` if `value` is neither of these messages, or if the index
+/// is 0.
 pub(super) fn snapshot(value: &[u8]) -> Option<(LogId, Vec<u8>)> {
     snapshot_metadata(value).or_else(|| {
         let mut metadata = None;

@@ -1,4 +1,7 @@
 //! Tests for msgpack-encoded raft.Log values, as raft-boltdb stores them.
+//!
+//! If a value has something unusual, such as an unknown field or trailing bytes, the decoder keeps
+//! that in the entry's note, so that the value can be written back.
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 use proptest::prelude::*;

@@ -221,9 +221,9 @@ impl ValueCodec {
         self.proven_term_and_kind(value, key).map(|(term, _)| term)
     }
 
-    /// Like [`ValueCodec::proven_term`], but also returns the entry kind. Some encodings have no
-    /// separate kind for a leader's first entry, so every codec except `RaftLog` reports an empty
-    /// command as a no-op.
+    /// Like [`ValueCodec::proven_term`], but also returns the entry kind. A new leader begins with
+    /// a no-op entry, but some encodings have no kind for it and store an empty command instead.
+    /// Every codec except `RaftLog` therefore reports an empty command as a no-op.
     pub fn proven_term_and_kind(self, value: &[u8], key: LogIndex) -> Option<(Term, EntryKind)> {
         if self == ValueCodec::RaftLog {
             let value = SharedBytes::from(value);
@@ -326,7 +326,8 @@ impl ValueCodec {
     }
 
     /// Reads a record that holds a snapshot or snapshot metadata. Returns the id of the snapshot's
-    /// last entry, and its membership, encoded the same way as the entries.
+    /// last entry, and the snapshot's membership, which is encoded the same way as the entries.
+    /// Returns `None` if `value` is not such a record, or if the codec is not `Protobuf`.
     pub fn snapshot(self, value: &[u8]) -> Option<(LogId, Vec<u8>)> {
         match self {
             ValueCodec::Protobuf(_) => raft_protobuf::snapshot(value),

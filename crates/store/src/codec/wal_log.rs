@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn truncated_and_overlong_values_are_refused() {
+    fn truncated_entries_trailing_bytes_and_oversized_fields_are_refused() {
         let whole = bytes(WRITTEN);
         for cut in 0..whole.len() {
             let part = SharedBytes::from(&whole[..cut]);

@@ -109,7 +109,8 @@ impl SavedState {
         self.vote.filter(|(_, vote_term)| *vote_term == term).map_or(0, |(id, _)| id.into())
     }
 
-    /// Parses the contents of `hard_state.bin`.
+    /// Parses the contents of `hard_state.bin`; `None` if they do not have the layout that d-engine
+    /// writes.
     pub fn read(bytes: &[u8]) -> Option<SavedState> {
         let (term, rest) = bytes.split_first_chunk::<8>()?;
         let term = u64::from_le_bytes(*term);

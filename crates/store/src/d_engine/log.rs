@@ -104,7 +104,7 @@ impl Log {
                 let found = format!(
                     "the last write is incomplete. d-engine leaves these {} bytes in the file and \
                      loses whatever it appends after them. Before you start the node, save the log \
-                     with `raftlog backup`, and then cut them off: truncate -s {end} {}",
+                     with `raftlog backup`, and then cut off these bytes: truncate -s {end} {}",
                     size - end,
                     quoted_path(&window.source().rest(end).file)
                 );

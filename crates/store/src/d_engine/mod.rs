@@ -23,7 +23,8 @@ const APPLIED_FILE: &str = "state_machine/metadata.bin";
 /// The state machine's write-ahead log. It holds whatever was applied after the entry recorded in
 /// [`APPLIED_FILE`].
 const APPLIED_LATER_FILE: &str = "state_machine/wal.log";
-/// The stable key for the contents of [`STATE_FILE`].
+/// The key under which the contents of [`STATE_FILE`] appear among the log's stable keys (the
+/// key-value pairs that are stored beside the entries).
 const SAVED_KEY: &[u8] = b"d-engine.hard_state";
 
 /// What a d-engine store can hold.

@@ -56,8 +56,9 @@ fn last_applied(fs: &dyn Fs, dir: &Path) -> Option<(u64, u64)> {
 }
 
 /// Whether a snapshot ends at the given entry, and the state machine next to `dir` has applied
-/// nothing since. This is the state of a follower that has just installed a snapshot from its
-/// leader: the snapshots that a node takes itself end before its last applied entry.
+/// nothing since. A snapshot that a node takes itself always ends before the node's last applied
+/// entry. So if both conditions hold, the node is a follower that has just installed a snapshot
+/// from its leader.
 fn is_at_snapshot(fs: &dyn Fs, dir: &Path, (index, term): (u64, u64)) -> bool {
     let size_of = |name: &str| Some(fs.metadata(&parent_of(dir).join(name)).ok()?.size_bytes);
     size_of(&format!("snapshots/snapshot-{index}-{term}.tar.gz")).is_some()
@@ -137,7 +138,7 @@ impl DEngineStore {
         let end = if last == 0 { "is empty".to_owned() } else { format!("ends at {last}") };
         let message = format!(
             "the state machine applied entries up to {applied}, but the log {end}: entries are \
-             lost, unless the node has just installed a snapshot that ends there"
+             lost, unless the node has just installed a snapshot that ends at {applied}"
         );
         let expected = format!("entries up to {applied}");
         Some(broken(Code::R118, message, expected, Some(last.to_string())))

@@ -113,7 +113,9 @@ fn entries_appended_after_a_torn_tail_are_reported_as_missing() {
     let bytes = [&log(9)[..], &torn[..30], &later].concat();
     let found = read(&bytes, Some(&saved(3)));
     assert_eq!(found.indexes, (1..11).collect::<Vec<u64>>());
-    assert_eq!(found.codes, [Code::R115; 2], "the lost entries, and entry 10, which contains some");
+    // One finding is about the lost entries. The other is about the torn entry 10, whose payload
+    // now contains some of the entries that were appended later.
+    assert_eq!(found.codes, [Code::R115; 2]);
 }
 
 #[test]

@@ -102,7 +102,8 @@ pub(super) fn detect_directory(
 fn place_without_log(contents: &DirectoryContents) -> Option<PathBuf> {
     let has_log = |place: &PathBuf| {
         contents.candidates.iter().filter(|one| one.has_usual_name()).any(|one| {
-            // Any path below an existing log's parent directory belongs to a copy.
+            // If this log is in a server's data directory, any other place below the log's parent
+            // directory is part of a copy, so no server looks for a log there.
             let is_in_copy = one.data_dir().is_some() && place.starts_with(parent_of(&one.path));
             is_in_copy || one.path.parent() == place.parent()
         })
@@ -131,7 +132,8 @@ fn choose_log(
     // Logs at the path where a server expects them.
     let is_in_place = |one: &&Candidate| one.has_usual_name() && one.data_dir().is_some();
     let in_place: Vec<Candidate> = candidates.iter().filter(is_in_place).cloned().collect();
-    // Without such a log, an unreadable file or directory may be the log.
+    // If no log is at such a path, a file or directory that could not be read may be the real log,
+    // so return the error from reading it.
     if in_place.is_empty()
         && let Some((_, error)) = contents.unreadable_path.take()
     {
@@ -180,7 +182,8 @@ fn ambiguous_error(
     let parent = first.and_then(|first| first.path.parent());
     let are_in_place =
         candidates.iter().all(|one| one.has_usual_name() && one.path.parent() == parent);
-    // Two logs of the same format belong to two servers.
+    // Two logs can belong to the same node only if their formats differ. Otherwise they belong to
+    // two servers.
     let formats_differ =
         candidates.iter().any(|one| Some(one.format) != first.map(|first| first.format));
     let is_same_node = are_in_place && formats_differ;
@@ -262,7 +265,8 @@ fn renamed_segments_error(fs: &dyn Fs, path: &Path, segments: &[PathBuf]) -> Sto
     };
     let (mut lines, mut previous) = (Vec::new(), String::new());
     for (path, name) in names {
-        // If two files got the same name, the second one would replace the first.
+        // If two files need the same name, only one may be renamed: renaming the second file would
+        // overwrite the first.
         lines.push(match name == previous {
             true => format!("{}: another copy of {name}; rename only one of them", path.display()),
             false => format!("{} -> {name}", path.display()),

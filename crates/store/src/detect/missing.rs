@@ -189,8 +189,10 @@ pub(super) fn compressed_log_fault(fs: &dyn Fs, log: &Path) -> Option<Fault> {
     Some(no_log_fault(log, found))
 }
 
-/// The command that unpacks `log`, if that file is compressed but lacks the matching extension. An
-/// uncompressed `log` is the real log, and any compressed files next to it are only copies.
+/// The command that unpacks `log`, if that file is compressed but lacks the matching extension. The
+/// command first adds the extension, so this returns `None` if that name is taken. It also returns
+/// `None` if `log` is not compressed: `log` is then the real log, and any compressed files next to
+/// it are only copies.
 fn unpack_in_place(fs: &dyn Fs, log: &Path) -> Option<String> {
     let is_compressed =
         |one: &&Compression| matches!(has_bytes_at(fs, log, 0, one.magic), Ok(true));

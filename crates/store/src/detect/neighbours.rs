@@ -45,7 +45,8 @@ pub(super) fn unused_log_fault(log: &Candidate) -> Fault {
     leftover_fault(&log.path, total_bytes(&log.files), &explanation)
 }
 
-/// The fault for a file left behind by an interrupted run or by Nomad's own migration.
+/// The fault for a file left behind by an interrupted run of raftlog, by an interrupted rewrite of
+/// a raft-fastlog log, or by Nomad's own migration.
 pub(super) fn run_leftover_fault(path: &Path, size_bytes: u64) -> Fault {
     if is_migrated(path) {
         let explanation = "the log from before Nomad's own migration to raft-wal, which succeeded; \
@@ -131,7 +132,8 @@ pub(super) fn who_opens(fs: &dyn Fs, log: &Candidate) -> &'static str {
     let layout = driver.data_dir(&place).and_then(|root| driver.layout(fs, &root, &place));
     let product = layout.map_or(Product::Hashicorp, |layout| layout.product);
     match (product, log.path.ends_with("wal")) {
-        // Only the commands in a log distinguish OpenBao from Vault, and no log is read here.
+        // OpenBao can only be told from Vault by the commands in its log. This function does not
+        // read the log, so its phrases cover both products.
         (Product::Vault | Product::OpenBao, true) => {
             "Vault opens it only when raft.db is gone; OpenBao never does"
         }

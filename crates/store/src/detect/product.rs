@@ -51,8 +51,9 @@ pub fn product_of_commands(source: &dyn LogSource, group: &GroupId) -> Option<Pr
 }
 
 /// Like [`product_of_commands`], but also recognises Nomad and Consul by a characteristic field in
-/// their commands. One match is enough, because the secret tokens in that command must be hidden
-/// even if the other entries are damaged.
+/// their commands. These commands contain secret tokens, which can only be hidden if the product is
+/// known. A token must be hidden even if all other entries are damaged, so one matching command is
+/// enough.
 pub fn product_of_requests(source: &dyn LogSource, group: &GroupId) -> Option<Product> {
     // Each name begins with the msgpack header for its length.
     let has_field =

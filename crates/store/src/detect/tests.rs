@@ -322,7 +322,7 @@ fn a_name_never_decides_between_two_logs_of_one_format() {
 }
 
 #[test]
-fn only_a_whole_word_in_its_name_makes_a_folder_a_copy() {
+fn a_folder_counts_as_a_copy_only_if_its_name_has_a_whole_word_such_as_old() {
     let copies = [".old", "-OLD", "old", ".bak2", "_backup_2026", " (copy)", ".original", ".saved"];
     let others = ["-cold", "-gold", "-baku", "-origin", "-folder"];
     for ending in copies.into_iter().chain(others) {

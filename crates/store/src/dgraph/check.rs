@@ -162,8 +162,8 @@ impl DgraphStore {
         let restores = self.log.entries.iter().filter(|info| info.state == EntryState::Restore);
         let restores = restores.map(|info| {
             let found = format!(
-                "entry {} restores a backup: it holds the credentials of the store with the \
-                 backup, which are neither shown nor copied",
+                "entry {} restores a backup: it holds the credentials for the place where the \
+                 backup is stored. These credentials are neither shown nor copied",
                 info.index
             );
             (found, Some(LogIndex(info.index)))

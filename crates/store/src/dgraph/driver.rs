@@ -111,8 +111,8 @@ impl Driver for DgraphDriver {
         };
         let store = DgraphStore::open(fs, path, &writers)?;
         opening.description.evidence.extend(store.evidence());
-        // Dgraph's --wal option can point to any directory, so the directory name may not have
-        // identified the server.
+        // Dgraph's --wal option can point to a directory with any name. If the name has not
+        // revealed whether the server is an Alpha or a Zero, find that out from the log itself.
         if opening.description.layout.is_none() && !opening.options.alone {
             let layout = self.layout(fs.as_ref(), opening.store_path(), opening.store_path());
             opening.description.layout = layout;

@@ -203,8 +203,9 @@ impl Meta {
                 found: description(stored),
             });
         }
-        // The snapshot hides all entries up to its index. If this index is higher than the one at
-        // `SNAPSHOT_INDEX_AT`, it may be damaged, so the snapshot is not used.
+        // A snapshot hides all entries up to its index, which is stored twice: in the snapshot
+        // message and at `SNAPSHOT_INDEX_AT`. If the index in the message is the higher one, it may
+        // be damaged and hide valid entries, so the snapshot is not used.
         let is_used = snapshot.index > 0 && snapshot.index <= stored.0;
         let snapshot = is_used.then_some(snapshot);
         Ok(Meta { raft_id, group_id, checkpoint, hard, snapshot, invalid })

@@ -322,8 +322,8 @@ pub fn slots(source: &Source) -> Result<(Vec<Slot>, usize), StoreError> {
 /// The fault for an empty slot that has `slots` used slots before it and `unread_entries` after it.
 fn empty_slot_fault(file: &File, slots: usize, unread_entries: usize) -> Fault {
     let message = format!(
-        "Dgraph stops reading at an empty slot, so it ignores the entries after it: \
-         {unread_entries}"
+        "Dgraph stops reading at an empty slot and ignores all later entries in the file \
+         (entries ignored: {unread_entries})"
     );
     let expected = "no empty slot between entries";
     let fault = broken(Code::R115, message, expected, None);
@@ -391,10 +391,12 @@ impl EntryChecker<'_> {
         Ok((info, is_next_doubtful))
     }
 
-    /// Whether the contents of slot `number` end where those of the next entry begin, assuming that
-    /// they start at the offset `at`. The last entry of the newest file has no successor, so its
-    /// contents only have to end inside the file. If `is_doubtful` is set, they must also be a
-    /// valid message.
+    /// Assumes that the contents of slot `number` start at the offset `at`, and returns whether
+    /// they end where the contents of the next entry begin.
+    ///
+    /// The last entry of the newest file has no successor, so its contents only have to end inside
+    /// the file. `is_doubtful` matters only for such an entry: if it is set, the contents must also
+    /// be a valid message, unless the file is encrypted.
     fn is_adjacent(
         &mut self,
         at: u64,
@@ -417,7 +419,8 @@ impl EntryChecker<'_> {
         Ok(matches!(self.contents(at, len, kind)?, Contents::Usual | Contents::Restore))
     }
 
-    /// Offset at which the contents of slot `number` must end.
+    /// Offset at which the contents of slot `number` must end; `None` for the last slot of a file
+    /// that is not complete.
     fn expected_end(&self, number: usize) -> Option<u64> {
         self.slots.get(number + 1).map(|slot| slot.at).or(self.end)
     }

@@ -257,7 +257,7 @@ fn reasons_why_dgraph_does_not_start_are_reported() {
 }
 
 #[test]
-fn a_hard_state_fault_spans_even_the_longest_encoding() {
+fn the_place_of_a_hard_state_fault_covers_even_the_longest_hard_state() {
     let mut log = TestLog::through(8);
     log.set_state(u64::MAX, u64::MAX, u64::MAX);
     let (faults, _) = read_all(&log.store());

@@ -50,7 +50,8 @@ pub struct Database {
     pub members: Vec<Server>,
     /// The ids of former members.
     removed: Vec<String>,
-    /// The release that wrote the file, or an older one.
+    /// The etcd release that the file records. The release that actually wrote the file may be
+    /// newer.
     pub release: Release,
     /// Faults in the meta pages and the root bucket.
     pub faults: Vec<Fault>,
@@ -238,8 +239,8 @@ fn member(json: &[u8]) -> Option<Server> {
     Some(Server { id, address: address.to_owned(), suffrage })
 }
 
-/// Whether one of the first entries of the log adds the member, as in every new cluster. Only
-/// entries up to `applied` are searched.
+/// Whether one of the first entries of the log adds `member`. The log of a new cluster begins with
+/// entries that add its initial members. Only entries up to `applied` are searched.
 fn is_first_member(member: u64, applied: u64, log: &Log) -> Result<bool, StoreError> {
     let Some(range) = indexes(1, applied.min(FIRST_ENTRIES)) else { return Ok(false) };
     for located in log.walk(range, &[]).entries() {
@@ -300,9 +301,10 @@ impl Database {
         if member == 0 || self.knows_member(member) || self.members.is_empty() {
             return Ok(None);
         }
-        // The member wrote this log, so it was added before the end of the log. If the store has
-        // applied more entries than the log holds, it has also applied the one that added the
-        // member. Failing that, the member was added if an applied snapshot lists it.
+        // Find out whether the store has applied the entry that added the member. Because the
+        // member wrote this log, that entry comes before the end of the log. The store has
+        // therefore applied that entry if it has applied entries beyond the end of the log. It has
+        // also applied that entry if a snapshot at or below its applied index lists the member.
         let was_added = log.entries.bounds().is_some_and(|bounds| bounds.last().0 < applied)
             || log.markers().any(|marker| {
                 let mut members = etcd::members(&marker.members).into_iter();

@@ -102,7 +102,8 @@ impl Driver for EtcdWalDriver {
         true
     }
 
-    /// Damaged pages (R119) belong to the key-value store, which raftlog does not repair.
+    /// R119 (a damaged page) is not in this list, because only etcd's key-value store has pages,
+    /// and raftlog does not repair that store.
     fn is_repaired_after(&self, code: Code) -> bool {
         matches!(code, Code::R115 | Code::R116 | Code::R120 | Code::R122)
     }

@@ -236,8 +236,8 @@ impl EtcdWalFollower {
     fn expected_if_mismatched(&self, frame: &Frame, data: &[u8]) -> Option<u32> {
         let checksum = self.position.checksum?;
         let expected = match frame.kind {
-            // The checksum is 0 at the beginning of a log. Any value may follow there, because etcd
-            // may have removed older segments.
+            // At the beginning of a log, the running checksum is 0. A checksum record there may
+            // hold any value, because it may continue older segments that etcd has removed.
             CHECKSUM if checksum == 0 => return None,
             CHECKSUM => checksum,
             _ => crc32c_resumed(checksum, data),

@@ -1,7 +1,9 @@
 //! The format of etcd's write-ahead log: a directory of segments, each of which is a sequence of
 //! frames.
 //!
-//! | frame: offset | size | field |
+//! A frame has these parts:
+//!
+//! | offset | size | field |
 //! |---|---|---|
 //! | 0 | u64, little-endian | the length word |
 //! | 8 | | the record |
@@ -11,7 +13,9 @@
 //! are the length of the padding. A length word of zero ends the segment; the rest is preallocated
 //! space.
 //!
-//! | record, a protobuf message | field | |
+//! A record is a protobuf message:
+//!
+//! | field | field number | value |
 //! |---|---|---|
 //! | type | 1 | 1 metadata, 2 entry, 3 state, 4 checksum, 5 snapshot |
 //! | crc | 2 | CRC-32C over the data of all records so far, continued through all segments |
@@ -215,9 +219,9 @@ impl Record {
     }
 }
 
-/// The byte range of the value in the last field of `message`, which must have this `tag`. `rest`
-/// is the unread part of the message. Returns `Some(None)` if the field is missing, and `None` if
-/// something else follows.
+/// Parses `rest`, the unread end of `message`, as one final field with this `tag`. Returns the byte
+/// range of the field's value within `message`. Returns `Some(None)` if `rest` is empty, and `None`
+/// if `rest` is anything other than exactly that field.
 #[inline(always)]
 fn last_field(message: &[u8], rest: &[u8], tag: u8) -> Option<Option<Range<usize>>> {
     let Some((found, rest)) = rest.split_first() else { return Some(None) };

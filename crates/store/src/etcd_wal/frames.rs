@@ -157,8 +157,8 @@ impl<'s> Frames<'s> {
         })
     }
 
-    /// The bytes of the file in `range`. The frame that [`Frames::step`] has just returned is still
-    /// in memory.
+    /// The bytes of the file in `range`. A range within the frame that [`Frames::step`] has just
+    /// returned needs no disk read, because that frame is still in memory.
     #[inline]
     pub fn bytes(&mut self, range: &Range<u64>) -> Result<&[u8], StoreError> {
         let len = usize::try_from(range.end.saturating_sub(range.start)).unwrap_or(usize::MAX);

@@ -33,7 +33,7 @@ impl Log {
     }
 
     /// Position of the segment in which etcd begins to read if a snapshot covers the log through
-    /// `start`.
+    /// `start`. `None` if the name of every segment contains an index above `start`.
     pub fn first_segment(&self, start: u64) -> Option<usize> {
         self.segments.iter().rposition(|segment| segment.name.index <= start)
     }
@@ -68,8 +68,9 @@ impl Log {
         Ok(found.transpose()?.map(|found| Term(found.term)))
     }
 
-    /// The last index of the newest snapshot whose last entry is not in the log, or 0. Up to this
-    /// index, entries are missing, or a snapshot from a leader replaced them.
+    /// Finds the newest snapshot whose last entry is not in the log, or is there with another term.
+    /// Returns the index of that entry, or 0 if there is no such snapshot. Up to this index,
+    /// entries are missing, or a snapshot from a leader replaced them.
     pub fn replaced_up_to(&self) -> Result<u64, StoreError> {
         for marker in self.markers().rev().take(MARKERS_COMPARED) {
             if self.term_of(marker.index)? != Some(Term(marker.term)) {
@@ -113,8 +114,9 @@ impl Log {
     }
 
     /// Reports missing entries that no snapshot covers (R115). `start` is the last index of the
-    /// snapshot from which etcd starts. If `start` is given, only holes that begin at or below it
-    /// are reported, because the generic Raft log checks find the later ones.
+    /// snapshot from which etcd starts. If `start` is given, a hole between two entries is reported
+    /// only if it begins at or below `start`, because the generic Raft log checks find the later
+    /// ones. `start` has no effect on a hole before the first entry.
     ///
     /// A hole below `start` does not affect a server, because the log is complete after `start`.
     /// But the hole shows that a record is damaged: the record's type, which no checksum covers,

@@ -181,9 +181,11 @@ impl Replay {
         }
         let mut log = Pieces::default();
         for (index, piece) in &self.written {
-            // An entry at or before `start` may have replaced entries of earlier segments. The
-            // reader ignores that entry. It does not read the earlier segments either, so their
-            // entries must not appear.
+            // The reader does not read the segments before `first`. The result normally includes
+            // the entries of those segments anyway. But if the log was ever rewritten from an index
+            // at or before `start`, that rewrite may have replaced those entries. The reader
+            // ignores entries up to `start` and would miss the replacement, so in that case the
+            // earlier segments are left out.
             let is_seen = piece.position().file >= first || !went_below_start;
             if is_seen && piece.last(*index) > start {
                 log.remove((*index).max(start.saturating_add(1))..=u64::MAX, |_, _| {});
@@ -543,7 +545,8 @@ impl Replayer {
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<(), StoreError> {
         let source = &segment.source;
-        // `report_empty` reports a newest segment that ends before its metadata.
+        // If the newest segment ends before its metadata, `report_empty` reports that below. Such a
+        // segment must not get the fault for missing metadata as well.
         let is_empty = is_last && at <= CHECKSUM_FRAME_BYTES;
         let is_sound = matches!(stop, Stop::End | Stop::Zero) && self.replay.faults.is_empty();
         if is_sound && !is_empty && !self.has_metadata {
@@ -618,8 +621,8 @@ fn too_many_pieces(path: &Path) -> StoreError {
     }
 }
 
-/// Describes how a state contradicts the previous one. A node votes only once per term, and its
-/// commit index never decreases.
+/// Describes how a state contradicts the previous one; `None` if it does not. A node votes only
+/// once per term, and its commit index never decreases.
 fn contradiction(before: &State, now: &State) -> Option<FaultKind> {
     let has_voted = before.term == now.term && before.vote != 0;
     if has_voted && before.vote != now.vote {

@@ -214,7 +214,7 @@ impl AfterSnapshot {
         };
         let found = format!(
             "{segments} {are} not copied, because the snapshot up to {} covers all entries in \
-             {them}. Replace the whole directory with the copy: from 3.4.8 on etcd reads every \
+             {them}. Replace the whole directory with the copy: etcd 3.4.8 and newer reads every \
              segment when it starts, and fails with \"crc mismatch\" while a damaged one is there",
             self.start
         );
@@ -370,9 +370,10 @@ impl Reader<'_, '_> {
         Ok(store.map(|store| AfterSnapshot { start, first_segment, damaged: Some(cut), store }))
     }
 
-    /// Drops the newest entries if their term is above that of the last state record. Either their
-    /// write was interrupted, or the end of that write is damaged. `sound` begins with the segment
-    /// at position `first_segment`.
+    /// Drops the newest entries if their term is above that of the last state record. The write of
+    /// such entries should have ended with a state record that saves their term, so either that
+    /// write was interrupted, or its end is damaged. `sound` begins with the segment at position
+    /// `first_segment`.
     fn without_unfinished(
         &mut self,
         sound: Option<EtcdWalStore>,
@@ -393,7 +394,8 @@ impl Reader<'_, '_> {
         let last = sound.as_ref().and_then(EtcdWalStore::bounds).map(IndexRange::last);
         if let Some(last) = last.filter(|last| fault.index.is_some_and(|index| index <= *last)) {
             let found = format!(
-                "{}. It had replaced older entries, up to {last}, which the result contains again",
+                "{}. That write had replaced older entries up to index {last}, so the result \
+                 contains those older entries again",
                 fault.kind
             );
             fault.kind = FaultKind::Note { found };
@@ -433,7 +435,8 @@ impl Reader<'_, '_> {
 }
 
 /// Describes the key-value store of an etcd member that has lost its log. `path` is the data
-/// directory, `member`, or the missing `member/wal`.
+/// directory, its subdirectory `member`, or the missing `member/wal`. Returns `None` if there is no
+/// key-value store whose applied index is known.
 ///
 /// # Errors
 /// When the key-value store cannot be read.

@@ -1,9 +1,9 @@
 //! Lists every record of an etcd log in file order, and the space after each segment's last record.
 //!
-//! An entry is only live if no later record replaced it. The index of live entries stores runs of
-//! consecutive entries, called pieces (`crate::sparse_index`). To test whether an entry is live,
-//! the scan looks up its index and checks that the result is the piece that the entry was written
-//! in.
+//! An entry is only live if no later record replaced it. The live entries are kept in a lookup
+//! table (`crate::sparse_index`) as runs of consecutive entries, called pieces. To test whether an
+//! entry is live, the scan looks up the log index of the entry in that table, and checks that the
+//! result is the piece that the entry was written in.
 
 use std::ops::ControlFlow;
 

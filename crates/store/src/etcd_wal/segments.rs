@@ -111,7 +111,7 @@ fn foreign_segment_fault(segment: &Segment, owner: Metadata, own: Metadata) -> F
     };
     let message = format!(
         "{} belongs to {origin} and was left out. etcd does not start while it is there: move it \
-         away, or the other segments if they are the wrong ones",
+         away. If the other segments are the wrong ones, move those away instead",
         segment.source.path.display()
     );
     let words =
@@ -160,8 +160,9 @@ pub fn index_faults(segments: &[Segment], ends: &[SegmentEnd]) -> Vec<Fault> {
         };
         let named = segment.name.index;
         let first = reached.saturating_add(1);
-        // After damage, it is not known which index the log has reached. After a restart, etcd
-        // derives the name from its last entry and ignores a newer snapshot.
+        // If the previous segment is damaged, the right name is not known. Otherwise two indexes
+        // are right: `first`, and the index after the last entry. etcd uses the latter after a
+        // restart, because it then ignores a snapshot that is newer than its last entry.
         if end.rest == Rest::Damaged || named == first || named == entry.saturating_add(1) {
             continue;
         }

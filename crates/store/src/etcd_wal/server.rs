@@ -188,8 +188,10 @@ impl Member<'_> {
     }
 
     /// Whether the log has all entries from index 1. Entries that a leader's snapshot superseded
-    /// are a special case. etcd through 3.6 still starts from them if they reach the end of that
-    /// snapshot, but they must not be used to rebuild a damaged key-value store.
+    /// stay in the files, and are a special case. If they reach the last index of that snapshot,
+    /// etcd through 3.6 still starts from them. So they count, unless the server can start from the
+    /// newest marker instead, or the key-value store is damaged: superseded entries must not be
+    /// used to rebuild it.
     fn has_all_entries(&self, can_start_from_marker: bool) -> Result<bool, StoreError> {
         let replaced = self.log.replaced_up_to()?;
         let last = self.log.entries.bounds().map_or(0, |bounds| bounds.last().0);
@@ -297,8 +299,8 @@ impl Member<'_> {
         let is_alone = snapshot.is_some_and(|snapshot| etcd::members(&snapshot.note).len() == 1);
         match self.database {
             Some(database) if database.members.len() == 1 => format!(
-                ". This is the only member, so you can also make a new one from the store, with \
-                 `{}` and --skip-hash-check: it has everything that was applied, up to {}",
+                ". This is the only member, so you can also make a new member from the store, with \
+                 `{}` and --skip-hash-check: the store has everything that was applied, up to {}",
                 etcd_restore(database.release),
                 self.applied()
             ),
@@ -325,7 +327,8 @@ impl Member<'_> {
                 (words.to_owned(), Severity::Info)
             }
             false => {
-                // etcd prints this error only if its first segments were purged.
+                // etcd prints the error that is quoted below only if the first segments of the log
+                // were purged.
                 let is_purged = self.log.segments.first().is_some_and(|first| first.name.index > 0);
                 let error = match is_purged {
                     true => " (\"wal: file not found which matches the snapshot index '0'\")",

@@ -147,7 +147,8 @@ impl EtcdWalStore {
         let first = log.first_segment(snapshot_index);
         log.entries = log.replay.entries_after(snapshot_index, first.unwrap_or_default());
         if first.is_none() && snapshot_index > 0 {
-            // etcd uses the names to find the segment with which to start after a snapshot.
+            // etcd uses the segments' file names to find the segment in which the entries after a
+            // snapshot begin.
             let found = format!(
                 "the log begins after a snapshot up to {snapshot_index}. etcd then needs a segment \
                  whose name contains this index or a lower one, and there is none"
@@ -244,9 +245,10 @@ impl EtcdWalStore {
     pub(super) fn missing_next_segment(&self) -> Option<Fault> {
         let (newest, others) = self.log.segments.split_last()?;
         let size_bytes = newest.source.size_bytes;
-        // The log does not store the size at which etcd begins another segment. etcd ends a segment
-        // with the first record that reaches this size, so the shortest older segment is slightly
-        // longer than that. Subtracting 1/64 allows for that record.
+        // The log does not store the size limit at which etcd begins another segment, so the limit
+        // is estimated. etcd ends a segment with the first record that reaches the limit, so even
+        // the shortest older segment is slightly longer than the limit. Subtracting 1/64 of its
+        // size allows for this excess.
         let shortest = others.iter().map(|other| other.source.size_bytes).min();
         let full_bytes =
             shortest.map_or(SEGMENT_BYTES, |bytes| (bytes - bytes / 64).min(SEGMENT_BYTES));
@@ -273,10 +275,10 @@ impl EtcdWalStore {
         Some(FilePosition { file, offset_bytes: place.offset_bytes })
     }
 
-    /// The fault for an interrupted write at the end of the log (R114). It points to the first
-    /// entry of that write. etcd writes entries before the state record that saves their term. If
-    /// that record is missing, the write was not completed, and the entries were never
-    /// acknowledged.
+    /// The fault for an interrupted write at the end of the log (R114), or `None` if the last write
+    /// was completed. The fault points to the first entry whose term is above the saved term. etcd
+    /// writes entries before the state record that saves their term. If that record is missing, the
+    /// write was not completed, and the entries were never acknowledged.
     pub(super) fn unfinished_write_fault(&self) -> Result<Option<Fault>, StoreError> {
         let term = self.log.replay.state.map_or(0, |state| state.term);
         let last = self.last();
@@ -316,7 +318,8 @@ impl EtcdWalStore {
     }
 }
 
-/// Finds further faults in the log. `known` holds the faults found while reading the records.
+/// Finds the faults that reading the records did not reveal, such as misnamed segments and holes.
+/// `known` holds the faults found while reading the records.
 fn log_faults(log: &Log, known: &[Fault], snapshot_index: u64) -> Result<Vec<Fault>, StoreError> {
     let (segments, ends) = (&log.segments, &log.replay.ends);
     let mut faults = Vec::new();

@@ -47,7 +47,8 @@ impl Start {
         self.snapshot.as_ref().is_some_and(|note| note.id.is_none())
     }
 
-    /// Warns that the snapshot may exist in a directory that was not examined (R121).
+    /// An informational finding (R121): the snapshot may exist in a directory that raftlog did not
+    /// examine.
     pub fn unseen_snapshot_fault(&self) -> Fault {
         let found = format!(
             "the log begins after a snapshot up to {}; raftlog read neither its .snap file, which \
@@ -63,7 +64,8 @@ impl Start {
     }
 }
 
-/// The snapshot directory for the log in `dir`, if it exists.
+/// The snapshot directory for the log in `dir`. `None` if there is no such directory, or if `dir`
+/// is not named `wal`.
 pub fn snap_dir(fs: &dyn Fs, dir: &Path) -> Option<PathBuf> {
     let snap = parent_of(dir).join(SNAP_DIR);
     let is_in_place = dir.file_name().is_some_and(|name| name == "wal");
@@ -145,8 +147,8 @@ fn ends_with_snapshot(log: &Log) -> bool {
         && !log.replay.faults.iter().any(is_damage)
 }
 
-/// The marker that names a `.snap` file, and the contents of the file; `None` if the file is not
-/// valid.
+/// The marker that names a `.snap` file, and the contents of the file; `None` if no marker names
+/// the file, or if the file is damaged.
 fn valid_snap_file<'l>(
     fs: &dyn Fs,
     file: &SnapFile,

@@ -42,9 +42,10 @@ pub fn report_progress(at: u64, progress: &mut Progress<'_>) -> Result<(), Store
 }
 
 /// Classifies a record with a wrong checksum as an interrupted write (R114) or as damage (R115).
-/// `found` is the checksum computed from the stored data. Also returns the checksum that the next
-/// record continues. If the next record continues `found`, the data is intact and only the stored
-/// checksum is wrong.
+/// `found` is the checksum computed from the stored data. Checksums form a chain: each record
+/// continues the checksum of the record before it. So if the next record continues `found`, the
+/// data of this record is intact and only its stored checksum is wrong. Returns the fault, and the
+/// checksum from which the chain goes on: `found` in that case, otherwise the stored one.
 pub fn examine_mismatch(
     frames: &mut Frames<'_>,
     frame: &Frame,
@@ -109,7 +110,8 @@ pub fn examine_end(
     let is_reserved_space = stop == Stop::Zero && nonzero_at.is_none();
     let fault = match in_newest_segment {
         false if is_reserved_space => {
-            // If records were missing, the next segment would not continue the checksum.
+            // The zeros alone are only a warning. If they had replaced records, that would be
+            // noticed in the next segment, which would not continue the checksum.
             let found = "zeros after the last record of an older segment; etcd ignores them";
             note(Code::R115, found).as_severity(Severity::Warning)
         }
@@ -232,7 +234,8 @@ fn record_with_wrong_length(
         u64_at(window.at(at, ALIGNMENT)?, 0).map_or(0, |word| Length::of(word).record_bytes);
     let record_bytes = Record::computed_length(window.at(begin, HEAD_BYTES)?);
     let left = source.size_bytes.saturating_sub(begin).min(RECORD_BYTES_MAX);
-    // If the stored length is right, only the padding is missing.
+    // If the computed length equals the stored one, the length word is not wrong: the record only
+    // lacks its padding, and is not reported here.
     let fits = |bytes: &u64| *bytes <= left && *bytes != stored;
     let Some(record_bytes) = record_bytes.filter(fits) else { return Ok(None) };
     let len = usize::try_from(record_bytes).unwrap_or(usize::MAX);

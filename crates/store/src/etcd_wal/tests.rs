@@ -308,7 +308,9 @@ fn a_log_that_ends_with_a_snapshot_from_a_leader_begins_after_it() {
         let received = snap.with_file_name("0000000000000064.snap.db");
         fs::remove_file(snap).unwrap();
         let compacted = state(&wal.open()).compacted;
-        assert_eq!(compacted, None, "so the general checks can notice the loss");
+        // Without the snapshot file, the log must not count as compacted. Otherwise the checks that
+        // apply to all formats could not notice that the snapshot is lost.
+        assert_eq!(compacted, None);
         let start_may_be_lost = || {
             let salvage = EtcdWalSalvage::open(&os(), &wal.dir(), None, &mut unwatched).unwrap();
             salvage.salvaged(&GroupId::Unnamed).open_begin
@@ -352,10 +354,10 @@ fn a_hole_without_a_snapshot_is_damage_even_before_the_start_of_the_log() {
     );
     assert_eq!(changed.open().opening_faults()[0].index, Some(LogIndex(5)));
     changed.snap(20, 1);
-    assert_eq!(faults(&changed.open()), [DAMAGE], "the snapshot does not cover entry 5 alone");
+    assert_eq!(faults(&changed.open()), [DAMAGE], "a later snapshot does not explain the hole");
     let covered = build(STATE, &[5, 20]);
     covered.snap(20, 1);
-    assert_eq!(faults(&covered.open()), [], "a snapshot up to 5 came from a leader");
+    assert_eq!(faults(&covered.open()), [], "a leader's snapshot up to 5 explains the hole");
 }
 
 #[test]
@@ -416,7 +418,7 @@ fn a_state_mistaken_for_an_entry_is_reported_and_replaces_no_entry() {
         let what = format!("term {term}, vote {vote}, more follows: {more_follows}");
         assert_eq!(faults(&store), [DAMAGE], "{what}");
         let found = store.opening_faults()[0].kind.found().unwrap_or_default();
-        assert!(!found.contains("Its type"), "only the value: {found}");
+        assert!(!found.contains("Its type"), "`found` must not repeat the message: {found}");
         let wanted = expected(&[(1..=if more_follows { 9 } else { 6 }, term)]);
         let found: Vec<_> = log(&store).into_iter().filter(Option::is_some).collect();
         assert_eq!(found, wanted, "{what}");

@@ -73,8 +73,9 @@ fn first_after(frames: &[Place], at: Position) -> Option<&Place> {
 /// Whether a fault means that records are lost: a segment is missing, bytes before sound records
 /// are damaged (R115), or a record cannot be decoded (R122).
 fn is_loss(fault: &Fault) -> bool {
-    // Check both the kind and the file: a missing segment shares its code with a damaged segment
-    // header, and its `FaultKind` with a missing anchor.
+    // The code does not identify a missing segment, because a damaged segment header has the same
+    // code. Nor does the `FaultKind` alone, because a missing anchor has the same kind. So check
+    // the kind, and that the file is a segment.
     let is_missing_segment = matches!(fault.kind, FaultKind::Missing { .. })
         && fault.place.as_ref().is_some_and(|place| position_of(place).0 > SegmentNo(0));
     fault.severity == Severity::Error
@@ -269,8 +270,10 @@ fn find_correction(
     Ok(found)
 }
 
-/// Finds the single wrong byte of a frame. `repeated` is the copy of its checksum in the next
-/// frame, if that can be read. Checksums are stored with a mask ([`Masked`]).
+/// Finds the single wrong byte of a frame; `None` if no such correction gives a valid frame.
+/// `repeated` is the next frame's copy of this frame's checksum, if that copy can be read.
+/// `remaining` is the number of bytes from the start of the frame to the end of the file. Checksums
+/// are stored with a mask ([`Masked`]).
 fn correct_one_byte(
     frame: &[u8],
     repeated: Option<Masked>,
@@ -364,7 +367,8 @@ struct StateRecords {
     has_name: bool,
     /// The newest term and vote.
     hard: Option<Position>,
-    /// The oldest stable key.
+    /// The position of the live stable key that was written first. If it comes after all lost
+    /// frames, so do the other stable keys.
     stable: Option<Position>,
 }
 

@@ -149,7 +149,7 @@ fn refused_entries_leave_no_target() {
     let second = sink.begin_group(&GroupId::Unnamed, &LogState::default());
     assert!(
         matches!(second, Err(StoreError::Refused { .. })),
-        "groups ascend, so none begins twice"
+        "groups must be written in ascending order, so the same group cannot begin twice"
     );
     drop(sink);
     assert_eq!(OsFs.list(dir.path()).expect("listed"), Vec::<PathBuf>::new());

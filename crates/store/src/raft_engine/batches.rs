@@ -31,8 +31,9 @@ impl LogFile {
         Ok(LogFile { source, name, header })
     }
 
-    /// Searches for the first undamaged batch of a file whose header is damaged. Returns a
-    /// substitute file header that makes the batch readable, and the batch's offset.
+    /// Searches a file whose header is damaged for the first batch with a valid footer. Returns a
+    /// substitute file header that makes the batch readable, and the batch's offset. Returns `None`
+    /// if no batch is found.
     pub fn first_batch(&self) -> Result<Option<(Header, u64)>, StoreError> {
         for version in [2, 1] {
             let header = Header { version, alignment: 0 };
@@ -78,7 +79,8 @@ pub struct Batches<'s> {
     header: Header,
     window: Window<'s>,
     at: u64,
-    /// Length of the previous batch. A next batch of equal length loads in one read.
+    /// Length of the previous batch. This many bytes are requested for the next batch, so that one
+    /// read is enough if it has the same length.
     expected_bytes: usize,
 }
 
@@ -129,7 +131,7 @@ impl<'s> Batches<'s> {
         head.len_bytes <= self.file.source.size_bytes.saturating_sub(at)
     }
 
-    /// Whether the next bytes are an undamaged batch.
+    /// Whether the next bytes are a batch with a valid footer. Its entries may still be damaged.
     pub fn has_sound_next(&mut self) -> Result<bool, StoreError> {
         self.skip_padding()?;
         Ok(self.read(self.at)?.is_ok())
@@ -219,7 +221,9 @@ impl<'s> Batches<'s> {
         })
     }
 
-    /// The offset of the next undamaged batch after `at`.
+    /// The offset of the next batch after `at` that has a valid footer. Its entries may still be
+    /// damaged. `None` if there is no such batch, or if the search gives up because of too many
+    /// false headers.
     pub fn next_sound(&mut self, mut at: u64) -> Result<Option<u64>, StoreError> {
         let size_bytes = self.file.source.size_bytes;
         // Random bytes rarely look like a batch header. This limit ends the search in a file that

@@ -62,7 +62,8 @@ pub struct FileName {
 }
 
 impl FileName {
-    /// Parses a file name. Returns `None` for spare (recycled) files, which belong to no queue.
+    /// Parses the name of a log file. Returns `None` for any other name, including those of spare
+    /// (recycled) files, which belong to no queue.
     pub fn read(name: &str) -> Option<FileName> {
         let (digits, suffix) = name.split_at_checked(DIGITS)?;
         let queue = match suffix {
@@ -242,7 +243,8 @@ impl<'b> Items<'b> {
         self.remaining == 0 && self.rest.is_empty()
     }
 
-    /// The id of the set that the batch belongs to, and the batch's position in that set.
+    /// The id of the atomic set that the batch belongs to, and the batch's position in that set;
+    /// `None` if the batch is not part of a set.
     pub fn batch_set(mut self) -> Option<(u64, SetPart)> {
         self.find_map(|(group, item)| match item {
             Item::Put(BATCH_SET_KEY, [0]) => Some((group, SetPart::Begin)),

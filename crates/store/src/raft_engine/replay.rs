@@ -6,9 +6,11 @@
 //!
 //! The two queues are replayed separately. Removals in the append queue (of a region, entries or a
 //! key) apply to the rewrite queue too. Finally, the append queue's entries and keys override the
-//! rewrite queue's. A single pass over both queues would lose entries: the append queue may begin
-//! with entries that it replaces later, and until then there seems to be a hole between the entries
-//! of the two queues.
+//! rewrite queue's.
+//!
+//! A single pass over both queues would lose entries. The append queue may begin with entries that
+//! later batches replace. Until those batches are read, there seems to be a hole between the
+//! entries of the two queues, and a region drops all entries before a hole.
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::ControlFlow;
@@ -145,8 +147,8 @@ pub struct Replay {
     pub regions: BTreeMap<u64, Region>,
     pub stops: Vec<Stop>,
     pub counts: Counts,
-    /// Number of damaged ranges with lost batches, except at the end of a queue. Only counted if
-    /// the replay continues after damage.
+    /// Number of damaged byte ranges in which batches were lost. Damage that extends to the end of
+    /// a queue is not counted. Always 0 unless the replay continues after damage.
     pub losses: u32,
     /// Whether GreptimeDB wrote the files. Its logs are not Raft logs.
     pub is_greptimedb: bool,

@@ -4,7 +4,8 @@
 //!
 //! Each TiKV region (shard) has its own Raft log, and raft-engine cannot store a log with index
 //! gaps. If a region has gaps, only the consecutive entries around the commit index are kept,
-//! because TiKV needs the entry at that index to start.
+//! because TiKV needs the entry at that index to start. If that entry is lost, the entries after
+//! the last gap are kept.
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -26,9 +26,9 @@ const BATCH_BYTES: usize = 64 << 10;
 const VERSION: u64 = 2;
 /// Number of the only file.
 const FILE_NUMBER: u64 = 1;
-/// The first bytes of an item that adds entries.
+/// The bytes that follow the region number in an item that adds entries.
 const ADD_ENTRIES: [u8; 1] = [1];
-/// The first bytes of an item that sets a key.
+/// The bytes that follow the region number in an item that sets a key.
 const PUT_KEY: [u8; 2] = [3, 1];
 
 /// A raft-engine directory that is being written.
@@ -192,8 +192,8 @@ impl Group {
                 put_number(&mut self.block, field, number);
             }
         }
-        // Only the first entry of a new leader has no payload. An empty command has an empty
-        // payload.
+        // The payload field is left out only for the no-op entry with which a new leader begins its
+        // term. For an empty command, the field is written with length 0.
         if !entry.payload_bytes().is_empty() || entry.kind != EntryKind::Noop {
             put_bytes(&mut self.block, 4, entry.payload_bytes());
         }

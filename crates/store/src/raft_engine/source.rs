@@ -532,8 +532,9 @@ impl Store for RaftEngineStore {
         &self.faults
     }
 
-    /// Opening the store has checked every batch, and the lock keeps the server out. So both levels
-    /// report the faults that were found when the store was opened.
+    /// Every batch was checked when the store was opened, and the lock has kept the server from
+    /// writing since then. So this reports the faults that were found at that time, whatever level
+    /// of checking is asked for.
     fn check(
         &self,
         _level: Level,

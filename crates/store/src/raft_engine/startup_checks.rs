@@ -8,7 +8,7 @@
 //!
 //! | column family | key | value |
 //! |---|---|---|
-//! | `default` | `01 01` | StoreIdent: 1 cluster, 2 store |
+//! | `default` | `01 01` | StoreIdent: field 1 is the cluster id, field 2 the store id |
 //! | `raft` | `01 02`, region (u64 BE), `03` | RaftApplyState |
 //! | `raft` | `01 02`, region, `04` | RaftLocalState after a snapshot that is being installed |
 //! | `raft` | `01 03`, region, `01` | RegionLocalState |
@@ -104,8 +104,10 @@ impl TikvDatabase {
                     }
                     Ok(row) => database.add_row(&row.key, row.value()),
                     Err(error @ StoreError::Unsupported { .. }) => {
-                        // A region's members are in its last row. Drop regions that lack that row,
-                        // or a removed region would appear to stop TiKV from starting.
+                        // Reading stops here, so a region's last row may be unread. That row lists
+                        // the members and says whether the region was removed. Drop the regions
+                        // without members. Otherwise raftlog could wrongly report that a removed
+                        // region stops TiKV from starting.
                         if family == REGIONS {
                             database.regions.retain(|_, found| !found.region.members.is_empty());
                         }

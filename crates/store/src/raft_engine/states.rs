@@ -94,7 +94,8 @@ impl LocalState {
         inner_message(message, 1).unwrap_or_default()
     }
 
-    /// Encodes a RaftLocalState. Unknown HardState fields are omitted, but zeros are written.
+    /// Encodes a RaftLocalState. A field of the HardState is omitted if it is `None`, but written
+    /// if it is zero.
     pub fn write(&self) -> Vec<u8> {
         let (mut hard, mut out) = (Vec::new(), Vec::new());
         if let Some(term) = self.hard.term {

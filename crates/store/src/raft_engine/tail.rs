@@ -87,9 +87,10 @@ fn first_after_purge(files: &[LogFile]) -> Option<&LogFile> {
     appended.min_by_key(|file| file.name.number).filter(|file| file.name.number > 1)
 }
 
-/// Reports the loss of all moved entries (R116): there is no rewrite file, or the only one ends
-/// after its header. A crash cannot cause this, because the server syncs the moved entries before
-/// it removes the append files.
+/// Reports the loss of all moved entries (R116): the server has removed append files, but there is
+/// no rewrite file, or TiKV's only rewrite file ends after its header. A crash cannot cause this,
+/// because the server syncs the moved entries before it removes the append files. `None` in all
+/// other cases.
 pub fn missing_rewrite_files(files: &[LogFile], written_by_tikv: bool) -> Option<Fault> {
     let first = first_after_purge(files)?;
     let mut rewritten = files.iter().filter(|file| file.name.queue == Queue::Rewrite);
@@ -133,8 +134,8 @@ pub fn lost_moved_entries(
     }
     let found = format!(
         "the server removed all append files before number {first}. Their entries were moved to \
-         files like this one, so entries are lost, unless the server was just moving them when it \
-         was interrupted: compare this node with the others"
+         files like this one, which is incomplete, so entries are lost, unless the server was just \
+         moving them when it was interrupted: compare this node with the others"
     );
     let severity = if is_empty { Severity::Error } else { Severity::Warning };
     Some(note(Code::R116, found).at(place).as_severity(severity))

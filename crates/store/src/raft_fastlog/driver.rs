@@ -79,8 +79,8 @@ impl Driver for RaftFastlogDriver {
     fn target_notes(&self, _options: &SinkOptions) -> Vec<String> {
         vec![
             "tidwall/raft-fastlog 0.1.0 opens the new log; no deleted entries come back".to_owned(),
-            "the server keeps the whole log in memory; it rewrites a file of more than 64 MiB, and \
-             needs as much free space for the new file"
+            "the server keeps the whole log in memory; if the file is larger than 64 MiB, the \
+             server rewrites it, and needs enough free space for a second file of that size"
                 .to_owned(),
         ]
     }

@@ -83,7 +83,7 @@ fn consequence(
         return format!("harmless: it is before the first entry of the log, {first}");
     }
     if index < last {
-        return format!("a server sees it in a hole of the log, which ends at {last}");
+        return format!("a server sees it where the log has a hole; the log ends at {last}");
     }
     let Some(missing) = indexes(last.0 + 1, index.0 - 1) else {
         return format!(

@@ -56,8 +56,8 @@ pub struct Incomplete {
 }
 
 impl Incomplete {
-    /// The number of entries that are known to be intact. If zeros follow the last entry, it is not
-    /// counted, because its end may never have been written.
+    /// The number of entries in the record that are known to be intact. If zeros follow the last
+    /// complete entry, that entry is not counted, because its end may never have been written.
     pub fn intact_entry_count(&self) -> u64 {
         let complete = self.entries.map_or(0, |(complete, _)| complete);
         complete.saturating_sub(u64::from(matches!(self.stop, Stop::Zeros { .. })))

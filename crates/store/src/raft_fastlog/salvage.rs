@@ -41,7 +41,8 @@ pub struct RaftFastlogSalvage {
     salvaged: Salvaged,
     /// Locations of the entry counts that were corrected. The source itself does not change.
     mended: Vec<Place>,
-    /// Reports the deleted entries that a server would see in the source, but not in the result.
+    /// A warning about deleted entries that would reappear if a server loaded the source. The
+    /// repaired log does not contain them.
     renewed: Vec<Fault>,
 }
 
@@ -210,8 +211,9 @@ fn replace_damage(
     }
 }
 
-/// Truncates the view after the complete entries of an incomplete last record. Returns the fault
-/// for the rest of the record; `None` if there are no such entries.
+/// If the last record is incomplete, truncates the view after that record's complete entries, and
+/// returns a fault for the part that is cut off. `None` if the last record is complete, or if none
+/// of its entries can be kept.
 fn keep_complete_entries(
     mended: &mut CorrectedView,
     store: &RaftFastlogStore,
@@ -310,8 +312,8 @@ fn find_missing(store: &mut RaftFastlogStore, lost: &[Range<u64>]) -> Result<Sal
         between.map(|range| range.end - range.start).sum()
     };
     let offset_of = |head: &EntryHead| head.place.as_ref().map_or(0, |place| place.offset_bytes);
-    // When raft-fastlog rewrites a file to make it smaller, it does not sort the entries. The
-    // entries before this offset are not sorted.
+    // When raft-fastlog rewrites a file to make it smaller, it does not write the entries in index
+    // order. `unsorted_to` is the file offset up to which entries were found out of order.
     let mut unsorted_to = 0;
     let (mut first, mut previous, mut count) = (None, None::<EntryHead>, 0);
     let mut deleted = Vec::new();
@@ -321,14 +323,16 @@ fn find_missing(store: &mut RaftFastlogStore, lost: &[Range<u64>]) -> Result<Sal
         if let Some(previous) = &previous {
             let previous_at = offset_of(previous);
             if head.term < previous.term && lost_between(at, previous_at) > 0 {
-                // The entry with the lower index was written later, in a higher term. The server
-                // must have deleted this entry first, and the deletion record is lost.
+                // `previous` has a lower index than `head`, but was written later and in a higher
+                // term. So the server must have deleted `head` before it wrote `previous`, and the
+                // record of that deletion is lost.
                 add_run(&mut deleted, IndexRange::single(head.index));
                 continue;
             }
             if previous.term < head.term {
-                // The lost bytes may have held replacements for the earlier term's last entries.
-                // Count how many would fit there in addition to the missing entries.
+                // The lost bytes may have held entries that replaced the last entries of the
+                // earlier term. Subtract the entries known to be missing from the number that would
+                // fit into those bytes: that many earlier entries may be outdated.
                 let room = lost_between(previous_at, at) / ENTRY_HEAD_BYTES;
                 let missing = head.index.0 - previous.index.0 - 1;
                 salvaged.unchecked += room.saturating_sub(missing).min(count);

@@ -31,8 +31,9 @@ pub struct Next {
 }
 
 /// Finds the first record that begins at `records_from` or later, or the first entry that begins at
-/// `entries_from` or later, whichever comes first. `progress` is called with the offset that the
-/// search has reached, and can stop it.
+/// `entries_from` or later, whichever comes first. Returns `None` if the rest of the file has
+/// neither. `progress` is called with the offset that the search has reached, and can stop the
+/// search.
 pub fn find_next(
     source: &Source,
     (records_from, entries_from): (u64, u64),

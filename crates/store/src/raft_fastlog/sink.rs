@@ -1,5 +1,7 @@
-//! Writes a raft-fastlog file: first the keys, then the entries in index order. The file
-//! contains no deletions, so no deleted entry comes back when a server restarts.
+//! Writes a raft-fastlog file: first the keys, then the entries in index order.
+//!
+//! When a server restarts, raft-fastlog can bring back entries that its file records as deleted.
+//! That cannot happen with the file as it is written here, because it contains no deletions.
 
 use crate::codec::stable_to_store;
 use crate::raft_fastlog::format::{DATA_BYTES_MAX, put_entries_head, put_entry_head, put_set};

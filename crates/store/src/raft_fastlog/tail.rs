@@ -42,7 +42,7 @@ pub fn tail_fault(
             let message =
                 format!("no record begins here{next}; nothing from here on is read; {REFUSED}");
             let found = Some(format!("{byte:02x}"));
-            broken(Code::R115, message, "a byte of 28, 29, 5b or 5d", found)
+            broken(Code::R115, message, "a record marker (hex 28, 29, 5b or 5d)", found)
         }
         Stop::Short { needed_bytes } => match find_next(source, search_from, progress)? {
             None => torn_fault(incomplete, needed_bytes),

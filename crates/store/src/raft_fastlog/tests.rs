@@ -132,7 +132,8 @@ fn a_sink_refuses_entries_that_the_format_cannot_hold() {
     assert_eq!(fs.list(Path::new("/")).expect("list"), Vec::<std::path::PathBuf>::new());
 }
 
-/// A running server deletes a range inclusively, but its last entry reappears after a restart.
+/// When a running server deletes a range of entries, it deletes the last entry of the range too.
+/// But the loader, which reads the file after a restart, brings that last entry back.
 #[test]
 fn only_the_last_entry_of_a_deleted_range_is_restored_by_the_loader() {
     let five: Vec<_> = (1..=5).map(|index| (index, 1, 1)).collect();

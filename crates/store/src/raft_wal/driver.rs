@@ -73,8 +73,9 @@ impl Driver for RaftWalDriver {
             Some(other) => format!("damaged metadata ({})", other.describe()),
             None => format!("no {META_FILE}"),
         };
-        // If no segment has the magic number, this describes the last segment that was read. A
-        // segment that was never written has only zeros.
+        // If no segment has the magic number, the evidence describes the last segment that was
+        // read. The magic number can be missing because a segment that was never written has only
+        // zeros.
         let segments = match segment {
             Some(segment) => format!("a .wal file: {}", segment.describe()),
             None => "no .wal file".to_owned(),

@@ -7,9 +7,9 @@
 //! raft-wal never overwrites an entry. To replace entries, it begins a new segment at the first
 //! replaced index. A segment consists of batches. A batch is complete when its checksum matches.
 //!
-//! `wal-meta.db` stays open, so that no other file can get the same identity (device and inode).
-//! The log counts as replaced if the path now refers to a different file, or if the transaction
-//! number has decreased.
+//! The log counts as replaced if the path of `wal-meta.db` now refers to a file with a different
+//! identity (device and inode), or if the transaction number has decreased. The follower keeps the
+//! original file open, because otherwise a new file could reuse its inode.
 
 use std::io::ErrorKind;
 use std::ops::ControlFlow;
@@ -72,7 +72,8 @@ impl RaftWalFollower {
     /// was not readable.
     pub fn new(store: &RaftWalStore, fs: &Arc<dyn Fs>) -> Option<RaftWalFollower> {
         let last = store.segments.last()?;
-        // A restarted server truncates the log where damage begins, and writes new batches there.
+        // If the last segment is damaged, start where the damage begins: a restarted server
+        // truncates the log at that point, and writes new batches there.
         let batch = last.survey.get().map(|survey| match survey.gaps.first() {
             Some(gap) => gap.before,
             None => Position { offset: survey.end, ordinal: survey.entries },
@@ -216,7 +217,8 @@ impl RaftWalFollower {
         visit: &mut FollowVisit<'_>,
     ) -> Option<Stop> {
         self.checksum_failures = self.checksum_failures.saturating_add(1);
-        // When the server restarts, it overwrites a damaged batch in the last segment.
+        // A damaged batch in the last segment is never skipped, because the server overwrites it
+        // after a restart.
         if segment.is_tail() || self.checksum_failures < LOOKS_BEFORE_DAMAGE {
             self.unread = fault.place;
             return Some(Stop::AtEnd { has_new: false });

@@ -26,7 +26,8 @@ pub const STABLE_BUCKET: &[u8] = b"stable";
 pub const ZERO_TIME: &str = "0001-01-01T00:00:00Z";
 
 /// The segment list, with raft-wal's field names and field order. raft-wal always writes every
-/// field, so a missing field indicates damage rather than zero. No checksum covers the list.
+/// field, so a missing field is treated as damage and does not default to zero. No checksum covers
+/// the list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct State {

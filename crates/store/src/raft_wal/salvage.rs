@@ -104,7 +104,8 @@ impl RaftWalSalvage {
             let total_bytes =
                 files.clone().map(|file| file.size_bytes).fold(0, u64::saturating_add);
             let mut before_bytes = 0u64;
-            // The newest segment gets the budget first, because a snapshot may cover older ones.
+            // The search for corrupt bytes is limited by `budget`. It begins with the newest
+            // segment, because a snapshot may cover the entries of older segments.
             for file in files.rev() {
                 let progress = &mut |offset| {
                     let done_bytes = before_bytes.saturating_add(offset);

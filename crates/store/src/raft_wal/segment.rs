@@ -91,7 +91,8 @@ impl Segment {
         self.min.max(self.name.base)
     }
 
-    /// The indexes that are not deleted. For the tail, they are unknown until it has been read.
+    /// The indexes that are not deleted. `None` if there are none, or if this segment is the tail
+    /// and has not been read yet.
     pub fn live(&self) -> Option<IndexRange> {
         let last = match self.max {
             Some(max) => max,
@@ -105,7 +106,7 @@ impl Segment {
         self.name.base.saturating_add(ordinal)
     }
 
-    /// A byte range in the segment file, which need not exist.
+    /// A byte range in the segment file. This also works if the file is missing.
     pub fn place(&self, offset_bytes: u64, len_bytes: u64) -> Place {
         Place { file: Arc::clone(&self.path), offset_bytes, len_bytes }
     }
@@ -139,10 +140,11 @@ impl Segment {
     /// raft-wal creates the tail file when it seals the `previous` segment, and does not write to
     /// it again until an entry arrives. A later modification time therefore implies an entry, under
     /// two conditions:
-    /// - The file times are original. In a copy of the log, the previous segment also appears to
-    ///   have been written long after it was sealed.
-    /// - The previous segment was sealed because it was full, not because it was truncated. The
-    ///   index frame of a full segment ends with the last live entry.
+    /// - The file times were not changed by copying the log. This is checked on the previous
+    ///   segment: in a copy, its file appears to have been written long after it was sealed.
+    /// - The previous segment was sealed because it was full, not because it was truncated. This is
+    ///   checked on its table of entry offsets (the index frame): in a full segment, that table
+    ///   ends with the last entry that is not deleted.
     fn had_entries(&self, previous: &Segment) -> Result<bool, StoreError> {
         let is_original =
             previous.written_after_ns.is_some_and(|after| after.abs() <= MTIME_TOLERANCE_NS);
@@ -190,7 +192,8 @@ impl Segment {
             );
             (found, Severity::Warning)
         } else {
-            // A log whose entries were all deleted begins at a higher index.
+            // A log that is empty because all its entries were deleted has lost nothing. Such a log
+            // begins at a higher index than a new one, so it is not reported.
             let is_new = is_empty && base == PROFILE.index_min;
             let Some(term) = vote_term.filter(|_| is_new) else { return Ok(None) };
             let found = format!(
@@ -230,7 +233,8 @@ impl Segment {
                 (Code::R115, HEXLOWER.encode(&BEGINNING), HEXLOWER.encode(begin))
             }
             Some(header) if header.name != self.name => {
-                // If the first batch is damaged, this may be the right header with a wrong byte.
+                // The checksum of the first batch also covers the header. If that checksum is
+                // wrong, this may be the right segment with a damaged byte in its header.
                 let is_damaged = is_first_batch_sound(file)? == Some(false);
                 let code = if is_damaged { Code::R115 } else { Code::R116 };
                 (code, self.name.file_name(), header.name.file_name())

@@ -55,8 +55,9 @@ struct OpenSegment {
     at: u64,
     /// Start of the current batch in `buffer`.
     batch_at: usize,
-    /// The frame of the newest entry, which follows `buffer`. It is held back because the
-    /// last entry of the log gets a batch of its own.
+    /// The frame of the newest entry, which follows `buffer` in the file. The last entry of the log
+    /// gets a batch of its own, so each frame is held back here until it is known whether another
+    /// entry follows.
     newest: Vec<u8>,
     /// The offsets of all entries in `buffer` and before it.
     offsets: Vec<u32>,
@@ -171,7 +172,8 @@ impl RaftWalSink {
         })
     }
 
-    /// Adds the index to the last batch of the current segment, and seals the segment.
+    /// Seals the segment: adds the index of its entry offsets to its last batch, and writes and
+    /// syncs the file.
     fn seal_segment(&mut self, mut open: OpenSegment) -> Result<(), StoreError> {
         let entries = open.offsets.len() as u64;
         let index_bytes = u32::try_from(entries.saturating_mul(OFFSET_BYTES)).unwrap_or(u32::MAX);

@@ -49,7 +49,8 @@ impl RaftWalStore {
     /// supports it.
     ///
     /// # Errors
-    /// - `Fault` (R119) if the segment list is damaged, or is empty although there are entries.
+    /// - `Fault` (R119) if the segment list is damaged, or is missing or empty although there are
+    ///   entries. If the list is missing and there are no entries, the code is R116.
     /// - `Unsupported` for entries in an application's own codec.
     /// - `Io` if a file cannot be read.
     ///
@@ -321,8 +322,8 @@ fn list_faults(state: &State, place: Option<&Place>) -> Vec<Fault> {
         let first = info.min_index.max(info.base_index);
         let Some(entries) = indexes(first, info.max_index) else { continue };
         let words = format!(
-            "{} is sealed without an index (raft-wal up to 0.4.0, after entries were deleted at \
-             the end): raft-wal refuses to read {}, raftlog reads them",
+            "{} is sealed without an index (raft-wal up to 0.4.0 does this after deleting entries \
+             at the end): raft-wal refuses to read {}, raftlog reads them",
             name(info),
             entries.words()
         );

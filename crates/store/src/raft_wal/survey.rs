@@ -172,8 +172,9 @@ struct ReadBatch {
 }
 
 impl Surveyor<'_> {
-    /// Reads all batches, and accepts all but the last one. Returns the last batch and an [`End`]
-    /// that describes why reading stopped. The `End` is absent if the index frame ends the segment.
+    /// Reads all batches, and adds all but the last one to the survey. Returns the last batch, if
+    /// there is one, so that the caller can decide whether to keep it. Also returns an [`End`] that
+    /// describes why reading stopped. The `End` is absent if the index frame ends the segment.
     /// Returns `None` if `progress` asks to stop.
     #[allow(clippy::type_complexity)]
     fn read_batches(
@@ -317,7 +318,8 @@ impl Surveyor<'_> {
             return Ok(false);
         }
         let start = self.segment.index_start;
-        // A missing index frame offset is reported when the segment list is read.
+        // `start` is 0 if the metadata does not say where the index frame begins. That fault is
+        // reported elsewhere, when the list of segments is read.
         if start == 0 || index.is_some_and(|index| index.at == start) {
             return Ok(false);
         }
@@ -393,7 +395,8 @@ impl Surveyor<'_> {
         header: &HeaderState,
     ) -> Result<bool, StoreError> {
         let batch = last.as_ref().map(|last| last.batch);
-        // raft-wal verifies the last commit only if no entry follows it.
+        // At startup, raft-wal verifies the checksum of the last batch only if no entry follows
+        // that batch. If an entry follows, raft-wal keeps the batch even if it is damaged.
         let is_kept = batch.is_some_and(|batch| end.entries > 0 || batch.is_sound());
         let (kept, cut) = if is_kept { (last, None) } else { (None, last) };
         kept.into_iter().for_each(|last| self.accept(last));

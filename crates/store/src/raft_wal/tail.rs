@@ -27,9 +27,9 @@ const PAYLOAD_PREFIX_BYTES: usize = 48;
 pub struct Rest {
     /// The offset just past the last nonzero byte.
     pub written_to: u64,
-    /// The offset and index range of the next undamaged entries. One batch is enough to prove that
-    /// the bytes before it are damaged, because raft-wal writes a batch only after the previous one
-    /// was synced.
+    /// The offset and index range of the next undamaged entries, or `None` if none were found.
+    /// raft-wal writes a batch only after the previous one was synced. A single undamaged batch
+    /// therefore proves that the invalid bytes before it are damage and not a torn write.
     pub undamaged: Option<(u64, IndexRange)>,
 }
 

@@ -355,8 +355,8 @@ fn a_later_version_of_the_format_is_unsupported_and_not_damage() {
     };
     let mut bytes = tail.bytes.clone();
     bytes[7] = 1;
-    // Byte 7 is the version. While the checksum is wrong, the changed byte counts as damage rather
-    // than as a later version.
+    // Byte 7 is the version. As long as the checksum does not match, the changed byte counts as
+    // damage. It counts as a later version only after the checksum has been corrected.
     assert_eq!(codes(&open(&bytes).expect("opened")), [Code::R115, Code::R115]);
     let commit_at = tail.starts[1] - 8;
     let crc = crc32c_resumed(0, &bytes[..commit_at]);
@@ -469,7 +469,8 @@ fn damage_that_raft_wal_does_not_see_is_reported() {
     let store = with_tail(|raw, bytes| bytes[raw.starts[1] + 20] ^= 1);
     assert_eq!(outline(&store), (readable(), vec![Code::R115]));
     assert_eq!(faults(&store), [(Code::R115, Severity::Error)]);
-    // raft-wal trusts the last commit if an entry follows it.
+    // Here the third batch is torn and the second is damaged. raft-wal does not notice the damage,
+    // because it trusts the last committed batch if an entry follows that batch.
     let store = with_tail(|raw, bytes| {
         cut_from(bytes, raw.starts[2] + 100);
         bytes[raw.starts[1] + 20] ^= 1;

@@ -6,8 +6,8 @@
 //!
 //! raft-wal also deletes segments that are newer than the list. A list can be too old because
 //! somebody restored `wal-meta.db` from a backup, or because its newest commit is damaged. raft-wal
-//! commits the list before it creates a listed segment, so a segment is newer than the list if the
-//! list has not yet assigned its id.
+//! assigns an id to a new segment and commits the list before it creates the segment's file. So if
+//! a file has an id that the list has not assigned yet, the file is newer than the list.
 
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -107,7 +107,8 @@ pub fn newer_segments(
         let info = SegmentInfo::unsealed(name);
         let segment = open_segment(fs.as_ref(), &open, dir, &info, (None, None))?;
         let survey = survey_once(&segment, &mut |_| ControlFlow::Continue(()))?;
-        // A renamed copy has the header of the original, so no entries are read from it.
+        // The file may be a copy of another segment under a new name. Its header then does not
+        // match its name, so no entries are read from it, and it is skipped here.
         if let Some(end) = survey.and_then(|survey| survey.last(name.base)) {
             (first, last) = (first.min(name.base), last.max(end));
             names.push(name);

@@ -198,7 +198,7 @@ fn no_sound_commit_fault(pages: &Pages, newer: &Slot, older: &Slot) -> Fault {
     Fault::new(Code::R119, kind).at(pages.place(0, HEADER_BYTES as u64))
 }
 
-/// The first damaged page that a commit uses.
+/// The fault of the first damaged page that a commit uses; `None` if the commit is sound.
 pub fn first_damage(pages: &Pages, commit: &Slot) -> Result<Option<Box<Fault>>, StoreError> {
     let keep_going = &mut |_: ReadPage<'_>| ControlFlow::Continue(());
     let found = survey(pages, commit, &TableRoles::default(), Level::Full, keep_going)?;

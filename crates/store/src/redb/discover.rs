@@ -187,7 +187,7 @@ fn advice(maybe_logs: &[(Table, ValueCodec, Doubt)]) -> Vec<String> {
 /// The evidence that tables belong to a known schema.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Evidence {
-    /// Each row is an entry whose index matches the row key.
+    /// A sample of the rows proves that a log table holds entries. Some rows may be damaged.
     Entries,
     /// There are no entries, but there is a vote or another record.
     RecordsOnly,
@@ -216,7 +216,8 @@ fn evidence_for(pages: &Pages, assigned: &AssignedTables) -> Result<Evidence, St
     let shared =
         record_tables_of(&GroupId::Unnamed).filter(|(records, _)| records.key.contains_group());
     let shared: Vec<&(RecordTables, Table)> = shared.collect();
-    // An empty name and term 0 ask whether there is any vote at all.
+    // With an empty name and term 0 as arguments, `evidence` checks whether there is any vote at
+    // all.
     let shared_evidence = Votes::read(pages, shared.iter().copied(), codec)?.evidence("", Term(0));
     for (group, log) in assigned.logs() {
         let sample = sample_rows(pages, log, buffer.clone())?;
@@ -233,8 +234,9 @@ fn evidence_for(pages: &Pages, assigned: &AssignedTables) -> Result<Evidence, St
     for (group, tables) in &assigned.groups {
         let (stable, _) =
             stable::read(pages, &tables.record_tables, (group, codec), buffer.clone())?;
-        // If no entries decode, a vote does not prove that this is a log. Only a term stored under
-        // a hashicorp/raft key does.
+        // If there are rows that are not entries, a vote does not prove that these tables are a
+        // log. The exception is hashicorp/raft's encoding, where a term stored under one of that
+        // library's keys is proof enough.
         if (!has_other_rows || codec == ValueCodec::RaftLog)
             && has_record(&stable, codec, &assigned.layout.confs)
         {
@@ -283,8 +285,8 @@ fn assign_by_pattern(
     let groups: Vec<GroupId> =
         own.iter().filter(may_be_log).filter_map(|table| names.group(&table.name)).collect();
     let record_tables = find_record_tables(pages, tables, codec, (&names, &groups))?;
-    // `bare` names the table of the unnamed group. If that group has records, it needs a log table
-    // name even though the table may not exist.
+    // `bare` is the name of the unnamed group's log table. If that group has records, the layout
+    // needs this name even if no such table exists.
     let covers_unnamed_group =
         |records: &RecordTables| records.names.around.is_some() && records.names.bare.is_some();
     let bare = names.bare.clone().or_else(|| unnamed_table(&names));

@@ -57,8 +57,9 @@ impl Driver for RedbDriver {
         })
     }
 
-    /// At startup, openraft reads the purge mark (the id of the last purged entry). If a log has no
-    /// stable keys, the program keeps both them and the purge mark in another store.
+    /// At startup, openraft reads the purge mark (the id of the last purged entry). So the mark is
+    /// required, unless the log has no stable keys at all. In that case the program keeps its
+    /// stable keys and its purge mark in another store.
     fn purge_mark(&self, usual: PurgeMark, state: &LogState) -> PurgeMark {
         match usual {
             PurgeMark::Enough if !state.stable.is_empty() => PurgeMark::Needed,
@@ -79,7 +80,8 @@ impl Driver for RedbDriver {
         if is_directory(opening.description) {
             let files = locked_files(opening)?;
             let mut store = RedbDirectory::open(fs, opening.store_path(), files, given)?;
-            // Opening the directory as one store also reports its other files.
+            // The whole directory is one store, so this store also reports the files that belong to
+            // no group.
             store.set_beside(take_beside(opening)?);
             opening.description.evidence.extend(store.evidence());
             return Ok(Box::new(store));

@@ -211,11 +211,13 @@ impl Iterator for HeadWalk<'_> {
     }
 }
 
-/// First and last index in readable pages.
+/// The first and last index of the log, ignoring pages that cannot be read. Returns `None` if the
+/// group has no table, or if no readable page has one of its entries.
 pub fn bounds(pages: &Pages, log: Option<&GroupLog>) -> Result<Option<IndexRange>, StoreError> {
     let Some(log) = log else { return Ok(None) };
     let from = |index| log.walk(pages).starting_at(&log.key.entry_key(log.group_number, index));
-    // The search for the first index ends at a leaf with a later group.
+    // Keys are sorted by group. So if a leaf has no entry of this log but has keys of a later
+    // group, the search for the first index stops there.
     let first = from(LogIndex(0)).find_leaf(|leaf| {
         let first = indexes(log, leaf).next();
         let last_group =

@@ -105,7 +105,8 @@ pub fn checksum(bytes: &[u8]) -> u128 {
     xxh3_128(bytes)
 }
 
-/// The largest region, and the largest index of a page in its region: both have 20 bits.
+/// The highest region number, and the highest index of a page in its region. Both fields have 20
+/// bits.
 const REGION_OR_INDEX_MAX: u64 = 0xf_ffff;
 
 /// A page number, which packs region, index and order.
@@ -122,8 +123,8 @@ impl PageNumber {
         self.0 >> 20 & REGION_OR_INDEX_MAX
     }
 
-    /// Position in the region, in units of the page's own size. A region has fewer pages of a
-    /// higher order, so their index has fewer bits.
+    /// Position in the region, in units of the page's own size. The higher the order, the fewer
+    /// such pages fit into a region, so the fewer bits the index has.
     pub fn index(self) -> u64 {
         self.0 & (REGION_OR_INDEX_MAX >> self.order().min(ORDER_MAX))
     }
@@ -389,8 +390,9 @@ impl TypeName {
     const TUPLE: u8 = 3;
     const COMPOSITE: u8 = 4;
 
-    /// The class that redb 2 or 3 records for this type, given its width and the file format.
-    /// raftlog writes only redb's own types, but it passes them by name, so redb records them as
+    /// The class that redb 2 or 3 records for this type, given the type's width and the file
+    /// format. A type that is recorded as user-defined is treated as one of redb's own: raftlog
+    /// writes only redb's own types, but it passes them by name, so redb records them as
     /// user-defined.
     fn older_class(&self, width: Option<usize>, format: u8) -> u8 {
         match self.class {
@@ -430,7 +432,8 @@ impl TableDefinition {
     const ALIGNMENTS_AT: usize = Self::WIDTHS_AT + 10;
     const TYPES_AT: usize = Self::ALIGNMENTS_AT + 12;
 
-    /// Changes the types of a definition to the classes that redb 2 or 3 uses in its file format.
+    /// Rewrites the class bytes of the key type and the value type in a raw table definition. The
+    /// new classes are those that redb 2 or 3 would record in the file format `format`.
     pub fn set_older_classes(bytes: &mut [u8], format: u8) -> Result<(), &'static str> {
         let read = TableDefinition::read(bytes)?;
         let value_at = Self::TYPES_AT + 1 + read.key_type.name.len();

@@ -1,6 +1,6 @@
 //! Caches the entry heads that a full check of a redb file reads, so that they need not be read
 //! again. A head is an entry without its payload. Consecutive heads that differ only in their
-//! lengths are kept as one run.
+//! indexes and lengths are kept as one run.
 
 use std::collections::{BTreeMap, BTreeSet};
 

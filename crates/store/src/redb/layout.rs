@@ -89,7 +89,8 @@ impl KeyForm {
         matches!(self, KeyForm::Text | KeyForm::String | KeyForm::Bytes)
     }
 
-    /// Whether both types can hold the same keys: some programs use text for them, others bytes.
+    /// Whether both types can hold the same keys. Text and bytes count as alike, because some
+    /// programs store a key as text and others store the same key as bytes.
     pub fn is_like(self, other: KeyForm) -> bool {
         self == other || self.is_text() && other.is_text()
     }
@@ -99,8 +100,9 @@ impl KeyForm {
         matches!(self, KeyForm::Group | KeyForm::GroupText)
     }
 
-    /// Splits the key of a record into its group and the rest. If redb 2 wrote the table
-    /// (`by_redb_2`), the length of the group number is stored before the number.
+    /// Splits the key of a record into its group and the rest. In a `GroupText` key that redb 2
+    /// wrote (`by_redb_2`), the group number is preceded by its own length in bytes. `None` if this
+    /// type has no group, or if the key is too short.
     pub fn split_group(self, key: &[u8], by_redb_2: bool) -> Option<(u64, &[u8])> {
         match self {
             KeyForm::Group => Some((u32_at(key, 0)?.into(), key.get(4..)?)),

@@ -21,8 +21,8 @@ pub struct RedbNote {
     /// Names of the files, if each group has its own file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub files: Option<Names>,
-    /// Name patterns of the layout's tables that this group lacks. Empty if the group has no table
-    /// at all.
+    /// Name patterns of the layout's tables that this group lacks. As an exception, the list is
+    /// left empty if the group has no tables at all.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     absent: Vec<String>,
 }
@@ -35,12 +35,13 @@ impl RedbNote {
         RedbNote { layout, ..RedbNote::default() }.in_format(schema, format)
     }
 
-    /// The note after a log with these `stable` keys was written. If a key is not valid UTF-8, its
-    /// table gets byte keys, even if the schema specifies text keys.
+    /// Updates the note for a log that was written with these `stable` keys. If one of the keys is
+    /// not valid UTF-8, the table that holds it gets byte keys, even if the schema specifies text
+    /// keys.
     pub fn after_writing(self, schema: &Schema, stable: &StableMap) -> RedbNote {
         let mut layout = self.layout.clone().unwrap_or_else(|| schema.layout_of_new());
-        // The layout that this note and the schema name imply. The name of a schema that is not
-        // `known` implies no tables.
+        // The layout that a reader can already derive from this note or from the schema's name. It
+        // is `None` if the note has no layout and the schema has no fixed tables.
         let known = (schema.known || self.layout.is_some()).then(|| layout.clone());
         for records in layout.confs.to_mut() {
             let is_text = |key: &[u8]| std::str::from_utf8(key).is_ok();

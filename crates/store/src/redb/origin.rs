@@ -17,8 +17,8 @@ pub struct RedbOrigin {
     pub format: Option<RedbFormat>,
     /// Names of the files, if each group had its own file in one directory.
     pub files: Option<Names>,
-    /// Options that name the tables of the log, unless the schema already does. With them the log
-    /// can usually be read again without a search.
+    /// Options with which the log can usually be opened again without a search for its tables. They
+    /// name the tables themselves, unless the name of the schema already implies the tables.
     pub tables: RedbSchema,
 }
 

@@ -212,8 +212,8 @@ impl RedbSalvage {
     }
 }
 
-/// Whether the newest commit may be lost because its slot is damaged. This cannot happen in a
-/// closed file, because both slots then lead to the same tables.
+/// Whether the newest commit may be lost because its slot is damaged. If redb closed the file
+/// cleanly, both slots lead to the same tables, so one damaged slot loses nothing.
 fn may_lack_newest(header: &Header) -> bool {
     let (primary, _) = header.primary_and_other();
     // The primary slot has always been written, but the other slot may still be unused.
@@ -299,8 +299,9 @@ impl Search<'_> {
         }
         count_unchecked(newest_tables, newest_entries, older, &mut salvaged);
         recovered.report_missing(rows, &mut salvaged);
-        // If the newest version of a page was replaced by an old copy, the log can be outdated
-        // although it has no hole. Its entry count then differs from the recorded row count.
+        // If an old copy of a page stands in for its newest version, the recovered log can be
+        // outdated although it has no hole. The sign of this is that the number of recovered
+        // entries differs from the recorded row count.
         let is_outdated = log
             .as_ref()
             .and_then(recorded_rows)
@@ -314,10 +315,11 @@ impl Search<'_> {
         Ok(SalvagedGroup { log, unreached, state, salvaged })
     }
 
-    /// Searches for a log's missing entries in two sources: `older`, its table in the previous
-    /// commit, and any page that looks like part of the table `only_log`. The caller only passes
-    /// `only_log` if the file holds no other log, because a page does not record its table. `rows`
-    /// is the recorded number of entries, if it is known.
+    /// Searches for a log's missing entries in two places. The first is `older`, the log's table in
+    /// the previous commit. The second is every page that looks like part of the table `only_log`.
+    /// A page does not record its table, so the caller passes `only_log` only if the file holds no
+    /// other log. `rows` is the recorded number of entries, if it is known. Returns the entries
+    /// that were found.
     fn fill_holes(
         &self,
         older: Option<&GroupLog>,
@@ -332,8 +334,8 @@ impl Search<'_> {
         let only_log = only_log.filter(is_provable);
         let first = recovered.known.first();
         let is_state_newest = salvaged.state == StateTaken::Newest;
-        // Whether there is a lower bound for the first index, which keeps purged entries out of the
-        // log.
+        // Whether a lower bound for the log's first index is known. Such a bound keeps purged
+        // entries from coming back.
         let mut is_bounded = salvaged.state != StateTaken::Lost;
         // Purged entries must not come back, even if the record of the purge is lost.
         if only_log.is_some() && !is_state_newest {

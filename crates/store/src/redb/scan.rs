@@ -42,7 +42,8 @@ fn scan_header(
             _ if !is_sound => RecordStatus::Damaged,
             slot if slot == commit => RecordStatus::Live,
             slot if slot.transaction < commit.transaction => RecordStatus::Superseded,
-            // A newer commit would be in use if all of its pages had been written.
+            // This commit is newer than the one in use. It would have been chosen if all of its
+            // pages had been written, so it is torn.
             _ => RecordStatus::Torn,
         };
         let checksum = if is_sound { RecordChecksum::Ok } else { RecordChecksum::Bad };
@@ -83,7 +84,8 @@ fn record(pages: &Pages, page: &ReadPage<'_>) -> Record {
     Record {
         group: role.and_then(|role| role.group.clone()),
         checksum: if is_damaged { RecordChecksum::Bad } else { RecordChecksum::Ok },
-        // In a sound file, a page belongs to one tree only.
+        // A page that was already visited counts as damaged, because in a sound file each page
+        // belongs to only one tree.
         status: match is_damaged || !page.is_new {
             true => RecordStatus::Damaged,
             false => RecordStatus::Live,

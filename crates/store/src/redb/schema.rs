@@ -147,7 +147,8 @@ impl AssignedTables {
     }
 
     /// Creates a group for each of `numbers`, the group numbers found in the keys of shared tables.
-    /// If the groups share the log table, a record table without group numbers belongs to no group.
+    /// If the groups share the log table, then any record table whose keys contain no group number
+    /// is moved to the tables that belong to no log.
     pub fn split_groups(&mut self, numbers: &BTreeSet<u64>) {
         let Some(GroupTables { log, record_tables }) = self.groups.remove(&GroupId::Unnamed) else {
             return;

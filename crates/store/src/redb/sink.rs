@@ -176,7 +176,8 @@ impl RedbSink {
         drop(self.writer.take());
         self.check_closed()?;
         let file = self.file.file();
-        // Older redb releases do not know the type classes that the database has just recorded.
+        // redb records a class for each key and value type, and older redb releases reject some of
+        // the classes that were just written. Replace those with the older classes.
         type_classes::use_older_types(file).map_err(io_error("write", self.partial.path()))?;
         file.sync().map_err(io_error("sync", self.partial.path()))?;
         file.size().map_err(io_error("access", self.partial.path()))

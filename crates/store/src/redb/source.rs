@@ -241,7 +241,8 @@ pub fn tables_without_log(
     }
 }
 
-/// Schema, tables and format of a redb file. Other files are read and written with the same layout.
+/// Schema, tables and format of a redb file. In a directory with one file per group, the layout of
+/// one file is used to read and write the other files.
 #[derive(Clone)]
 pub struct FileLayout {
     pub schema: &'static Schema,
@@ -295,7 +296,8 @@ fn evidence(commit: &Slot, close_status: String, assigned: &AssignedTables) -> V
     }
     lines.append(&mut tables);
     let groups = assigned.groups.len();
-    // Most groups have two tables, so `TABLES_MAX` lines show two groups.
+    // Most groups have two tables, so the `TABLES_MAX` lines above cover only two groups. If there
+    // are more groups, add their total number.
     if groups > 2 {
         lines.push(format!("{groups} groups in total"));
     }
@@ -320,9 +322,9 @@ fn fallback_fault(
     let kind = FaultKind::Rule {
         expected: format!("that transaction {}, the newest, is sound", newer.transaction),
         found: format!(
-            "transaction {} is damaged ({}), so transaction {} is used, as redb does without a \
-             message. The older one has {older_entries} readable entries, and the newer one still \
-             has {newer_entries}{}",
+            "transaction {} is damaged ({}), so transaction {} is used. redb does the same, but \
+             silently. The older transaction has {older_entries} readable entries, and the newer \
+             one still has {newer_entries}{}",
             newer.transaction,
             damage.kind,
             used.transaction,

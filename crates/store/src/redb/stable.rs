@@ -31,9 +31,10 @@ pub enum StateRecord {
 impl StateRecord {
     /// The record that a stable key names, in any of the usual spellings.
     ///
-    /// A leading table label and slash are ignored. Other prefixes that end in a slash are not,
-    /// because application keys contain slashes too. In a table with only one row per group, the
-    /// key is just the label, so the label names the record.
+    /// A key may begin with the label of its table and a slash; that prefix is ignored. Any other
+    /// prefix that ends in a slash counts as part of the name, because application keys contain
+    /// slashes too. In a table with only one row per group, the key is just the label, so the label
+    /// names the record.
     pub fn of(key: &[u8], record_tables: &[RecordTables]) -> Option<StateRecord> {
         let record_key = record_tables.iter().find_map(|records| match records.key {
             KeyForm::Unit | KeyForm::Group => {

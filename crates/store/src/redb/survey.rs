@@ -91,8 +91,8 @@ struct Surveyor<'a> {
     pages: &'a Pages,
     roles: &'a TableRoles,
     level: Level,
-    /// One buffer for all trees, which bounds the bytes read when many trees refer to the same long
-    /// page.
+    /// All trees share this buffer, and therefore its read budget. This limits how many bytes are
+    /// read if many trees refer to the same long page.
     buffer: PageBuffer,
     seen: PageSet,
     found: Survey,

@@ -14,7 +14,8 @@ pub const TABLE_TREE: Shape = Shape {
     what: "a page of the table tree",
     key_width: None,
     value_width: None,
-    // All releases of redb sort text in the same way, so the redb 2 flag (`false`) is irrelevant.
+    // The second value says whether redb 2 wrote the keys. It does not matter here, because all
+    // releases of redb sort text in the same way.
     order: Some((KeyForm::Text, false)),
 };
 
@@ -105,10 +106,11 @@ pub fn tables_in(leaf: &Leaf, pages: &Pages) -> (Vec<Table>, Vec<Fault>) {
     (tables, faults)
 }
 
-/// Every table below `root` that can be read, sorted by name, and the faults for the rest. In a
-/// sound file, no two tables have the same root page. Tables that repeat a root page are dropped
-/// once the repeated pages add up to more than the file size, so the returned root pages total at
-/// most twice the file size.
+/// Returns every table below `root` that can be read, sorted by name, and the faults for the rest.
+/// In a sound file, no two tables have the same root page. Whenever a table has the same root page
+/// as an earlier one, the size of that page is added to a total. Once the total exceeds the file
+/// size, such tables are reported as faults and dropped. The root pages of the returned tables
+/// therefore add up to at most twice the file size.
 pub fn read_tables(
     pages: &Pages,
     root: Option<Root>,

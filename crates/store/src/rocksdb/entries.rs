@@ -112,7 +112,8 @@ impl<'d> EntryWalk<'d> {
         }
     }
 
-    /// Adds the group and the block's first index to the fault for an unreadable block.
+    /// Takes the fault for an unreadable block, and adds to it the group and, if it is known, the
+    /// first log index in that block.
     fn lost_block_fault(&self, fault: Fault) -> Fault {
         let fault = fault.in_group(&self.group);
         let index = |key: &[u8]| match self.log.layout.keys {

@@ -197,8 +197,9 @@ pub fn region_key(key: &[u8]) -> Option<(u64, RegionKey)> {
     Some((u64::from_be_bytes(*region), region_key))
 }
 
-/// Determines a database's layout and entry encoding from its column families and from a row that
-/// is valid in only one layout and encoding.
+/// Determines a database's layout and entry encoding. Chooses the first layout that has the
+/// database's column families and in which a sampled row is valid. Returns `None` if there is no
+/// such layout. If the sample has no rows, the column families alone decide.
 pub fn of(sample: &Sample) -> Option<(&'static Layout, ValueCodec)> {
     let matching = || ALL.iter().filter(|layout| layout.has_families_of(sample));
     let found_by_row = matching().find_map(|layout| {
@@ -254,7 +255,8 @@ impl Layout {
         self.families.iter().all(has) && (has_same_count || self.may_have_more)
     }
 
-    /// Whether a row is valid only in this layout and this encoding.
+    /// Whether a row is a valid entry or state record in this layout and this encoding. Other
+    /// layouts and encodings are not checked.
     fn proves(&self, codec: ValueCodec, (family, key, value): &(String, Vec<u8>, Vec<u8>)) -> bool {
         if family == self.logs {
             return match (self.keys.index(key), region_key(key)) {

@@ -170,9 +170,9 @@ impl RocksDbStore {
         };
         let found = format!(
             "a SOFAJRaft server, such as Nacos, {behaviour}. Deleting the directory, as is \
-             often advised, loses {lost}. Without meta-data the node also forgets its vote and may \
-             vote twice. Back the directory up first, and delete it only if other members have the \
-             whole log"
+             often advised, loses {lost}. If the folder meta-data is deleted with it, the node \
+             also forgets its vote and may vote twice. Back the directory up first, and delete it \
+             only if other members have the whole log"
         );
         let fault = note(Code::R121, found);
         Some(fault.in_group(&GroupId::Unnamed))
@@ -481,7 +481,8 @@ fn leftover_files_fault(database: &Database) -> Option<Fault> {
             format!("a file of {bytes} bytes is left over from a crash; the next start removes it")
         }
         count => format!(
-            "{count} files of {bytes} bytes are left over from a crash; the next start removes them"
+            "{count} files, {bytes} bytes in total, are left over from a crash; the next start \
+             removes them"
         ),
     };
     let path = Arc::from(&*first.path);

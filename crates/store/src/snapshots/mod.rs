@@ -165,8 +165,9 @@ impl Checked {
 }
 
 impl Snapshots {
-    /// Lists the snapshots next to a store without reading their data. `None` if there is neither a
-    /// snapshot directory nor a `peers.json`.
+    /// Lists the snapshots next to a store without reading their data. `None` if the format has no
+    /// snapshots, or if raftlog finds neither a snapshot directory nor a `peers.json`. But if a
+    /// hashicorp/raft log is at its usual path, a missing directory gives an empty list.
     ///
     /// # Errors
     /// When the files cannot be listed or read.
@@ -192,8 +193,8 @@ impl Snapshots {
         let product = description.layout.as_ref().map(|layout| layout.product);
         let vault_dir = match &description.data_dir {
             Some(data_dir) => Some(data_dir.as_path()).filter(|_| product.is_some_and(is_vault)),
-            // The log is not named as a server expects, so it is a copy. It may still be next to
-            // Vault's database.
+            // The log does not have the path that a server expects, so it is a copy. Such a copy
+            // may still be next to Vault's database.
             None => raft_dir.parent().filter(|_| raft_dir.ends_with("raft")),
         };
         let vault = vault_dir.map(|dir| vault::snapshot(fs.as_ref(), dir)).transpose()?.flatten();
@@ -309,7 +310,8 @@ impl Snapshots {
         }))
     }
 
-    /// Removes the snapshots that are not `known` to the log, and adds a fault for each.
+    /// Removes the snapshots for which the log has no marker, and adds a fault for each. `known`
+    /// says whether the log has a marker with a snapshot's index and term.
     pub fn retain_known(&mut self, known: impl Fn(LogId) -> bool) {
         let (dir, faults) = (&self.dir, &mut self.faults);
         self.list.retain(|one| {

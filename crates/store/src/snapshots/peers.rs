@@ -69,8 +69,8 @@ pub(super) fn pending_recovery(
     let mut is_refused = false;
     let (found, severity, servers) = if rules.needs_info && !has_info {
         let found = format!(
-            "the next start deletes peers.json unused, because {name} reads it only if peers.info \
-             exists. Create peers.info first, with any content"
+            "the next start deletes peers.json without reading it, because {name} reads it only \
+             if peers.info exists. Create peers.info first, with any content"
         );
         (found, Severity::Warning, Vec::new())
     } else {

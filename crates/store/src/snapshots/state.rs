@@ -70,7 +70,7 @@ impl StateDescription {
                 if fs.metadata(&compressed).is_ok() {
                     let found = format!(
                         "the state of snapshot {} is compressed, so the server does not find it. \
-                         Put it back: gunzip {}",
+                         Decompress it: gunzip {}",
                         self.id,
                         quoted_path(&compressed)
                     );

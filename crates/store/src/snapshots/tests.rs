@@ -220,7 +220,7 @@ fn a_pending_peers_json_is_reported() {
         "{message}"
     );
     let (_, _, message) = fault_of(Some(Product::Nomad));
-    assert!(message.contains("deletes peers.json unused"), "{message}");
+    assert!(message.contains("deletes peers.json without reading it"), "{message}");
     std::fs::write(directory.dir.path().join("peers.info"), "x").expect("file");
     let (_, _, message) = fault_of(Some(Product::Nomad));
     assert!(message.contains("takes its membership"), "{message}");

@@ -1,6 +1,6 @@
-//! Reads how far Vault or OpenBao has applied the log from `vault.db`, the BoltDB file that holds
-//! the server's current state. These servers keep no other snapshots, so raftlog treats the file as
-//! the log's newest snapshot.
+//! Reads `vault.db` to find the last entry that Vault or OpenBao has applied. This BoltDB file
+//! holds the server's current state. These servers keep no other snapshots, so raftlog treats the
+//! file as the log's newest snapshot.
 //!
 //! | key in the bucket `config` | protobuf fields in its value |
 //! |---|---|
@@ -136,7 +136,8 @@ fn applied_snapshot(pages: &Pages, root: Root) -> Result<Option<Snapshot>, Store
     }))
 }
 
-/// The value of `key` in the bucket at `root`.
+/// The value of `key` in the bucket at `root`. `None` if the key is missing, if it names a nested
+/// bucket, or if its value is larger than [`VALUE_BYTES_MAX`].
 fn value(pages: &Pages, root: &Root, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
     let mut walk = Walk::new(pages, root.clone()).starting_at(key);
     while let Some(visit) = walk.step() {

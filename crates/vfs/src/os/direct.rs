@@ -36,8 +36,8 @@ struct KnownState {
     /// Offset and content of the last page of the previous write. The next write usually continues
     /// in this page.
     last_page: Option<(u64, Vec<u8>)>,
-    /// A lower bound on the file length. A `stat` before each write would be slow, because it
-    /// makes Linux record a fine-grained timestamp for the next write.
+    /// A lower bound on the file length. It saves calling `stat` before each write, which would be
+    /// slow: after a `stat`, Linux records a fine-grained timestamp for the next write.
     file_len_min: u64,
 }
 

@@ -31,8 +31,8 @@ pub(super) struct PossibleContents {
     pub(super) count: u64,
     /// Each call that changed the size, with the index of the new size in `sizes`.
     pub(super) sizes_after: Vec<(CallNo, usize)>,
-    /// Whether these sizes come from growth alone. If so, the file has the largest surviving size;
-    /// otherwise it has the newest surviving size.
+    /// Whether the file only grew during the calls in `sizes_after`. If so, the file has the
+    /// largest surviving size; otherwise it has the newest surviving size.
     pub(super) only_grew: bool,
 }
 
@@ -356,7 +356,8 @@ struct PageVersions {
     is_base_possible: bool,
     /// The page after each write.
     history: Vec<(CallNo, Page)>,
-    /// The lost shrink that would have left the fewest bytes of this page.
+    /// Among the shrinks that do not survive, the one that would have left the fewest bytes of this
+    /// page. `None` if no such shrink affects the page.
     lost_shrink: Option<LostShrink>,
 }
 
@@ -371,7 +372,8 @@ struct LostShrink {
 
 /// The possible versions of every page that the file has or had.
 ///
-/// `survives` is called in order for each shrink, and with `data_first` also for each allocation.
+/// `survives` says whether an event survives. It is called for each shrink, in the order of the
+/// events. If `data_first` is set, it is also called for each allocation.
 ///
 /// With `data_first`, pages reach the disk before the size that makes them visible, as in ext4. So
 /// a page that a write added to the file always has one of its written versions, unless a surviving

@@ -111,8 +111,8 @@ impl NameEvent {
     }
 }
 
-/// Everything on a simulated disk: what programs see, what is durable, and all pending changes.
-/// Copies share pages.
+/// Everything on a simulated disk: what programs see, what is durable, and all pending changes. A
+/// clone of a `Disk` shares the pages of its files with the original instead of copying them.
 #[derive(Clone)]
 pub struct Disk {
     pub(super) profile: Profile,

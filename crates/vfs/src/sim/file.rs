@@ -1,7 +1,8 @@
 //! A file on the simulated disk, with its pending changes: those that no sync has made durable.
 //!
-//! ext4 and XFS have a journal for all files. It records names and some size changes, but no pages,
-//! so syncing one file can make another file's size durable before its pages are.
+//! On ext4 and XFS, all files share one journal. It records names and some size changes, but no
+//! pages. Syncing any file commits the journal, so another file's size can become durable before
+//! that file's pages do.
 
 use std::sync::Arc;
 
@@ -172,8 +173,8 @@ impl FileNode {
     }
 
     /// Simulates a failed sync: all pending writes are lost, and sizes stay pending until the next
-    /// sync. With `read_old`, later reads of the lost pages return what is on the disk, and
-    /// otherwise what was written.
+    /// sync. If `read_old` is true, later reads of the lost pages return what is on the disk. If it
+    /// is false, they return what was written.
     pub(super) fn lose_pages(&mut self, read_old: bool) {
         let mut lost: Vec<PageNo> = self
             .events

@@ -1,9 +1,9 @@
 //! The images of a disk: the states in which a power cut may leave it.
 //!
 //! If few images are possible, all of them are *listed* (enumerated). Otherwise some are *sampled*
-//! at random. An image has a *layout*, the set of names that survived, and the content of each
-//! file. A page's *versions* are its contents before and after each unsynced write. A *torn* page
-//! is a mixture of two versions.
+//! at random. An image consists of a *layout* and the content of each file. The layout is the set
+//! of file and directory names that survived. A page's *versions* are its contents before and after
+//! each unsynced write. A *torn* page is a mixture of two versions.
 
 use std::collections::{HashMap, HashSet};
 use std::path::Path;

@@ -29,7 +29,8 @@
 //! # Details that `docs/crash-model.md` leaves out
 //!
 //! - strict-posix: a file may have any size that it had after a call. If that call came after a
-//!   shrink, the shrink has survived too. One write call adds one size, not one for each page.
+//!   shrink (truncation), the shrink has survived too. A write that extends the file by several
+//!   pages adds only its final size to the possible sizes.
 //! - If a shrink (truncation) does not survive, the truncated range keeps its content from just
 //!   before the shrink, regardless of later writes. The rest of the file may have any version.
 //! - ext4-ordered: a page that a write added to the file always has one of its written versions,

@@ -20,7 +20,8 @@ fn entry(index: u64, term: u64, payload: Option<&[u8]>) -> Entry {
     }
 }
 
-/// Entries of every kind, with every combination of optional fields.
+/// Entries with every combination of kind, time, payload and extensions. Some also have a kind code
+/// or a note.
 fn entries_of_all_shapes() -> Vec<Entry> {
     let at = |form, zone| {
         AppendTime::At(AppendInstant {

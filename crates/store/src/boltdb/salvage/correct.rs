@@ -24,7 +24,7 @@ use raftlog_vfs::{OpenMode, VfsFile};
 
 /// Length of a key, which is an index.
 const KEY_BYTES: usize = 8;
-/// Maximum length of a leaf that is corrected. A longer one has a single entry.
+/// Leaves longer than this are not corrected. Only a huge entry makes a leaf so long.
 const LEAF_BYTES_MAX: u64 = 16 << 20;
 
 /// Corrects a single wrong byte in the name of the `logs` or `conf` bucket.

@@ -105,7 +105,7 @@ fn entries_that_were_compacted_before_the_damage_are_not_searched_for() {
 }
 
 #[test]
-fn nothing_after_the_last_entry_is_proven_and_the_end_stays_open() {
+fn copies_after_the_last_known_entry_stay_unproven_and_the_end_of_the_log_stays_unknown() {
     let mut cut = recovered(&[(1, 9, 3)], &[(10, None)]);
     assert_eq!(add_proven(&mut cut, &[(10, 3), (11, 4)]), (vec![], 2));
     assert_eq!(missing(&cut), (vec![], false, Some(Some(9))));
@@ -140,8 +140,8 @@ fn adjacent_damaged_ranges_are_merged() {
     assert_eq!(misses, [true, false, true]);
 }
 
-/// How many times a search may read the whole file: overflow pages up to their limit, and each page
-/// itself a few times.
+/// The most that a search may read, as a multiple of the file size. Reads of overflow pages may add
+/// up to `OVERFLOW_READS_MAX` times the file size. In addition, each page may be read a few times.
 const READS_MAX: u64 = OVERFLOW_READS_MAX + 4;
 
 /// A file in which each page is a leaf that claims the whole rest of the file for its only element.
@@ -166,7 +166,8 @@ fn overlapping_pages(pages: u32, element_flags: u32) -> Vec<u8> {
 #[test]
 fn the_search_for_entries_limits_its_reads_of_overlapping_pages() {
     let all_pages = UsedPages { free: PageSet::default(), end: PageId(600) };
-    // First with sound, unused pages, then with damaged pages (5 is an invalid flag) in use.
+    // In the first round, the pages are sound and unused. In the second round, they are in use and
+    // damaged, because 5 is an invalid flag.
     for (element_flags, used_pages) in [(0, None), (5, Some(&all_pages))] {
         let (bytes, read) = (overlapping_pages(600, element_flags), Arc::new(AtomicU64::new(0)));
         let size_bytes = bytes.len() as u64;

@@ -107,8 +107,8 @@ fn in_memory(wal: &WalBuilder) -> Vec<Segment> {
 fn a_sound_log_may_rewrite_its_entries_any_number_of_times() {
     let mut wal = WalBuilder::new();
     wal.entries(1..=3, 1);
-    // Each round writes a piece with entries 2 to 3, and then one with entries 1 to 2. Neither
-    // replaces the other completely, so the newest two are always needed.
+    // Each round writes a piece with entries 2 to 3, and then one with entries 1 to 2. Each piece
+    // has an index that the other lacks, so the newest two pieces are always needed.
     for _ in 0..PIECES_MAX {
         [2, 3, 1, 2].into_iter().for_each(|index| wal.entry(index, 1, b""));
     }

@@ -77,8 +77,10 @@ fn first_checksum(source: &Source, begin: &Frame) -> Result<u32, StoreError> {
     }
 }
 
-/// Finds the wrong bytes of the record at `at`, which does not continue `checksum`. Returns their
-/// offset and their correct values. `frame` is the record, if it can be read.
+/// Finds the wrong bytes of the record at `at`, which does not match the running checksum.
+/// `checksum` is the running checksum up to the previous record, and `frame` is the record itself,
+/// if it can be read. Returns the offset of the wrong bytes and their correct values, or `None` if
+/// no correction is found.
 fn correction(
     source: &Source,
     at: u64,

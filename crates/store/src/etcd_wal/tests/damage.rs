@@ -58,7 +58,8 @@ fn a_segment_name_with_a_wrong_index_is_reported() {
     };
     let misnamed = (Code::R121, Severity::Warning);
     assert_eq!(faults(&build(7).open()), []);
-    // With a snapshot through 3, etcd would begin to read in the second segment and miss entries.
+    // etcd uses the names to decide where it begins to read. If the second segment is named after
+    // index 2 and there is a snapshot through 3, etcd skips the first segment and misses entries.
     let low = build(2).open();
     assert_eq!(faults(&low), [misnamed]);
     let text = low.opening_faults()[0].kind.to_string();

@@ -101,7 +101,8 @@ fn wrong_character(list: &mut [u8]) -> Option<(usize, u8)> {
         let original = *list.get(at)?;
         for right in (b' '..=b'~').filter(|right| *right != original) {
             *list.get_mut(at)? = right;
-            // Go writes no spaces. A space could also hide an error in the following characters.
+            // A space is never the right character, because Go writes JSON without spaces.
+            // Accepting one could also hide an error in the following characters.
             if right != b' ' && serde_json::from_slice::<State>(list).is_ok() {
                 return Some((at, right));
             }
@@ -140,8 +141,9 @@ pub fn mend_segment(
                 None => wrong_header_byte(&mut frames, position.offset, &mut budget.bytes_left)?,
                 wrong => wrong,
             },
-            // This search is not charged to the budget. Few candidates reach a commit and need a
-            // checksum, and if the search fails, the segment ends here.
+            // Here the reader found no commit for the batch. This search is cheap enough not to be
+            // charged to the budget: only the few candidates that lead to a commit need a checksum.
+            // It also fails at most once per segment, because a failure ends the segment.
             Err(_) => wrong_header_byte(&mut frames, position.offset, &mut 0)?,
         };
         // If this byte was corrected before, the batch has more than one wrong byte.
@@ -207,7 +209,7 @@ fn wrong_header_byte(
 }
 
 /// The offsets of a batch's frames, starting with `first`. The last offset is that of the commit,
-/// or of bytes that are not a frame.
+/// of bytes that are not a frame, or of a frame that reaches the end of `bytes`.
 fn frame_offsets(bytes: &[u8], first: usize) -> impl Iterator<Item = usize> {
     std::iter::successors(Some(first), |at| {
         let head = FrameHeader::read(bytes.get(*at..)?.first_chunk()?);

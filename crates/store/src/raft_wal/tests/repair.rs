@@ -43,7 +43,8 @@ fn a_repair_keeps_the_entries_before_the_damage_and_reports_missing_ones() {
     assert_eq!(inside, (all(1..=40), vec![range(41, 60)], 1, None));
     let gone = salvage(&sealed.bytes, None);
     assert_eq!(gone, (all(1..=30), vec![], 1, Some(Some(LogIndex(30)))));
-    // The first segment ends inside its first entry, so the entries of the second one are kept.
+    // The first segment is cut off inside its first entry. There are no entries before the damage,
+    // so the repair keeps the entries of the second segment instead.
     let (kept, missing, ..) = salvage(&flipped[..40], Some(&tail.bytes));
     assert_eq!((kept, missing), (all(31..=60), vec![range(1, 30)]));
 }

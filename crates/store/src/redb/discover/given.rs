@@ -116,7 +116,8 @@ impl Given<'_> {
             return Err(self.not_found(reason));
         };
         let has_one_record = matches!(key, KeyForm::Unit | KeyForm::Group);
-        // In known projects, such a table holds the vote and has the label `ballot`.
+        // In known projects, a table with only one record per group holds the vote and has the
+        // label `ballot`.
         let label = if has_one_record { "ballot" } else { "" };
         Ok(RecordTables { names, key, value, label: label.into() })
     }
@@ -191,7 +192,8 @@ impl Given<'_> {
     }
 
     /// The names of the tables in which more than half of the sampled rows are entries in this
-    /// encoding.
+    /// encoding. Returns `None` if there is no such table, and fails if the tables do not belong to
+    /// one store.
     fn find_names(&self, codec: ValueCodec) -> Result<Option<Names>, StoreError> {
         let (mut logs, buffer) = (Vec::new(), PageBuffer::default());
         for table in self.tables.iter().filter(|_| codec != ValueCodec::Raw) {

@@ -53,7 +53,8 @@ pub(super) fn logs_of_one_store(
     Ok(None)
 }
 
-/// The log table name or name pattern for a file in which only one table is proven to be a log.
+/// Returns the name or the name pattern of the log tables in a file where only one table, `log`, is
+/// proven to be a log.
 ///
 /// The file may still hold other groups: a table of the same types may be a log without readable
 /// entries, or a group may have only records. In that case the returned pattern covers all groups,
@@ -97,9 +98,10 @@ fn with_types_of<'t>(log: &'t Table, tables: &'t [Table]) -> impl Iterator<Item 
     tables.iter().filter(has_types)
 }
 
-/// Derives the name pattern of a log from record tables. In `log-eu`, the part `eu` is a group if
-/// there is a table like `vote-eu` with a term, and another one like `vote-us`. The group `us` then
-/// has no log table.
+/// Derives the name pattern of a log from the names of the record tables. For example, `eu` in
+/// `log-eu` is taken as a group name if the tables `vote-eu` and `vote-us` both hold a term. In
+/// that case `us` is a second group, which has no log table. Returns `None` if no part of the log's
+/// name is a group name by this rule.
 fn pattern_by_records(
     pages: &Pages,
     (log, codec): (&Table, ValueCodec),
@@ -131,8 +133,9 @@ pub(super) fn groups_with_records(tables: &[Table]) -> BTreeSet<&str> {
     records.flat_map(|table| possible_groups(&table.name)).map(|(_, group, _)| group).collect()
 }
 
-/// Whether a table whose name fits the pattern holds a group, even if nothing in it can be read. It
-/// does if the group name is a number, or if the group has its own record table.
+/// Whether `table` belongs to a group, judged by names alone, so that the table need not be
+/// readable. Its name must fit the pattern `names`. In addition, the group name in it must be a
+/// number, or the group must have its own record table.
 pub(super) fn is_group(names: &Names, table: &Table, with_records: &BTreeSet<&str>) -> bool {
     let Some(GroupId::Named(group)) = names.group(&table.name) else { return false };
     let is_number = !group.is_empty() && group.bytes().all(|byte| byte.is_ascii_digit());

@@ -14,7 +14,8 @@ const BEFORE_NUMBERS: [char; 5] = ['-', '.', '/', '_', ':'];
 /// possible groups grows with the square of the number of separators.
 const SEPARATORS_MAX: usize = 16;
 
-/// The pattern of names that differ only in one part between separators, or in a number.
+/// The pattern that all `names` share, if they differ only in one part between separators, or only
+/// in a number. `None` if there is no such pattern, or if there are fewer than two names.
 pub(super) fn common_pattern(names: &[&str]) -> Option<Names> {
     let (first, rest) = names.split_first().filter(|(_, rest)| !rest.is_empty())?;
     let before = rest.iter().fold(*first, |common, name| common_prefix(common, name));
@@ -66,7 +67,8 @@ pub(super) fn pattern_from_unnamed(unnamed: &str, named: &str) -> Option<Names> 
     Some(Names { bare: Some(unnamed.to_owned().into()), ..pattern(before, "") })
 }
 
-/// Adds the table of the unnamed group to the pattern, if `among` contains its name.
+/// Adds the table of the unnamed group to the pattern `names`, if that table's name occurs in
+/// `among`.
 pub(super) fn with_unnamed_group<'n>(
     names: Names,
     among: impl IntoIterator<Item = &'n str>,

@@ -5,10 +5,11 @@
 //! data can look the same. For example, a version, an id and a kind look like a term, an index and
 //! a variant.
 //!
-//! With a weak encoding, indexes must be consecutive, and terms must never fall. One more piece of
-//! evidence is required. A vote or hard state that fits the log is enough. So is a Raft-specific
-//! table name together with an entry of the kind that a new leader writes first. If several
-//! encodings fit, the name only counts for a table with several rows.
+//! With a weak encoding, indexes must be consecutive, and terms must never fall. In addition, one
+//! of two pieces of evidence is required. The first is a vote, a hard state or the id of the last
+//! purged entry that fits the log. The second is a Raft-specific table name together with an entry
+//! of the kind that a new leader writes first. If the rows fit several encodings, the second piece
+//! of evidence counts only if the table has at least `ENOUGH_ROWS` entries.
 //!
 //! A damaged log must be recognised too, so an eighth of the rows may be damaged, or a single row
 //! if there are fewer than 16.
@@ -28,7 +29,8 @@ use raftlog_model::{Code, EntryKind, LogIndex, Term};
 
 /// How many rows are read to decide what a table is.
 const SAMPLE_ROWS: usize = 64;
-/// This many consecutive rows are enough in a weak encoding.
+/// With a weak encoding, a sample of this many consecutive rows is large enough to count as
+/// evidence of a log.
 const ENOUGH_ROWS: usize = 4;
 /// Terms of real logs stay far below this number.
 const PLAUSIBLE_TERM_END: u64 = 1 << 40;
@@ -54,7 +56,8 @@ pub(super) struct Sample {
 /// Finds the longest non-decreasing subsequence of the terms of a log.
 #[derive(Default)]
 struct Terms {
-    /// Position n holds the lowest last term of all non-decreasing subsequences of length n + 1.
+    /// Element n describes the non-decreasing subsequences of length n + 1: it is the lowest term
+    /// with which any of them ends.
     lowest_last: Vec<Term>,
     /// Number of terms that were added.
     seen: usize,
@@ -76,8 +79,9 @@ impl Terms {
     /// Adds the result for the log of one group, and resets the state for the next group.
     fn finish_group(&mut self, sample: &mut Sample) {
         sample.terms_out_of_order += self.seen - self.lowest_last.len();
-        // Damage may make the last term too high. In a larger sample, the vote therefore only needs
-        // to reach the term of the second-to-last row.
+        // A vote confirms the log only if it reaches `sample.term`. Damage may make the last term
+        // too high, so for a group with at least 8 entries in the sample, the second-to-last term
+        // is used.
         let last_sure = self.lowest_last.len().checked_sub(if self.seen < 8 { 1 } else { 2 });
         let reached = last_sure.and_then(|at| self.lowest_last.get(at)).copied();
         sample.term = sample.term.max(reached.unwrap_or_default());
@@ -98,8 +102,9 @@ impl Sample {
     }
 
     /// Whether the sample proves a log, given that the table's name and types match a known schema.
-    /// If the vote agrees, rows that do not decode count as damaged. A weak encoding needs a vote,
-    /// or a damaged page that may hold it, or a name that only a Raft log has (`is_named`).
+    /// If a vote agrees with the log, any number of rows that do not decode are put down to damage.
+    /// A weak encoding needs one of three things: a vote that agrees, a damaged page that may hold
+    /// the vote, or a table name that only Raft would use (`is_named`).
     pub(super) fn proves_known_log(
         self,
         codec: ValueCodec,
@@ -124,8 +129,9 @@ impl Sample {
             return false;
         }
         let wrong_rows = self.rows - self.entries + self.terms_out_of_order;
-        // N rows form N - 1 pairs of consecutive rows, and each wrong row breaks two of them. Holes
-        // in the log may break more pairs, so half of a large sample is enough.
+        // `self.in_sequence` counts pairs of consecutive rows. N rows form N - 1 pairs, so add 1.
+        // Each wrong row breaks two pairs, so add 2 for it. Holes in the log may break more pairs,
+        // so in a large sample only half of the rows must be in sequence.
         let in_sequence = self.in_sequence + 1 + 2 * wrong_rows;
         let wanted = self.rows.min(ENOUGH_ROWS.max(self.rows / 2));
         !codec.is_weak() || in_sequence >= wanted && self.may_be_damage(wrong_rows)
@@ -159,7 +165,7 @@ pub(super) enum VoteEvidence {
     Hidden,
     /// There is a vote, but its term is lower than that of the log, or it does not decode.
     Contradicts,
-    /// There is a vote that fits the log.
+    /// There is a vote, or an id of the last purged entry, that fits the log.
     Agrees,
 }
 
@@ -197,8 +203,9 @@ impl<'p> Examiner<'p> {
         Examiner { pages, record_tables, votes: HashMap::new(), buffer: PageBuffer::default() }
     }
 
-    /// Finds the encoding in which the rows of `table` are entries. The vote that a weak encoding
-    /// needs may be in any other table.
+    /// Finds the encoding in which the rows of `table` are entries. Returns `None` if the table has
+    /// no rows, if its types rule out a log, or if no encoding fits. The vote that confirms a weak
+    /// encoding may be in any other table.
     pub(super) fn examine(&mut self, table: &Table) -> Result<Option<Contents>, StoreError> {
         let mut weak: Vec<(ValueCodec, Sample, VoteEvidence)> = Vec::new();
         // Only the first sample counts towards the read limit of the shared buffer, because the

@@ -79,9 +79,10 @@ pub(super) fn find_record_tables(
     for table in tables.iter().filter(|table| !is_log(table)) {
         candidates.extend(Candidate::read(pages, table, codec, buffer.clone())?);
     }
-    // The table with the current term gets no label. A label would change its keys, and the term
-    // would not be found under its usual key. So this table comes first here, and last after the
-    // order is reversed below.
+    // The table with the current term must not get a label, because a label would change its keys,
+    // and the term would not be found under its usual key. At the end of this function, every table
+    // except the first gets a label, and then the order is reversed. So the tables with a term are
+    // collected separately and put first.
     let (mut with_term, mut others) = (Vec::new(), Vec::new());
     let covers = |found: &[RecordTables], name: &str| {
         found.iter().any(|records: &RecordTables| records.names.group(name).is_some())

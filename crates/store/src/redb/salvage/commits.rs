@@ -55,7 +55,8 @@ impl FoundTables {
     }
 }
 
-/// The commits with sound slots, the newest first.
+/// The header has two slots, each of which describes one commit. Returns the slots that are sound,
+/// the newest first.
 pub fn commits(header: &Header) -> Vec<Slot> {
     let mut commits: Vec<Slot> = header.slots.into_iter().filter(Slot::is_readable).collect();
     commits.sort_by_key(|slot| Reverse(slot.transaction));
@@ -262,7 +263,8 @@ fn newest_versions(
         if assigned.has_shared_tables() {
             split_groups(pages, &mut assigned, &log_buffer)?;
         }
-        // These values never decrease over a node's lifetime. They are summed over all groups.
+        // These values never decrease over a node's lifetime, so the version of a table with the
+        // highest values is the newest. Each value is summed over all groups.
         let (mut last_terms, mut last_indexes, mut vote_terms, mut purged) =
             (0u64, 0u64, 0u64, 0u64);
         let (codec, record_tables) = (assigned.schema.codec, &assigned.layout.confs);
@@ -288,8 +290,9 @@ fn newest_versions(
 }
 
 /// Finds the format of a file without a sound commit slot. redb 3 and newer write only format 3.
-/// redb 2 writes both: in format 3, its tables for freed pages have rows; in format 2 they stay
-/// empty. The format matters, because a program for one format cannot open files in the other.
+/// redb 2 can write format 2 or format 3. Its tables for freed pages show which it wrote: they have
+/// rows in format 3, and stay empty in format 2. The format matters, because a program for one
+/// format cannot open files in the other.
 pub fn find_format(pages: &Pages) -> Result<u8, StoreError> {
     let mut version = if pages.geometry == Geometry::OF_REDB_2 { 2 } else { 3 };
     pages.for_each_page(|offset, page| {

@@ -137,8 +137,8 @@ fn state_without_entry(
     let error = match error {
         _ if file.size_bytes == 0 => return Ok((state, Salvaged::default())),
         Some(StoreError::Fault(fault)) => fault,
-        // The file may be sound although its tables prove nothing by themselves, so it is read with
-        // the layout of the other files.
+        // The tables of a sound file may hold too little to be recognised as a log. So this file is
+        // read again, using the layout that was found in the other files.
         error => {
             match RedbStore::open_as_group(fs, &file.path, given, (group, names), Some(layout)) {
                 Ok(store) => {

@@ -37,8 +37,9 @@ pub struct CompletedTables {
 }
 
 /// Finds the logs that appear in no table list, and adds them to the tables of the `newest` commit,
-/// which had `table_count` tables. If the file does not record which pages this commit uses, the
-/// logs are added to the `older` tables instead. `like` provides the schema and layout.
+/// which had `table_count` tables. A log is added to the `older` tables instead if it has damaged
+/// pages, or if the file does not record which pages this commit uses. Subtrees of a log without a
+/// root page go to `parts`. `like` provides the schema and layout.
 pub fn complete_tables(
     unlisted: &UnlistedTables<'_>,
     (newest, older): (Vec<Table>, Vec<Table>),
@@ -120,8 +121,8 @@ pub fn layout_by_contents(
 }
 
 impl CompletedTables {
-    /// Adds logs of the newest commit. A log gets a known name if it matches only that name, and no
-    /// other log does.
+    /// Adds logs of the newest commit. A log gets a known name if it matches no other name, and no
+    /// other log matches this name.
     fn add_logs(
         &mut self,
         logs: Vec<UnlistedLog>,

@@ -58,8 +58,9 @@ pub struct LongPages {
 }
 
 impl LongPages {
-    /// Whether `child` is worth reading: either its page is short, or this is the first reference
-    /// to the page with the correct checksum. All pages must have the same `shape`.
+    /// Whether `child` is worth reading. A short page always is. A long page is worth reading only
+    /// once: for the first child that refers to it with the correct checksum. All pages must have
+    /// the same `shape`.
     pub fn is_worth_reading(
         &mut self,
         pages: &Pages,
@@ -159,8 +160,8 @@ pub fn find_checksums(
 }
 
 /// Searches all pages for records of the last purged index. Returns the highest such index below
-/// `first`. No checksum confirms these pages, so the index is only used to leave entries out, never
-/// to add any.
+/// `first`, or `None` if none is found. If `first` is `None`, there is no upper limit. No checksum
+/// confirms these pages, so the index is only used to leave entries out, never to add any.
 pub fn purged_index_below(
     pages: &Pages,
     assigned: &AssignedTables,

@@ -54,8 +54,9 @@ pub fn read_run(pages: &Pages, log: &GroupLog, run: &LeafRun) -> Vec<Result<Loca
     (0..leaf.row_count()).filter_map(row).collect()
 }
 
-/// All entries of a log in a commit, in ascending order, and the log's first index (0 if its first
-/// page is damaged).
+/// Returns all entries of a log in a commit, in ascending order, and the log's first index. That
+/// index is 0 if the log's first page is damaged, and `None` if the log has neither entries nor
+/// damaged pages.
 pub fn runs_of_log(
     pages: &Pages,
     log: &GroupLog,
@@ -89,7 +90,7 @@ fn is_first_visit(pages: &Pages, page: PageNumber, seen: &mut PageSet) -> bool {
 }
 
 /// Computes the checksum of a page. For a damaged page, the result differs from the checksum stored
-/// in its parent.
+/// in its parent. Returns `None` if the page is too damaged to tell which of its bytes are in use.
 pub fn checksum_of(bytes: &[u8], shape: &Shape) -> Option<u128> {
     let end = used_bytes(bytes, shape)?;
     Some(checksum(bytes.get(..end)?))
@@ -123,8 +124,9 @@ pub fn foreign_checksums(
 }
 
 impl Search<'_> {
-    /// Reads the entries of the newest commit. Entries below damaged branches are also returned as
-    /// runs, because a reader that walks the tree does not reach them.
+    /// Reads the entries of the newest commit. Returns what was recovered, and a separate list of
+    /// the runs that lie below damaged branches. That list is needed because a reader that walks
+    /// the tree does not reach those runs.
     pub(super) fn read_log(
         &self,
         log: &GroupLog,

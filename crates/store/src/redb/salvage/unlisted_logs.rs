@@ -120,8 +120,9 @@ pub fn find_logs(
     Ok((found, found_form))
 }
 
-/// Finds a table with a vote that the newest commit may use and that is not `listed`. It must have
-/// the types of `records`. Returns `None` unless there is exactly one such table.
+/// Finds the table that contains the vote, among the tables that redb's newest commit may use and
+/// that are not `listed`. The table must have the key and value types of `records`. Returns `None`
+/// unless there is exactly one such table.
 pub fn find_records(
     unlisted: &UnlistedTables<'_>,
     listed: &[Table],

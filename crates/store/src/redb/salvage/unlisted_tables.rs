@@ -60,8 +60,8 @@ pub fn listed_tables(pages: &Pages, faults: &[Fault]) -> Result<Vec<Table>, Stor
     Ok(listed)
 }
 
-/// The `listed` tables whose names are not `known`. If several have the same name, the one with the
-/// highest `rank` is returned.
+/// The tables in `listed` whose names do not occur in `known`. If several of them have the same
+/// name, only the one with the highest `rank` is returned.
 pub fn best_versions<R: Ord>(
     listed: &[Table],
     known: &[Table],

@@ -23,8 +23,8 @@ impl SharedFile {
         self.file.as_ref()
     }
 
-    /// Takes the first I/O error on the file. redb does not report errors when a database is
-    /// dropped.
+    /// Takes the first I/O error that occurred on the file, if any. The error is kept here because
+    /// redb does not report errors that occur while a database is being dropped.
     pub fn take_error(&self) -> Option<io::Error> {
         self.failure.lock().unwrap_or_else(PoisonError::into_inner).take()
     }

@@ -1,10 +1,11 @@
 //! Changes the recorded types in a finished file so that older redb releases can open it.
 //!
-//! redb records a class before the name of each key and value type. Since 4.2 it uses new classes
-//! for `Vec<u8>`, arrays and tuples, which older releases reject. Newer releases still accept the
-//! old classes. The program that opens the file may use any release, so this module writes the old
-//! classes into the closed file. That modifies leaves of the table tree (the table list), so the
-//! checksums of those leaves, their ancestors and the commit slots are updated too.
+//! redb records a class before the name of each key and value type. The class is a number that says
+//! what kind of type it is. Since 4.2, redb uses new classes for `Vec<u8>`, arrays and tuples, and
+//! older releases reject those classes. Newer releases still accept the old classes. The program
+//! that opens the file may use any release, so this module writes the old classes into the closed
+//! file. That modifies leaves of the table tree (the table list), so the checksums of those leaves,
+//! their ancestors and the commit slots are updated too.
 
 use std::io;
 

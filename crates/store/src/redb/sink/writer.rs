@@ -58,9 +58,9 @@ const VALUE: usize = 1;
 
 /// A key (`PART` is `KEY`) or a value (`VALUE`) as the bytes that redb stores for it.
 ///
-/// redb compiles its tree code once for each pair of key and value types. One pair per kind of
-/// table would make up a third of this crate's code. All rows are therefore written as bytes, and
-/// `OPEN_TABLE` supplies the key order and the type names.
+/// redb's tree code is compiled once for each pair of key and value types. With a separate pair for
+/// each kind of table, those copies would make up a third of this crate's code. All rows are
+/// therefore written as bytes, and `OPEN_TABLE` supplies the key order and the type names.
 #[derive(Debug)]
 struct Stored<const PART: usize>;
 

@@ -301,7 +301,8 @@ impl Rows {
 }
 
 /// The end of a block's rows. The rows are followed by the restart points (offsets of rows that
-/// store their full key), an optional hash table, and the number of restarts.
+/// store their full key), an optional hash table, and the number of restarts. Returns `None` if the
+/// block is too short to hold these parts.
 fn rows_end(bytes: &[u8]) -> Option<usize> {
     const HAS_HASH_TABLE: u32 = 1 << 31;
     let mut end = bytes.len().checked_sub(4)?;

@@ -27,7 +27,8 @@ const CURRENT_BYTES_MAX: usize = 4096;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Family {
     pub name: String,
-    /// The family's rows in logs below this number have been flushed to tables.
+    /// If a write-ahead log has a lower number than this, the family's rows in that log have been
+    /// flushed to tables.
     pub log_number: u64,
     /// The name of the key comparator.
     pub comparator: Option<String>,
@@ -63,7 +64,7 @@ pub struct TableFile {
 pub struct Manifest {
     pub path: Arc<Path>,
     pub families: BTreeMap<u32, Family>,
-    /// No family needs logs with lower numbers.
+    /// The number of the oldest write-ahead log that a column family may still need.
     pub log_number_min: u64,
     /// The highest sequence number when the MANIFEST was last written.
     pub sequence: u64,

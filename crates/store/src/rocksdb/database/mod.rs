@@ -331,7 +331,7 @@ fn log_faults(logs: &[Log], manifest: &Manifest) -> (Vec<Fault>, bool) {
     let (mut faults, mut last_read) = (Vec::new(), None);
     for (at, log) in logs.iter().enumerate() {
         let Some(stop) = log.stop() else { continue };
-        // RocksDB only reads a later log that continues the sequence numbers of this one.
+        // RocksDB reads a later log only if its sequence numbers continue those of this log.
         let mut later = logs.get(at + 1..).unwrap_or_default().iter();
         let is_resumed = later.clone().any(|log| log.sequences.is_some());
         let loses_later_log = later.any(|log| log.sequences.is_none() && log.source.size_bytes > 0);
@@ -422,7 +422,7 @@ fn missing_logs_fault(manifest: &Manifest, files: &Files) -> Fault {
         (_, false) => "no write-ahead log (*.log) and no table: all entries are missing. If the \
                        files are on another disk, mount it before the server starts. If somebody \
                        deleted the .log files, restore them from a copy: they contain the entries, \
-                       not messages"
+                       not diagnostic messages"
             .to_owned(),
     };
     let expected = "a write-ahead log".to_owned();
@@ -432,8 +432,9 @@ fn missing_logs_fault(manifest: &Manifest, files: &Files) -> Fault {
     Fault::new(Code::R116, FaultKind::Rule { expected, found }).as_severity(severity).at(place)
 }
 
-/// The warning for a database in `dir` whose logs were read from `log_dir`. A copy of `dir` alone
-/// looks complete for as long as the logs of the original exist.
+/// The warning for a database in `dir` whose logs were read from `log_dir`. If only `dir` is
+/// copied, the OPTIONS file of the copy still points to the logs of the original. The copy then
+/// looks complete, but only as long as those logs exist.
 fn logs_elsewhere_fault(dir: &Path, log_dir: &Path) -> Fault {
     let found = format!(
         "the newest entries are not in {}: raftlog read the write-ahead logs in {}, which the \

@@ -114,8 +114,8 @@ fn number_families(
     // The OPTIONS file lists the families in the order of their numbers. Dropped families leave
     // gaps in the numbers.
     for name in files.family_names(fs)? {
-        // A family that was dropped and created again has a new number. The old one is usually
-        // below `next`, so it is not found here.
+        // If a family was dropped and created again, `known` may still list it under its old
+        // number. That number is usually below `next`, so this search skips it.
         let number = known.range(next..).rfind(|(_, known)| **known == name);
         let number = number.map(|(number, _)| *number);
         match number {

@@ -114,7 +114,8 @@ impl<'s> Records<'s> {
         self.window.source().size_bytes
     }
 
-    /// The next record.
+    /// The next record. `None` at the end of the file, or at a torn or damaged record;
+    /// [`Records::into_ending`] tells these cases apart.
     ///
     /// # Errors
     /// When the file cannot be read, `Unsupported` when its records are compressed.

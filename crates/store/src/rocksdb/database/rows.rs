@@ -171,7 +171,8 @@ impl<'d> Rows<'d> {
         std::mem::replace(&mut input.next, next)
     }
 
-    /// Converts the newest version of a key to a row; `None` if it was deleted.
+    /// Converts the newest version of a key to a row; `None` if the key was deleted, or if lost
+    /// data may have replaced this version.
     fn row(&self, version: Version) -> Option<Result<Row, StoreError>> {
         let Version { key, sequence, kind, stored } = version;
         // The lost data may contain a newer version of the key, or its deletion.

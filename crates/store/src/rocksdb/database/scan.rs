@@ -96,7 +96,8 @@ impl Database {
         visit: &mut Visitor<'_>,
     ) -> Result<ControlFlow<()>, StoreError> {
         let mut versions = TableRows::new(self.fs.as_ref(), table, &[])?;
-        // The live rows are in ascending order too, so one pass over them is enough.
+        // Both the versions in the table and the live rows of the database come in ascending key
+        // order, so one pass over the live rows is enough to tell which versions are live.
         let mut live = self.rows(name, &table.file.smallest, None);
         let mut live_row = next_row(&mut live)?;
         let mut part = None::<Part<'_>>;

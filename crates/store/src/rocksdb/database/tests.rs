@@ -124,7 +124,8 @@ fn a_damaged_table_does_not_restore_replaced_rows() {
                 }
                 is_reported |=
                     !database.check(&mut |_| ControlFlow::Continue(())).unwrap().0.is_empty();
-                // Some bytes at the end of older tables are unused.
+                // Some bytes at the end of tables in older formats are unused. Damage to them need
+                // not be reported, as long as all rows are still read.
                 let is_complete = read == rows.len();
                 assert!(
                     read > 0 && (is_reported || is_complete),
@@ -136,9 +137,9 @@ fn a_damaged_table_does_not_restore_replaced_rows() {
     }
 }
 
-/// RocksDB behaves the same way. When the second write-ahead log was damaged, it opened the
-/// database with the rows before the damage. When the first was damaged, it failed with "SST file
-/// is ahead of WALs in CF logs".
+/// The expected results are what RocksDB itself did with this database. When the second write-ahead
+/// log was damaged, RocksDB opened the database and kept the rows that precede the damage. When the
+/// first log was damaged, RocksDB failed with "SST file is ahead of WALs in CF logs".
 #[test]
 fn a_damaged_log_ends_at_the_damage_and_prevents_a_start_if_a_table_is_newer() {
     let (_dir, databases) = databases();
@@ -160,7 +161,8 @@ fn a_damaged_log_ends_at_the_damage_and_prevents_a_start_if_a_table_is_newer() {
     };
     let [first, second] = &logs(&path)[..] else { panic!("two logs") };
     let sound = fs::read(second).unwrap();
-    // Make the record look like a leftover from an earlier log in a recycled file.
+    // RocksDB may reuse (recycle) an old log file. Change the type of the first record, so that it
+    // looks like a leftover from the file's earlier use.
     let mut recycled = sound.clone();
     recycled[6] = 7;
     fs::write(second, &recycled).unwrap();

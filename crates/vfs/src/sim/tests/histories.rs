@@ -40,7 +40,7 @@ fn describe_images(disk: &Disk) -> Vec<String> {
     shown.sort();
     let len = shown.len();
     shown.dedup();
-    assert_eq!(shown.len(), len, "equal images have equal digests");
+    assert_eq!(shown.len(), len, "`distinct` must not return the same image twice");
     shown
 }
 
@@ -500,7 +500,8 @@ fn a_direct_write_is_durable_and_needs_whole_pages() {
     let history = |fs: &Calls| {
         let file = fs.file("a");
         file.write_past_cache(4090, &[b"BB", b"BBBB"]).expect("written");
-        // The file ends in its second page. The last write would also extend the file.
+        // The file ends in the middle of its second page, so that page is not whole. Each of these
+        // writes touches that page. The write at 4999 would also extend the file.
         for offset in [4095, 4096, 4999] {
             let error = file.write_past_cache(offset, &[b"CC"]).expect_err("no whole page");
             assert_eq!(error.kind(), std::io::ErrorKind::Unsupported, "at {offset}");
