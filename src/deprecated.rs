@@ -1,15 +1,21 @@
 //! Deprecated methods, kept so that programs written for earlier releases still compile.
 
 use std::collections::BTreeSet;
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
 
 use crate::archive::ContentDigester;
+use crate::bench::cell::Cell;
 use crate::bench::choice::Choice;
+use crate::bench::{Error, LogShape};
 use crate::inspect::{Filter, GroupView, Overview};
 use crate::migrate::LossName;
 use crate::model::{Findings, LogIndex};
 use crate::node::{Cluster, Log, Membership};
-use crate::report::Exit;
 use crate::report::stream::Stream;
+use crate::report::{Exit, Output, Progress};
+use crate::vfs::Fs;
 
 impl Choice {
     #[doc(hidden)]
@@ -84,6 +90,12 @@ impl ContentDigester {
 }
 
 impl Exit {
+    #[doc(hidden)]
+    #[deprecated(note = "it is now called `more_serious`")]
+    pub fn or_graver(self, other: Exit) -> Exit {
+        self.more_serious(other)
+    }
+
     #[doc(hidden)]
     #[deprecated(note = "it is now called `is_failure`")]
     pub fn is_operational(self) -> bool {
@@ -173,5 +185,49 @@ impl Stream {
     #[deprecated(note = "it is now called `findings`")]
     pub fn found(&self) -> &Findings {
         self.findings()
+    }
+}
+
+impl Cell {
+    #[doc(hidden)]
+    #[deprecated(note = "it is now called `log_to_open`")]
+    pub fn opened(&self) -> Option<LogShape> {
+        self.log_to_open()
+    }
+
+    #[doc(hidden)]
+    #[deprecated(note = "it is now called `disk_space_needed_bytes`")]
+    pub fn room_bytes(&self) -> u64 {
+        self.disk_space_needed_bytes()
+    }
+}
+
+impl LogShape {
+    #[doc(hidden)]
+    #[deprecated(note = "it is now called `write_redb_with_schema`")]
+    pub fn write_in(&self, fs: &Arc<dyn Fs>, schema: &str, path: &Path) -> Result<(), Error> {
+        self.write_redb_with_schema(fs, schema, path)
+    }
+
+    #[doc(hidden)]
+    #[deprecated(note = "it is now called `description`")]
+    pub fn words(&self) -> String {
+        self.description()
+    }
+}
+
+impl<'c> Progress<'c> {
+    #[doc(hidden)]
+    #[deprecated(note = "it is now called `with_bar_hidden`")]
+    pub fn aside<T>(&self, print: impl FnOnce() -> T) -> T {
+        self.with_bar_hidden(print)
+    }
+}
+
+impl Output {
+    #[doc(hidden)]
+    #[deprecated(note = "it is now called `flush_periodically`")]
+    pub fn flush_when_idle(&mut self) -> io::Result<()> {
+        self.flush_periodically()
     }
 }

@@ -20,10 +20,10 @@ use crate::model::{
     Code, Entry, EntryFields, EntryHead, EntryKind, Fault, Findings, GroupId, IndexRange, LogIndex,
     Place, Severity, StateFields,
 };
-use crate::node::{Cluster, EachHead, Membership, Node, Source, check_snapshots};
+use crate::node::{Cluster, HeadVisitor, Membership, Node, Source, check_snapshots};
 use crate::repair::rule_check::RuleCheck;
 use crate::store::open::{OpenOptions, SinkOptions, create_sink, memberships, open, profile};
-use crate::store::salvage::{Salvage, Salvaged, StateTaken};
+use crate::store::salvage::{Salvage, Salvaged, StateOrigin};
 use crate::store::snapshots::Checked as CheckedSnapshots;
 use crate::store::target::{Sealed, Target};
 use crate::store::{Format, Level, RedbSchema, Snapshots, Store, StoreError};
@@ -188,12 +188,12 @@ impl GroupRepair {
     }
 }
 
-fn state_word(state: StateTaken) -> &'static str {
+fn state_word(state: StateOrigin) -> &'static str {
     match state {
-        StateTaken::Newest => "newest",
-        StateTaken::Unproven => "unproven",
-        StateTaken::CommitBefore => "commit-before",
-        StateTaken::Lost => "lost",
+        StateOrigin::Newest => "newest",
+        StateOrigin::Unproven => "unproven",
+        StateOrigin::CommitBefore => "commit-before",
+        StateOrigin::Lost => "lost",
     }
 }
 
@@ -235,11 +235,11 @@ impl Repair {
     }
 
     /// Merges the origin of a group's state into `self.state`, which keeps the worst of all groups.
-    fn worsen_state(&mut self, taken: StateTaken) {
+    fn worsen_state(&mut self, taken: StateOrigin) {
         match taken {
-            StateTaken::Newest => {}
-            StateTaken::Unproven if self.state != "newest" => {}
-            StateTaken::CommitBefore if self.state == "lost" => {}
+            StateOrigin::Newest => {}
+            StateOrigin::Unproven if self.state != "newest" => {}
+            StateOrigin::CommitBefore if self.state == "lost" => {}
             taken => state_word(taken).clone_into(&mut self.state),
         }
     }
@@ -337,7 +337,7 @@ impl From<Stopped> for Error {
 /// See [`Error`].
 pub fn run(mut job: Job<'_>, source: &Path, observer: &mut dyn Observer) -> Result<Repair, Error> {
     job.target.refuse_overlap(source)?;
-    job.target = job.target.in_place_of(source)?;
+    job.target = job.target.with_permissions_of(source)?;
     let snapshots = check_snapshots(job.snapshots, Level::Full, observer)?;
     let mut repair = initial_report(&job, &snapshots);
     let written = job.copy(&mut repair, &snapshots, observer)?;
@@ -380,7 +380,7 @@ fn initial_report(job: &Job<'_>, snapshots: &CheckedSnapshots) -> Repair {
         format: job.salvage.format().as_str().to_owned(),
         covered_by_snapshot: lost_files.is_empty(),
         set_aside: job.salvage.set_aside().to_vec(),
-        state: state_word(StateTaken::Newest).to_owned(),
+        state: state_word(StateOrigin::Newest).to_owned(),
         lost_files,
         mended: job.salvage.mended().to_vec(),
         renewed: job.salvage.renewed().iter().map(Dropped::of).collect(),
@@ -550,7 +550,7 @@ impl Job<'_> {
             if matches!(entry.kind, EntryKind::ConfChange | EntryKind::ConfChangeV2) {
                 changed = Some(entry.index);
             }
-            let members = decode::members_in(dialect, &entry);
+            let members = decode::membership_bytes(dialect, &entry);
             let Some(found) = decode::membership(dialect, entry.kind, members) else { continue };
             if newest.as_ref().is_none_or(|newest| newest.since.index < entry.index) {
                 let (servers, joint) = (found.servers, found.joint);
@@ -608,7 +608,7 @@ impl Job<'_> {
         let has_one_log = opened.store.groups().is_ok_and(|groups| groups.len() == 1);
         // raft-fastlog has no checksums, so what a plain read finds there may be damaged.
         let can_find_missing = has_one_log && self.salvage.format() != Format::RaftFastlog;
-        let each: Option<&mut EachHead<'_>> =
+        let each: Option<&mut HeadVisitor<'_>> =
             if can_find_missing && needs_other_voters { Some(&mut add_readable) } else { None };
         // Only a full check finds every broken snapshot, and damage in parts of the source that are
         // not copied, such as redb's own tables.

@@ -42,11 +42,11 @@ pub struct FormatRules {
     can_damage: fn(&Path) -> bool,
     /// Offset and width in bytes of integer fields in a record. The test overwrites them with wrong
     /// values.
-    numbers: &'static [(usize, usize)],
+    integer_fields: &'static [(usize, usize)],
     /// Whether every entry is covered by a checksum.
     has_checksums: bool,
     /// Whether an entry without a finding is always right, even if other entries are damaged.
-    entries_stand_alone: bool,
+    unreported_entries_are_correct: bool,
     /// Whether this damage can add or change entries in a way that the format cannot detect.
     may_invent: fn(&Case<'_>) -> bool,
     /// Whether this damage can remove entries or state in a way that the format cannot detect.
@@ -60,9 +60,9 @@ pub const WITH_CHECKSUMS: FormatRules = FormatRules {
     stores: |_| Vec::new(),
     options: || OpenOptions { alone: true, ..OpenOptions::default() },
     can_damage: |_| true,
-    numbers: &[],
+    integer_fields: &[],
     has_checksums: true,
-    entries_stand_alone: true,
+    unreported_entries_are_correct: true,
     may_invent: |_| false,
     may_lose: |_| false,
     extra_check: |_| {},
@@ -292,7 +292,7 @@ impl Case<'_> {
         let (sound, case) = (&subject.sound, self.description());
         (rules.extra_check)(self);
         let is_noticed = after.has_new_problem(sound);
-        if (!is_noticed || rules.entries_stand_alone) && !(rules.may_invent)(self) {
+        if (!is_noticed || rules.unreported_entries_are_correct) && !(rules.may_invent)(self) {
             for (key, (entry, place)) in &after.entries {
                 let is_same = sound.entries.get(key).is_some_and(|(before, _)| before == entry);
                 let is_changed = || place.as_ref().is_some_and(|place| self.changes(place));
@@ -364,7 +364,7 @@ impl RandomDamage<'_> {
                 (if self.below(2) == 0 { boundary } else { any }, Vec::new())
             }
             Kind::WrongNumber => {
-                let numbers = self.rules.numbers;
+                let numbers = self.rules.integer_fields;
                 let (offset, width) = numbers[self.below(numbers.len())];
                 let wrong = [u64::MAX, 0, 1, 7, 1 << 31, 1 << 40, 1 << 55, u64::MAX >> 1];
                 let wrong = wrong[self.below(wrong.len())].to_le_bytes();
@@ -432,7 +432,7 @@ fn damage(rules: &FormatRules) {
                         // Flip every bit of a small file.
                         at = number % whole.len();
                         bytes.push(whole[at] ^ 1 << (number / whole.len() % 8));
-                    } else if kind != Kind::WrongNumber || !rules.numbers.is_empty() {
+                    } else if kind != Kind::WrongNumber || !rules.integer_fields.is_empty() {
                         (at, bytes) = random.choose(kind);
                     }
                     let changes_nothing = whole.get(at..at + bytes.len()) == Some(&bytes[..]);

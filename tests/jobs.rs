@@ -14,7 +14,7 @@ use raftlog::event::{Observer, Unobserved};
 use raftlog::migrate::{self, RealTargets};
 use raftlog::model::{Entry, Findings, GroupId, IndexRange, LogState};
 use raftlog::repair;
-use raftlog::simulate::{JobPaths, cut_everywhere, moments_of_job, picture};
+use raftlog::simulate::{JobPaths, copy_file_tree, cut_power_at_every_moment, moments_of_job};
 use raftlog::store::open::{open, open_damaged};
 use raftlog::store::redb::Names;
 use raftlog::store::target::Target;
@@ -22,7 +22,7 @@ use raftlog::store::{
     Damaged, Format, Level, OpenOptions, Opened, RedbFormat, RedbSchema, StoreError, unwatched,
 };
 use raftlog::vfs::sim::{
-    CallNo, Disk, Fault, FaultPlan, Profile, ReadNo, Refusal, SimClock, SimFs, Tries,
+    CallNo, Disk, Fault, FaultPlan, ImageSampling, Profile, ReadNo, Refusal, SimClock, SimFs,
 };
 use raftlog::vfs::{Fs, OpenMode, Vfs};
 
@@ -86,7 +86,9 @@ const JOBS: [Job; 19] = [
         let dir = tempfile::tempdir().unwrap();
         damaged_segments(profile, &raft_wal::unpacked(&raft_wal::TWO_SEGMENTS, dir.path()))
     }),
-    repair("repair etcd-wal", |profile| damaged_segments(profile, &etcd::wal(etcd::PACKAGE))),
+    repair("repair etcd-wal", |profile| {
+        damaged_segments(profile, &etcd::wal(etcd::WRITTEN_BY_WAL_PACKAGE))
+    }),
     repair("repair raft-fastlog", |profile| damaged_copy(profile, Format::RaftFastlog)),
     repair("repair raft-engine", |profile| damaged_copy(profile, Format::RaftEngine)),
     repair("repair FastLog", |profile| damaged_copy(profile, Format::FastLog)),
@@ -112,7 +114,7 @@ const JOBS: [Job; 19] = [
         name: "restore from a stream",
         start: |profile| backed_up(profile, NODE),
         run: |fs| {
-            let archive = picture(&fs.disk(), Path::new(ARCHIVE)).unwrap();
+            let archive = copy_file_tree(&fs.disk(), Path::new(ARCHIVE)).unwrap();
             let bytes = archive.into_values().flatten().next().unwrap();
             restore_from(fs, backup::Source::Stream(Box::new(std::io::Cursor::new(bytes))))
         },
@@ -133,8 +135,9 @@ fn a_power_cut_leaves_all_or_nothing_under_the_final_name() {
         let moments = moments.unwrap_or_else(|failed| panic!("{}: {}", job.name, failed.message));
         let paths = JobPaths { source: Path::new(SOURCE), target: Path::new(job.target) };
         // A power cut can leave the disk in many states. Only `samples` of them are tried.
-        let tries = |_| Tries { samples: ci_or_deep(8, 512), ..Tries::default() };
-        let cuts = cut_everywhere(&moments, &paths, &tries, &mut || ControlFlow::Continue(()));
+        let tries = |_| ImageSampling { samples: ci_or_deep(8, 512), ..ImageSampling::default() };
+        let cuts =
+            cut_power_at_every_moment(&moments, &paths, &tries, &mut || ControlFlow::Continue(()));
         assert_eq!(cuts.broken, None, "{}", job.name);
         assert!(cuts.counts.absent > 2 && cuts.counts.whole > 0, "{}: {cuts:?}", job.name);
     }
@@ -176,7 +179,7 @@ fn fail_everywhere(job: &Job, start: &Disk, fault: &dyn Fn(u64) -> FaultPlan) ->
     let complete = sound.disk();
     // FastLog files contain a random id, so compare the decoded logs if the bytes differ.
     let is_complete = |disk: &Disk| {
-        let is_same = picture(disk, target) == picture(&complete, target);
+        let is_same = copy_file_tree(disk, target) == copy_file_tree(&complete, target);
         is_same || read(disk, target).is_some_and(|log| Some(log) == read(&complete, target))
     };
     let (mut failures, mut number) = (0, 0);
@@ -186,7 +189,10 @@ fn fail_everywhere(job: &Job, start: &Disk, fault: &dyn Fn(u64) -> FaultPlan) ->
         let result = (job.run)(&fs);
         let disk = fs.disk();
         let case = format!("{}, call {number}", job.name);
-        assert!(picture(&disk, Path::new(SOURCE)) == picture(start, Path::new(SOURCE)), "{case}");
+        assert!(
+            copy_file_tree(&disk, Path::new(SOURCE)) == copy_file_tree(start, Path::new(SOURCE)),
+            "{case}"
+        );
         match result {
             Ok(()) => assert!(is_complete(&disk), "{case}: no error, but an incomplete target"),
             Err(failed) => {
@@ -194,11 +200,11 @@ fn fail_everywhere(job: &Job, start: &Disk, fault: &dyn Fn(u64) -> FaultPlan) ->
                 assert!(failed.is_io, "{case}: {}", failed.message);
                 // The last call syncs the directory. If it fails, the complete target already has
                 // its final name.
-                let mut left = picture(&disk, output_dir).expect("the output directory");
+                let mut left = copy_file_tree(&disk, output_dir).expect("the output directory");
                 if is_complete(&disk) {
                     left.retain(|path, _| !output_dir.join(path).starts_with(target));
                 }
-                let before = picture(start, output_dir).expect("the output directory");
+                let before = copy_file_tree(start, output_dir).expect("the output directory");
                 assert!(left == before, "{case} leaves {:?}", left.keys());
             }
         }
@@ -302,7 +308,7 @@ fn damaged_segments(profile: Profile, dir: &Path) -> Disk {
 fn damaged_copy(profile: Profile, format: Format) -> Disk {
     let fs = SimFs::on(one_file(profile));
     migrate_with_losses(&fs, format).unwrap_or_else(|failed| panic!("{}", failed.message));
-    let copy = picture(&fs.disk(), Path::new(TARGET)).unwrap().into_iter();
+    let copy = copy_file_tree(&fs.disk(), Path::new(TARGET)).unwrap().into_iter();
     // If the log is a single file, `name` is empty, and `join` only appends a slash. `components`
     // removes that slash again.
     let in_source = |name: PathBuf| Path::new(LOG).join(name).components().collect();

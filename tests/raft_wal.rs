@@ -19,7 +19,7 @@ use crate::support::codes::{
 };
 use crate::support::etcd::contents;
 use crate::support::raft_wal::{
-    DUMPED, TWO_SEGMENTS, dumped, inspected, named, shortened_copy, unpacked,
+    DUMPED, TWO_SEGMENTS, bundled_by_name, dumped, inspected, shortened_copy, unpacked,
 };
 use crate::support::{
     bolt, copy_tree, expect_exit, is_tested, json, migrate, migrate_with_warnings, problem_codes,
@@ -72,7 +72,7 @@ fn a_sealed_segment_and_a_tail_are_one_log() {
 #[test]
 fn a_migration_recovers_a_complete_log_that_raft_wal_refuses() {
     let dir = tempfile::tempdir().expect("directory");
-    let bundled = named("wal-unreadable");
+    let bundled = bundled_by_name("wal-unreadable");
     let path = unpacked(bundled, dir.path());
     let report = json(3, &["verify", "--json", text(&path)]);
     assert_eq!(problem_codes(&report), [SERVER_REFUSES]);
@@ -253,7 +253,7 @@ fn a_log_without_its_tail_is_an_error_and_not_an_empty_log() {
     };
     // The only segment of this log is listed with entry 151 as its first, because the server
     // deleted the earlier entries. So the segment must have held entries.
-    let prefix = unpacked(named("wal-prefix"), dir.path());
+    let prefix = unpacked(bundled_by_name("wal-prefix"), dir.path());
     let two = unpacked(&TWO_SEGMENTS, dir.path());
     for (name, source, len_bytes) in [
         ("zeroed", &prefix, Some(1 << 20)),
@@ -304,7 +304,10 @@ fn a_log_without_its_tail_is_an_error_and_not_an_empty_log() {
     expect_exit(4, &["repair", text(&wal), "--out", text(&dir.path().join("full.repaired"))]);
     // Nothing was deleted from this log's only segment, so it may always have been empty. That is
     // only a warning.
-    let plain = shortened_copy(&unpacked(named("wal-plain"), dir.path()), &dir.path().join("all"));
+    let plain = shortened_copy(
+        &unpacked(bundled_by_name("wal-plain"), dir.path()),
+        &dir.path().join("all"),
+    );
     fs::write(tail_of(&plain), vec![0; 1 << 20]).expect("zeroed");
     let report = json(3, &["verify", "--json", text(&plain)]);
     assert_eq!(problem_codes(&report), [MISSING_FILES], "{report:#}");
@@ -349,7 +352,7 @@ fn replace(path: &Path, old: &[u8], new: &[u8]) {
 #[test]
 fn one_wrong_byte_in_the_segment_list_does_not_make_the_log_look_empty() {
     let dir = tempfile::tempdir().expect("directory");
-    let bundled = named("nomad-wal");
+    let bundled = bundled_by_name("nomad-wal");
     let source = unpacked(bundled, dir.path());
     // Case name, old bytes, new bytes.
     let changes = [

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use data_encoding::HEXLOWER;
 use raftlog::model::{Candidate, Entry, GroupId, IndexRange};
-use raftlog::store::codec::{Encoding, Leader, ValueCodec};
+use raftlog::store::codec::{Encoding, LeaderIdForm, ValueCodec};
 use raftlog::store::open::open;
 use raftlog::store::{OpenOptions, Opened};
 use raftlog::vfs::Fs;
@@ -76,7 +76,7 @@ fn contents(format: &str, entry: &Entry) -> Vec<u8> {
         return entry.payload_bytes().to_vec();
     }
     let mut value = Vec::new();
-    let codec = ValueCodec::Openraft(Encoding::Json, Leader::TermAndNode);
+    let codec = ValueCodec::Openraft(Encoding::Json, LeaderIdForm::TermAndNode);
     codec.encode(entry, &mut value).expect("the value that was read");
     value
 }

@@ -34,7 +34,7 @@ const NODES: [&str; 3] = ["n1", "n2", "n3"];
 struct Cluster {
     temp: tempfile::TempDir,
     /// The log directory, relative to a node's data directory.
-    raft: &'static str,
+    log_dir: &'static str,
     /// The bytes of the original logs.
     logs: Vec<Vec<u8>>,
 }
@@ -90,7 +90,7 @@ impl Cluster {
             );
             shim(name, &text);
         }
-        Cluster { temp, raft, logs }
+        Cluster { temp, log_dir: raft, logs }
     }
 
     fn dkron() -> Cluster {
@@ -143,7 +143,7 @@ impl Cluster {
     }
 
     fn log(&self, node: &str) -> PathBuf {
-        self.data(node).join(self.raft).join("raft.db")
+        self.data(node).join(self.log_dir).join("raft.db")
     }
 
     /// Runs `steps` of the script `name` with extra environment variables. Returns the exit code,
@@ -209,7 +209,7 @@ impl Cluster {
 
     /// The sorted names in a node's log directory.
     fn log_dir_names(&self, node: &str) -> Vec<String> {
-        support::names_in(&self.data(node).join(self.raft))
+        support::names_in(&self.data(node).join(self.log_dir))
     }
 
     /// The format and the last index of each log. `verify` must find no error in the data
@@ -768,7 +768,7 @@ fn a_server_that_does_not_lock_its_log_is_noticed_because_it_has_the_log_open() 
 }
 
 /// Starts an HTTP server that answers every request with `answer`. Returns its URL.
-fn api(answer: &'static str) -> String {
+fn start_fake_api(answer: &'static str) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = format!("http://{}", listener.local_addr().expect("an address"));
     std::thread::spawn(move || {
@@ -815,7 +815,7 @@ fn a_server_is_healthy_if_its_api_names_a_leader_and_it_has_applied_its_log() {
             converted = Some((name, cluster));
         }
         let cluster = &converted.as_ref().expect("a cluster").1;
-        let address = api(Box::leak(answer.clone().into_boxed_str()));
+        let address = start_fake_api(Box::leak(answer.clone().into_boxed_str()));
         let variables =
             ["ADDRESS_1", "ADDRESS_2", "ADDRESS_3"].map(|name| (name, address.as_str()));
         let variables = [&variables[..], &[("HEALTH", "")]].concat();
@@ -827,7 +827,7 @@ fn a_server_is_healthy_if_its_api_names_a_leader_and_it_has_applied_its_log() {
 #[test]
 fn the_script_says_what_to_do_if_dkron_lists_no_jobs() {
     let cluster = Cluster::dkron();
-    let address = api("[]");
+    let address = start_fake_api("[]");
     let run = |step: &str, address: &str, health: &str| {
         let variables = ["ADDRESS_1", "ADDRESS_2", "ADDRESS_3"].map(|name| (name, address));
         cluster.run("dkron-fastlog", &[step], &[&variables[..], &[("HEALTH", health)]].concat())
@@ -916,7 +916,7 @@ fn logs_are_converted_to_raft_wal_and_rolled_back() {
                 ["raft.db.boltdb", "snapshots", "wal"],
                 "{server}"
             );
-            let old = cluster.data(node).join(cluster.raft).join("raft.db.boltdb");
+            let old = cluster.data(node).join(cluster.log_dir).join("raft.db.boltdb");
             assert!(fs::read(&old).expect("old log") == *log, "{server}: {node}");
         }
         let tree = cluster.files();
@@ -953,7 +953,7 @@ fn switch_resumes_if_it_was_interrupted_between_its_two_renames() {
     // Performs the first rename of `switch` on n2's old log, then runs the remaining steps.
     let interrupt = |cluster: &Cluster, name: &str, [log, kept]: [&str; 2]| {
         cluster.succeed(name, &["convert"]);
-        let dir = cluster.data("n2").join(cluster.raft);
+        let dir = cluster.data("n2").join(cluster.log_dir);
         fs::rename(dir.join(log), dir.join(kept)).expect("renamed");
         cluster.succeed(name, &["switch", "start", "health"]);
         assert!(dir.join(kept).exists(), "{name}: the old log is kept");
@@ -983,7 +983,7 @@ fn switch_asks_which_log_to_keep_if_a_server_was_started_between_its_two_renames
     ] {
         let cluster = Cluster::dkron();
         cluster.succeed("consul-wal", &["convert"]);
-        let dir = cluster.data("n2").join(cluster.raft);
+        let dir = cluster.data("n2").join(cluster.log_dir);
         fs::rename(dir.join("raft.db"), dir.join("raft.db.boltdb")).expect("renamed");
         // The server does not find its log and creates an empty one in `wal`.
         let empty = cluster.temp.path().join("empty.db");
@@ -1041,7 +1041,7 @@ fn an_empty_file_or_directory_created_between_the_two_renames_is_moved_away() {
     ] {
         let cluster = create();
         cluster.succeed(name, &["convert"]);
-        let dir = cluster.data("n2").join(cluster.raft);
+        let dir = cluster.data("n2").join(cluster.log_dir);
         fs::rename(dir.join("raft.db"), dir.join(kept)).expect("renamed");
         match format {
             "fastlog" => fs::write(dir.join("raft.db"), []).expect("an empty file"),
@@ -1088,7 +1088,7 @@ fn switch_refuses_an_empty_log_even_if_the_old_one_has_no_commands() {
     ] {
         let cluster = Cluster::new(vec![fs::read(log).expect("log"); 3]);
         cluster.succeed(name, &["convert"]);
-        let dir = cluster.data("n2").join(cluster.raft);
+        let dir = cluster.data("n2").join(cluster.log_dir);
         fs::rename(dir.join("raft.db"), dir.join(kept)).expect("renamed");
         migrate(&empty, dir.join(new), format, &[]);
         let before = contents(&cluster.data("n2"));
@@ -1165,7 +1165,7 @@ fn a_rollback_does_not_replace_a_log_with_one_that_lost_its_entries() {
     }
     let cluster = Cluster::nomad();
     cluster.succeed("nomad-wal", &[]);
-    let wal = cluster.data("n2").join(cluster.raft).join("wal");
+    let wal = cluster.data("n2").join(cluster.log_dir).join("wal");
     let files = fs::read_dir(&wal).expect("listed").map(|file| file.expect("a name").path());
     let segment = files.filter(|path| path.extension().is_some_and(|end| end == "wal")).max();
     let segment = segment.expect("a segment");
@@ -1449,7 +1449,7 @@ fn an_empty_log_is_not_mistaken_for_the_log_before_the_conversion() {
     }
     let cluster = Cluster::nomad();
     cluster.succeed("nomad-wal", &[]);
-    let wal = cluster.data("n1").join(cluster.raft).join("wal");
+    let wal = cluster.data("n1").join(cluster.log_dir).join("wal");
     let away = cluster.temp.path().join("away");
     fs::rename(&wal, &away).expect("moved");
     support::stores::write_bolt_log(&cluster.log("n1"), &[]);

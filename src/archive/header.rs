@@ -207,7 +207,7 @@ const EXTENT_BYTES: usize = 2 * NUMBER_BYTES;
 pub(super) fn sparse_headers(member: &Member, extents: &[Extent]) -> Result<Vec<u8>, Error> {
     let refused = |reason| Error::Name { name: member.name.clone(), reason };
     check_name(&member.name).map_err(refused)?;
-    if !takes_holes(&member.name) {
+    if !fits_sparse_header(&member.name) {
         return Err(refused(NameFault::TooLong));
     }
     let mut header = Header::new_gnu();
@@ -244,7 +244,7 @@ pub(super) fn sparse_headers(member: &Member, extents: &[Extent]) -> Result<Vec<
 
 /// Whether a file with this name can be stored as a sparse file, without its holes. A sparse header
 /// has no `prefix` field, so it cannot hold a long name.
-pub fn takes_holes(name: &str) -> bool {
+pub fn fits_sparse_header(name: &str) -> bool {
     name.len() < NAME_BYTES_MAX
 }
 

@@ -45,7 +45,7 @@ pub(super) struct Span {
 }
 
 /// What the decompressing thread sends.
-enum Step {
+enum WorkerMessage {
     Block { bytes: Vec<u8>, from: Span, is_compressed: bool },
     End(End),
     Failed(Error),
@@ -55,7 +55,7 @@ enum Step {
 /// If a member holds at most 1 MiB (the size that `backup` writes), its checksum is verified before
 /// any of its data is returned.
 pub(super) struct Inflater {
-    steps: Receiver<Step>,
+    steps: Receiver<WorkerMessage>,
     /// Returns consumed blocks to the thread for reuse.
     spare: SyncSender<Vec<u8>>,
     /// The block that is being read.
@@ -116,16 +116,16 @@ impl Inflater {
         let _not_needed = self.spare.try_send(used);
         let state = self.state.get();
         match self.steps.recv() {
-            Ok(Step::Block { bytes, from, is_compressed }) => {
+            Ok(WorkerMessage::Block { bytes, from, is_compressed }) => {
                 self.block = bytes;
                 self.state.set(ReaderState { is_compressed, span: from, end: None });
                 Ok(())
             }
-            Ok(Step::End(end)) => {
+            Ok(WorkerMessage::End(end)) => {
                 self.state.set(ReaderState { end: Some(end), ..state });
                 Ok(())
             }
-            Ok(Step::Failed(error)) => Err(io::Error::other(error)),
+            Ok(WorkerMessage::Failed(error)) => Err(io::Error::other(error)),
             Err(_) => Err(io::Error::other("the decompression thread exited")),
         }
     }
@@ -232,7 +232,7 @@ impl BufRead for Source {
 struct Worker {
     source: Source,
     path: PathBuf,
-    send: SyncSender<Step>,
+    send: SyncSender<WorkerMessage>,
     /// Consumed blocks, for reuse.
     spare_blocks: Receiver<Vec<u8>>,
     /// Set if no more content is needed.
@@ -242,7 +242,7 @@ struct Worker {
 /// Why the thread exits early: reading failed, or the `Inflater` was dropped.
 enum Stop {
     Failed(Error),
-    Unwanted,
+    InflaterDropped,
 }
 
 /// Which bytes are allowed in the rest of an archive.
@@ -265,12 +265,12 @@ impl Worker {
             Err(error) => Err(Stop::Failed(self.error_from(error, 0))),
         };
         let last = match read {
-            Ok(()) => Step::End(End {
+            Ok(()) => WorkerMessage::End(End {
                 archive_bytes: self.source.read_bytes,
                 sha256: Sha(self.source.sha256.finalize().into()),
             }),
-            Err(Stop::Failed(error)) => Step::Failed(error),
-            Err(Stop::Unwanted) => return,
+            Err(Stop::Failed(error)) => WorkerMessage::Failed(error),
+            Err(Stop::InflaterDropped) => return,
         };
         let _unwanted = self.send.send(last);
     }
@@ -328,8 +328,8 @@ impl Worker {
             };
             bytes.truncate(filled);
             let from = Span { offset_bytes, len_bytes: filled as u64 };
-            let step = Step::Block { bytes, from, is_compressed: false };
-            self.send.send(step).map_err(|_| Stop::Unwanted)?;
+            let step = WorkerMessage::Block { bytes, from, is_compressed: false };
+            self.send.send(step).map_err(|_| Stop::InflaterDropped)?;
         }
     }
 
@@ -350,9 +350,9 @@ impl Worker {
             bytes.truncate(filled);
             let len_bytes = decoder.get_ref().offset().saturating_sub(start);
             let from = Span { offset_bytes: start, len_bytes };
-            let step = Step::Block { bytes, from, is_compressed: true };
+            let step = WorkerMessage::Block { bytes, from, is_compressed: true };
             if filled > 0 && self.send.send(step).is_err() {
-                return Err(Stop::Unwanted);
+                return Err(Stop::InflaterDropped);
             }
             if is_last {
                 break;

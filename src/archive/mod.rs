@@ -36,10 +36,14 @@ mod unpack;
 use crate::model::{Fault, IoError};
 
 pub use digest::{BLOCK_OF_ZEROS, ContentDigester, Digest, Digester, Sha};
-pub use header::{Extent, MTIME_S_MAX, Member, MemberKind, check_name, takes_holes};
+pub use header::{Extent, MTIME_S_MAX, Member, MemberKind, check_name, fits_sparse_header};
 pub use pack::Packer;
 pub use stream::{FileReader, FileSink, HashingWriter};
 pub use unpack::{Content, End, Piece, Unpacker, member_place};
+
+// Earlier releases exported this name.
+#[doc(hidden)]
+pub use self::fits_sparse_header as takes_holes;
 
 /// Uncompressed size of one gzip member. Archives are read and written in blocks of this size.
 pub const BLOCK_BYTES: usize = 1 << 20;

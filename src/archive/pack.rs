@@ -56,9 +56,9 @@ impl<W: Write> Packer<W> {
     /// restores the ranges between them as holes.
     ///
     /// # Errors
-    /// As [`Packer::begin`]; the name must also pass [`takes_holes`].
+    /// As [`Packer::begin`]; the name must also pass [`fits_sparse_header`].
     ///
-    /// [`takes_holes`]: crate::archive::takes_holes
+    /// [`fits_sparse_header`]: crate::archive::fits_sparse_header
     pub fn begin_sparse(&mut self, member: &Member, extents: &[Extent]) -> Result<(), Error> {
         self.end_member()?;
         let stored = extents.iter().map(|extent| extent.len_bytes).sum();

@@ -28,7 +28,7 @@ const DEPTH_MAX: usize = 32;
 const COMPONENT_BYTES_MAX: usize = 255;
 /// Maximum length of a whole path. A longer path has more than eight components, and log detection
 /// searches only five directories deep.
-const NAME_BYTES_MAX: usize = 8 * (COMPONENT_BYTES_MAX + 1);
+const PATH_BYTES_MAX: usize = 8 * (COMPONENT_BYTES_MAX + 1);
 
 /// Returns a file system that presents the tar archive at `path` as a directory, with its files
 /// held in memory. Links are left out, as are paths too deep or too long for log detection to
@@ -165,7 +165,7 @@ impl Tree<'_, '_> {
 /// Whether the path `name` is so deep or so long that log detection would not reach it, even if the
 /// archive were unpacked on a real disk.
 fn is_too_deep_or_long(name: &str) -> bool {
-    name.len() > NAME_BYTES_MAX
+    name.len() > PATH_BYTES_MAX
         || name.split('/').count() > DEPTH_MAX
         || name.split('/').any(|part| part.len() > COMPONENT_BYTES_MAX)
 }

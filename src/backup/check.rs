@@ -11,7 +11,7 @@ use crate::backup::read::{Halt, Input, read_through};
 use crate::backup::{Checked, Error, io_error};
 use crate::event::{Observer, Phase};
 use crate::model::IoError;
-use crate::store::etcd_wal::saved as read_etcd_database;
+use crate::store::etcd_wal::read_etcdctl_backup as read_etcd_database;
 use crate::store::{Level, StoreError};
 use crate::vfs::{FileKind, Fs, OpenMode};
 

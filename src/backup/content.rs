@@ -37,14 +37,14 @@ const HOLE_BYTES_MIN: u64 = 1 << 20;
 
 /// An archive leaves out the holes of a file only if they add up to at least this many bytes. Older
 /// versions of raftlog cannot restore such an archive, so smaller savings are not worth it.
-pub(super) const HOLES_SUM_MIN: u64 = 1 << 30;
+pub(super) const SPARSE_HOLE_BYTES_MIN: u64 = 1 << 30;
 
 /// Returns the file's extents (the ranges between its holes) if the holes are worth leaving out.
 pub(super) fn extents_without_holes(
     file: &dyn VfsFile,
     size_bytes: u64,
 ) -> io::Result<Option<Vec<Extent>>> {
-    if size_bytes < HOLES_SUM_MIN {
+    if size_bytes < SPARSE_HOLE_BYTES_MIN {
         return Ok(None);
     }
     let mut extents: Vec<Extent> = Vec::new();
@@ -63,7 +63,7 @@ pub(super) fn extents_without_holes(
         }
     }
     let stored: u64 = extents.iter().map(|extent| extent.len_bytes).sum();
-    Ok((size_bytes - stored >= HOLES_SUM_MIN).then_some(extents))
+    Ok((size_bytes - stored >= SPARSE_HOLE_BYTES_MIN).then_some(extents))
 }
 
 /// Reads `file` part by part, up to `size_bytes`, and returns the length read, including holes.
@@ -121,7 +121,7 @@ mod tests {
     fn bytes_appended_after_the_listing_are_not_part_of_any_extent() {
         let dir = tempfile::tempdir().unwrap();
         let file = OsFs.open(&dir.path().join("sparse"), OpenMode::CreateNew).unwrap();
-        let listed_bytes = 2 * HOLES_SUM_MIN;
+        let listed_bytes = 2 * SPARSE_HOLE_BYTES_MIN;
         file.write_at(listed_bytes - 3, b"end, and more").unwrap();
         let extents = extents_without_holes(file.as_ref(), listed_bytes).unwrap().unwrap();
         let ends: Vec<u64> = extents.iter().map(|it| it.offset_bytes + it.len_bytes).collect();

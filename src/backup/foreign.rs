@@ -9,7 +9,7 @@ use crate::archive::{MemberKind, member_place};
 use crate::backup::manifest::{DATA_NAME, END_NAME};
 use crate::backup::read::{HOLES_DIGESTED_MAX, MemberSummary};
 use crate::model::{Code, Fault, FaultKind, Findings, LogIndex, Term};
-use crate::store::etcd_wal::Saved as EtcdDatabase;
+use crate::store::etcd_wal::EtcdctlBackup as EtcdDatabase;
 use crate::store::snapshots::read_meta;
 
 /// Members of a snapshot archive: the metadata, the state machine's data, and the SHA-256 of both.
@@ -67,7 +67,7 @@ pub(super) fn is_bolt(head: &[u8]) -> bool {
 }
 
 /// Whether a member holds a snapshot's state machine data.
-pub(super) fn is_state(member: &str) -> bool {
+pub(super) fn is_snapshot_state_file(member: &str) -> bool {
     member.rsplit('/').next() == Some(STATE_NAME)
 }
 
@@ -157,7 +157,7 @@ impl<'s> Snapshot<'s> {
     /// A snapshot archive has `meta.json` and `state.bin` in one directory, and no other files
     /// except checksum lists.
     fn of(path: &'s Path, members: &'s BTreeMap<String, MemberSummary>) -> Option<Snapshot<'s>> {
-        let state = members.keys().find(|name| is_state(name))?;
+        let state = members.keys().find(|name| is_snapshot_state_file(name))?;
         let prefix = state.strip_suffix(STATE_NAME)?;
         let known = [META_NAME, STATE_NAME, SUMS_NAME, SEALED_NAME];
         let has_only_known = members.iter().all(|(name, member)| {

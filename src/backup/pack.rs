@@ -405,7 +405,7 @@ fn changed(path: &Path, what: &str) -> Error {
 
 /// The extents of `file`, if its holes are left out of the archive.
 fn extents(fs: &dyn Fs, file: &ListedFile) -> Result<Extents, Error> {
-    if !archive::takes_holes(&file.name) {
+    if !archive::fits_sparse_header(&file.name) {
         return Ok(None);
     }
     let opened =

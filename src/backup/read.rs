@@ -14,8 +14,10 @@ use crate::archive::{
     NameFault, Piece, Unpacker, check_name, member_place,
 };
 use crate::backup::codec::{self, Refusal};
-use crate::backup::content::HOLES_SUM_MIN;
-use crate::backup::foreign::{BOLT_HEAD_BYTES, Foreign, describes_members, is_bolt, is_state};
+use crate::backup::content::SPARSE_HOLE_BYTES_MIN;
+use crate::backup::foreign::{
+    BOLT_HEAD_BYTES, Foreign, describes_members, is_bolt, is_snapshot_state_file,
+};
 use crate::backup::manifest::{
     DATA_NAME, END_NAME, FileLine, MANIFEST_BYTES_MAX, MANIFEST_NAME, MANIFEST_VERSION, Manifest,
     NAMES_MAX,
@@ -25,7 +27,7 @@ use crate::backup::{Error, etcd, findings_of};
 use crate::model::bytes::{Crc64, first_nonzero};
 use crate::model::{Code, Fault, FaultKind, Findings, IoError, Severity};
 use crate::store::Level;
-use crate::store::etcd_wal::Saved as EtcdDatabase;
+use crate::store::etcd_wal::EtcdctlBackup as EtcdDatabase;
 
 /// The highest compression ratio that gzip can achieve.
 const INFLATION_MAX: u64 = 1032;
@@ -346,10 +348,11 @@ impl ArchiveReader<'_, '_> {
         // Only the manifest records which files are stored as sparse. Until it has been read,
         // compute both digests for any file large enough to qualify.
         let is_sparse = manifest.map(|manifest| manifest.sparse_names.contains(&member.name));
-        let may_be_sparse = member.size_bytes >= HOLES_SUM_MIN;
+        let may_be_sparse = member.size_bytes >= SPARSE_HOLE_BYTES_MIN;
         let (whole, stored) = (is_sparse != Some(true), is_sparse.unwrap_or(may_be_sparse));
         let mut digests = ContentDigester::new(digester, whole, stored);
-        let mut crc64 = (manifest.is_none() && is_state(&member.name)).then(Crc64::new);
+        let mut crc64 =
+            (manifest.is_none() && is_snapshot_state_file(&member.name)).then(Crc64::new);
         loop {
             let count = match content.next(&mut self.buffer)? {
                 Piece::End => break,

@@ -288,7 +288,7 @@ fn unless_damaged<T>(read: Result<T, StoreError>) -> Result<Option<T>, Error> {
 /// The verdict on a store that failed to open. Damaged stores and formats that raftlog cannot read
 /// are backed up too. Every other error is returned.
 fn verdict_without_opening(error: StoreError) -> Result<Verdict, Error> {
-    let error = error.plain();
+    let error = error.without_candidates();
     match error {
         StoreError::Fault(fault) => {
             let reason = fault.to_string();

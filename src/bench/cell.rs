@@ -333,7 +333,7 @@ impl Cell {
     }
 
     /// The log that must exist before the measurement, if the cell measures how long opening takes.
-    pub fn opened(&self) -> Option<LogShape> {
+    pub fn log_to_open(&self) -> Option<LogShape> {
         let payload_bytes = self.value.0;
         (self.workload == Workload::G).then_some(LogShape { entries: self.extent, payload_bytes })
     }
@@ -356,7 +356,7 @@ impl Cell {
     }
 
     /// The most disk space that the cell needs, in bytes.
-    pub fn room_bytes(&self) -> u64 {
+    pub fn disk_space_needed_bytes(&self) -> u64 {
         if matches!(self.operation, Operation::OpenIndex | Operation::OpenEntries) {
             // Up to three engines each need a log to open, and all are kept until the run ends.
             return self.extent.saturating_mul(3 * (self.value.0 as u64 + 256));

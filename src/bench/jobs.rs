@@ -89,7 +89,7 @@ pub struct JobsOptions {
 
 /// The time and memory used by one run of a command.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Launched {
+pub struct CommandCost {
     /// Wall time.
     pub elapsed: Duration,
     /// Peak memory of the process.
@@ -98,7 +98,7 @@ pub struct Launched {
 
 /// Runs a program in a new process and discards its output. `None` means raftlog itself. If the
 /// program fails, returns its error message.
-pub type Launch<'a> = dyn FnMut(Option<&Path>, &[OsString]) -> Result<Launched, String> + 'a;
+pub type Launch<'a> = dyn FnMut(Option<&Path>, &[OsString]) -> Result<CommandCost, String> + 'a;
 
 /// The entries-per-second targets apply only up to this payload size. With larger payloads,
 /// throughput depends on the disk.
@@ -171,12 +171,13 @@ impl Run<'_, '_> {
         rows: &mut Vec<JobRow>,
     ) -> Result<(), Error> {
         let mut times: Vec<Times> = jobs.iter().map(|_| Times::default()).collect();
-        let message = format!("making a log of {}", shape.words());
+        let message = format!("making a log of {}", shape.description());
         let noted = notify(observer, &Event::Noted { message });
         let ended = noted.and_then(|()| self.make_logs(shape, jobs)).and_then(|()| {
             repeat(observer, rounds, jobs.len(), &mut |observer, round, number| {
                 let (job, times) = (&jobs[number], &mut times[number]);
-                let message = format!("round {round} of {rounds}: {}, {}", job.name, shape.words());
+                let message =
+                    format!("round {round} of {rounds}: {}, {}", job.name, shape.description());
                 notify(observer, &Event::Noted { message })?;
                 self.measure_once(job, times)
             })
@@ -202,9 +203,9 @@ impl Run<'_, '_> {
                 "log.wal" => shape.write(fs, Format::RaftWal, &path)?,
                 "log.raft-engine" => shape.write(fs, Format::RaftEngine, &path)?,
                 // A redb schema for each of the encodings that most projects choose.
-                "log.msgpack.redb" => shape.write_in(fs, "mocra", &path)?,
-                "log.postcard.redb" => shape.write_in(fs, "zlayer", &path)?,
-                "log.json.redb" => shape.write_in(fs, "tatara", &path)?,
+                "log.msgpack.redb" => shape.write_redb_with_schema(fs, "mocra", &path)?,
+                "log.postcard.redb" => shape.write_redb_with_schema(fs, "zlayer", &path)?,
+                "log.json.redb" => shape.write_redb_with_schema(fs, "tatara", &path)?,
                 // The remaining log is `log.etcd`.
                 _ => shape.write_etcd(fs, &path)?,
             }
@@ -275,11 +276,11 @@ impl Run<'_, '_> {
         });
         Ok(JobRow {
             job: job.name.to_owned(),
-            log: shape.words(),
+            log: shape.description(),
             entries: shape.entries,
             source_bytes: total_file_bytes(self.fs.as_ref(), &self.dir.join(job.log))?,
             seconds: Spread::of(&times.seconds),
-            limit: job.limit_words(),
+            limit: job.describe_limit(),
             limit_seconds: Spread::of(&times.limit_seconds),
             times_limit,
             target_times_limit: job.target_times_limit,

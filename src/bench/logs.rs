@@ -45,7 +45,7 @@ impl LogShape {
     ];
 
     /// A description such as "1000 entries of 128 B".
-    pub fn words(&self) -> String {
+    pub fn description(&self) -> String {
         format!("{} entries of {} B", self.entries, self.payload_bytes)
     }
 
@@ -64,7 +64,12 @@ impl LogShape {
     ///
     /// # Errors
     /// When the log cannot be written, or entries cannot be generated for the schema.
-    pub fn write_in(&self, fs: &Arc<dyn Fs>, schema: &str, path: &Path) -> Result<(), Error> {
+    pub fn write_redb_with_schema(
+        &self,
+        fs: &Arc<dyn Fs>,
+        schema: &str,
+        path: &Path,
+    ) -> Result<(), Error> {
         let unsupported = || Error::Engine {
             engine: "redb",
             message: format!("`bench` cannot write entries in the schema {schema:?}"),

@@ -29,9 +29,13 @@ use serde::Serialize;
 pub use crate::fastlog::policy::{Flush, Strategy};
 #[doc(hidden)]
 pub use etcd_log::SegmentWriter;
-pub use jobs::{Error, JobsOptions, Launch, Launched, run_jobs};
+pub use jobs::{CommandCost, Error, JobsOptions, Launch, run_jobs};
 pub use logs::LogShape;
 pub use row::{FlushNote, Latency, Row};
+
+// Earlier releases exported this name.
+#[doc(hidden)]
+pub use self::CommandCost as Launched;
 
 /// The machine on which the figures were measured.
 #[derive(Clone, Debug, Default, Serialize, schemars::JsonSchema)]

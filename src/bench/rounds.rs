@@ -74,15 +74,18 @@ pub struct Measured {
 pub fn plan(fs: &dyn Fs, options: &CellsOptions) -> Result<Plan, Error> {
     let cells = options.cells.len() as u64;
     let (opening, others): (Vec<&Cell>, Vec<&Cell>) =
-        options.cells.iter().partition(|cell| cell.opened().is_some());
+        options.cells.iter().partition(|cell| cell.log_to_open().is_some());
     // Some cells measure how long it takes to open a log. The logs that are generated for them are
-    // kept until the end. Count each log size only once: several cells share it, and `room_bytes`
-    // already covers every engine's log.
-    let logs: BTreeMap<(u64, usize), u64> =
-        opening.into_iter().map(|cell| ((cell.extent, cell.value.0), cell.room_bytes())).collect();
+    // kept until the end. Count each log size only once: several cells share it, and
+    // `disk_space_needed_bytes` already covers every engine's log.
+    let logs: BTreeMap<(u64, usize), u64> = opening
+        .into_iter()
+        .map(|cell| ((cell.extent, cell.value.0), cell.disk_space_needed_bytes()))
+        .collect();
     let logs_bytes = logs.into_values().fold(0, u64::saturating_add);
     // The remaining cells' files are removed after each measurement, so only the largest counts.
-    let largest_cell_bytes = others.into_iter().map(Cell::room_bytes).max().unwrap_or(0);
+    let largest_cell_bytes =
+        others.into_iter().map(Cell::disk_space_needed_bytes).max().unwrap_or(0);
     let needed_bytes = largest_cell_bytes.saturating_add(logs_bytes);
     Ok(Plan {
         cells,
@@ -111,7 +114,8 @@ pub(super) fn check_free_space(
 pub(super) fn estimate_seconds(cells: &[Cell]) -> f64 {
     // If a cell measures opening, its log is generated once for all rounds, so that time does not
     // count here.
-    let filled_bytes = |cell: &Cell| if cell.opened().is_some() { 0 } else { cell.filled_bytes() };
+    let filled_bytes =
+        |cell: &Cell| if cell.log_to_open().is_some() { 0 } else { cell.filled_bytes() };
     let filling_seconds = |cell: &Cell| filled_bytes(cell) as f64 / FILLED_BYTES_PER_SECOND;
     // Warming up takes a tenth of the time of the measurement.
     let measuring_seconds = |cell: &Cell| cell.seconds * 1.1;
@@ -174,7 +178,7 @@ struct Run<'a, 'l> {
 impl Run<'_, '_> {
     fn measure_once(&mut self, measured: &mut MeasuredCell) -> Result<(), Error> {
         let fs = self.fs.as_ref();
-        let outcome = match measured.cell.opened() {
+        let outcome = match measured.cell.log_to_open() {
             Some(shape) => {
                 let dir = self.ensure_log(&measured.cell, shape)?;
                 (self.launch)(&measured.cell, &dir)

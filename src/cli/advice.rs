@@ -19,8 +19,8 @@ use crate::model::{Code, Fault, Findings, GroupId, IoError, Severity, Suffrage};
 use crate::report::{explain, words};
 use crate::store::detect::{NAMES_LOST, NO_SUCH_PATH, RENAMED, detect};
 use crate::store::etcd_wal::store_without_log;
-use crate::store::open::salvages;
-use crate::store::salvage::Outrun;
+use crate::store::open::can_salvage;
+use crate::store::salvage::DatabaseAheadOfLog;
 use crate::store::{
     Choice, Detected, Format, NO_LOG_LEFT, OpenOptions, Product, StoreError, with_suffix,
 };
@@ -79,10 +79,10 @@ pub fn salvage_command(
         Code::R114 | Code::R118 | Code::R121 => fault.kind.to_string().contains("`raftlog repair`"),
         // The newest commit of a database is damaged, so an older commit was read. The newest one
         // may still have readable entries.
-        Code::R123 => format.is_repaired_after(fault.code),
-        code => fault.severity == Severity::Error && format.is_repaired_after(code),
+        Code::R123 => format.repair_may_help_with(fault.code),
+        code => fault.severity == Severity::Error && format.repair_may_help_with(code),
     };
-    if !salvages(format) || !findings.kept().any(is_repairable) {
+    if !can_salvage(format) || !findings.kept().any(is_repairable) {
         return None;
     }
     let out = new_path(&context.path, ".repaired");
@@ -164,7 +164,7 @@ fn hints_while_in_use(path: &Path, holder: &Holder) -> Vec<String> {
                 .to_owned(),
         );
     }
-    if found.is_some_and(|found| found.format.is_followed()) {
+    if found.is_some_and(|found| found.format.can_be_followed()) {
         let path = quoted_path(path);
         hints.push(format!(
             "to read the log while it is in use: raftlog inspect {path} --entries --follow"
@@ -202,7 +202,7 @@ fn hints_for_etcd_without_log(path: &Path) -> Vec<String> {
 /// The commands that rebuild an etcd member from its key-value store when that store is ahead of
 /// the log (`outrun`). The rebuilt member starts a new cluster, so this returns `None` if the old
 /// cluster has other voters.
-pub fn restore_commands(path: &Path, outrun: &Outrun) -> Option<Vec<String>> {
+pub fn restore_commands(path: &Path, outrun: &DatabaseAheadOfLog) -> Option<Vec<String>> {
     let mut voters = outrun.members.iter().filter(|one| one.suffrage == Suffrage::Voter);
     let (Some(member), None) = (voters.next(), voters.next()) else { return None };
     let new = new_path(path, ".restored");
@@ -614,7 +614,7 @@ mod tests {
         };
         let members = vec![member("a", Suffrage::Nonvoter), member("b", Suffrage::Voter)];
         let restore = Some("etcdutl snapshot restore");
-        let mut outrun = Outrun { database: "snap/db".into(), members, restore };
+        let mut outrun = DatabaseAheadOfLog { database: "snap/db".into(), members, restore };
         let commands = restore_commands(Path::new("node"), &outrun).expect("commands");
         assert!(commands[0].starts_with("# only if this member is the voter"), "{commands:?}");
         assert!(commands[1].contains("--initial-cluster default=http://b:2380 "), "{commands:?}");

@@ -40,7 +40,7 @@ pub fn backup(session: &Session, arguments: &Backup) -> Result<Exit> {
         session.print_evidence(&source);
         answer.sources = Sources::One(source);
         let is_strict = false;
-        answer.exit = exit_of(findings.worst(), is_strict).or_graver(answer.exit);
+        answer.exit = exit_of(findings.worst(), is_strict).more_serious(answer.exit);
         answer.result = Some(result);
         answer.findings = findings;
         if is_stream(&arguments.dest) {

@@ -12,7 +12,7 @@ use crate::bench::cell::Cell;
 use crate::bench::choice::{Choice, SECONDS};
 use crate::bench::measure::{Outcome, measure};
 use crate::bench::rounds::{CellsOptions, Plan, plan, run_cells};
-use crate::bench::{self, BenchResult, JobsOptions, Launched, LogShape, Machine};
+use crate::bench::{self, BenchResult, CommandCost, JobsOptions, LogShape, Machine};
 use crate::cli::advice;
 use crate::cli::arguments::Bench;
 use crate::cli::failure::{Failure, Kind, Result};
@@ -221,7 +221,7 @@ fn launch_command(
     session: &Session,
     program: Option<&Path>,
     arguments: &[OsString],
-) -> Result<Launched, String> {
+) -> Result<CommandCost, String> {
     let program = program.map_or_else(std::env::current_exe, |program| Ok(program.to_owned()));
     let start = session.clock.monotonic();
     let mut child = Command::new(program.map_err(error_text)?)
@@ -245,7 +245,7 @@ fn launch_command(
     let elapsed = session.clock.monotonic().saturating_sub(start);
     match child.wait().map_err(error_text)?.code() {
         // Exit code 3 means that the command completed with warnings.
-        Some(0 | 3) => Ok(Launched { elapsed, rss_bytes }),
+        Some(0 | 3) => Ok(CommandCost { elapsed, rss_bytes }),
         _ => {
             let message = drain.map_err(error_text)?.join();
             let message = message.unwrap_or_else(|panic| std::panic::resume_unwind(panic));

@@ -84,7 +84,7 @@ fn refuse_unfit(opened: &Opened) -> Result<()> {
         })
     };
     if let Some((name, _)) = opened.store.other_contents().first() {
-        let name = words::harmless(name);
+        let name = words::escaped_except_backslashes(name);
         return Err(refuse(format!(
             "also holds data that is not part of a Raft log ({name}); a new file would not have it"
         )));

@@ -166,7 +166,9 @@ fn exit_code(outcome: &Outcome, joint_groups: &JointGroups) -> Exit {
     });
     let has_warning =
         lacks_majority(cluster, joint_groups) || has_nonmember || has_obstacle || has_no_leader;
-    left_out_exits.chain(has_warning.then_some(Exit::Warnings)).fold(findings_exit, Exit::or_graver)
+    left_out_exits
+        .chain(has_warning.then_some(Exit::Warnings))
+        .fold(findings_exit, Exit::more_serious)
 }
 
 /// Whether the given voters may be too few to elect a leader.

@@ -143,9 +143,17 @@ impl Failure {
     }
 
     pub fn text(&self, paint: Paint) -> String {
-        let mut text = format!("{} {}\n", paint.bad("error:"), words::harmless(&self.message));
+        let mut text = format!(
+            "{} {}\n",
+            paint.bad("error:"),
+            words::escaped_except_backslashes(&self.message)
+        );
         let mut fact = |label: &str, value: &str| {
-            text.push_str(&format!("  {:<9} {}\n", format!("{label}:"), words::harmless(value)));
+            text.push_str(&format!(
+                "  {:<9} {}\n",
+                format!("{label}:"),
+                words::escaped_except_backslashes(value)
+            ));
         };
         if let Some(place) = &self.place {
             let bytes = words::count(place.len_bytes, "byte", "bytes");
@@ -155,14 +163,18 @@ impl Failure {
             fact(label, value);
         }
         for seen in &self.seen {
-            text.push_str(&format!("  {}\n", words::harmless(seen)));
+            text.push_str(&format!("  {}\n", words::escaped_except_backslashes(seen)));
         }
         text.push_str(&findings::text(&self.findings, paint));
         for cause in &self.causes {
-            text.push_str(&format!("cause: {}\n", words::harmless(cause)));
+            text.push_str(&format!("cause: {}\n", words::escaped_except_backslashes(cause)));
         }
         for hint in &self.hints {
-            text.push_str(&format!("{} {}\n", paint.strong("hint:"), words::harmless(hint)));
+            text.push_str(&format!(
+                "{} {}\n",
+                paint.strong("hint:"),
+                words::escaped_except_backslashes(hint)
+            ));
         }
         if let Some(topic) = &self.docs {
             text.push_str(&format!("docs: raftlog explain {topic}\n"));

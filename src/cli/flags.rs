@@ -23,7 +23,7 @@ use crate::vfs::sim::Seed;
 pub const ADVANCED: &str = "Advanced";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Shape {
+pub enum OutputFormat {
     /// For people
     Text,
     /// One JSON object
@@ -42,7 +42,7 @@ pub struct OutputArgs {
     /// are for inspect --entries and --records. The old name of this flag, --format, still works.
     #[arg(long = "output", alias = "format", value_name = "SHAPE", conflicts_with = "json")]
     #[arg(hide_possible_values = true)]
-    pub format: Option<Shape>,
+    pub format: Option<OutputFormat>,
     /// Short for --output json, or jsonl with inspect --entries and --records
     #[arg(long, hide_short_help = true)]
     pub json: bool,

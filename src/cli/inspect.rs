@@ -8,15 +8,15 @@ use jiff::Timestamp;
 
 use crate::cli::arguments::Inspect;
 use crate::cli::failure::{Failure, Kind, Result};
-use crate::cli::flags::Shape;
+use crate::cli::flags::OutputFormat;
 use crate::cli::opening::{source_at, source_of};
 use crate::cli::quote::{group_flag, quoted_path};
 use crate::cli::session::{Answer, Session, exit_of};
 use crate::cli::when::When;
 use crate::cli::{advice, compact};
 use crate::inspect::{
-    self, Audience, EntryItem, EntryOptions, Filter, Overview, PayloadMode, RecordOptions,
-    Streamed, UtcTime, refuse_without_times,
+    self, EntryItem, EntryOptions, Filter, FollowCallbacks, Overview, PayloadMode, RecordOptions,
+    Streamed, UtcTime, require_append_times,
 };
 use crate::model::{Place, Selection};
 use crate::node::Evidence;
@@ -36,10 +36,10 @@ pub fn run(session: &Session, arguments: &Inspect) -> Result<Exit> {
     }
     let output = session.flags.output;
     let form = match (output.json, output.format) {
-        (true, _) | (_, Some(Shape::Jsonl)) => Form::Jsonl,
-        (_, None | Some(Shape::Text)) => Form::Text,
-        (_, Some(Shape::Csv)) => Form::Csv,
-        (_, Some(Shape::Json)) => {
+        (true, _) | (_, Some(OutputFormat::Jsonl)) => Form::Jsonl,
+        (_, None | Some(OutputFormat::Text)) => Form::Text,
+        (_, Some(OutputFormat::Csv)) => Form::Csv,
+        (_, Some(OutputFormat::Json)) => {
             let message = "entries and records are not printed as one JSON object";
             return Err(Failure::new(Kind::Usage, message).hint("--output jsonl"));
         }
@@ -71,8 +71,12 @@ fn show_overview(
     }
     let group = arguments.group.chosen();
     let with_stats = view == View::Stats;
-    let inspected =
-        inspect::look((&opened).into(), group.as_ref(), with_stats, &mut session.watch());
+    let inspected = inspect::overview_of_node(
+        (&opened).into(),
+        group.as_ref(),
+        with_stats,
+        &mut session.watch(),
+    );
     let outcome = inspected.map_err(|error| advice::for_inspect(error, &session.context(path)))?;
     let layout = source.layout.as_mut().filter(|layout| layout.node.is_none());
     if let (Some(layout), Some(identity)) = (layout, outcome.identity) {
@@ -114,8 +118,8 @@ fn entry_options(session: &Session, arguments: &Inspect) -> Result<EntryOptions>
         }
         Ok(Some(time))
     };
-    let since = resolve("--since", arguments.since, When::at)?;
-    let until = resolve("--until", arguments.until, When::through)?;
+    let since = resolve("--since", arguments.since, When::resolve_to_start)?;
+    let until = resolve("--until", arguments.until, When::resolve_as_end)?;
     if since.zip(until).is_some_and(|(since, until)| since > until) {
         let message = "--since is later than --until, so no entry can match";
         return Err(Failure::new(Kind::Usage, message));
@@ -227,7 +231,7 @@ fn open(
         Some(missing) if !groups.contains(missing) => {
             Err(inspect::Error::NoSuchGroup { group: missing.clone(), present: groups })
         }
-        _ if wanted.filter.selects_by_time() => refuse_without_times(opened.store.as_ref(), group),
+        _ if wanted.filter.selects_by_time() => require_append_times(opened.store.as_ref(), group),
         _ => Ok(()),
     };
     refused.map_err(|error| advice::for_inspect(error, &session.context(path)))?;
@@ -308,7 +312,7 @@ fn follow(
     };
     let shown_path = words::path(&arguments.path);
     let stream = RefCell::new(stream);
-    let audience = Audience {
+    let callbacks = FollowCallbacks {
         visit: &mut |item| stream.borrow_mut().entry(&item),
         pause: &mut || {
             stream.borrow_mut().flush()?;
@@ -332,7 +336,7 @@ fn follow(
         },
     };
     let watch = &mut session.watch_with(progress::Mode::Never);
-    inspect::follow(&mut reopen, &session.clock, entry_options, audience, watch)
+    inspect::follow(&mut reopen, &session.clock, entry_options, callbacks, watch)
 }
 
 /// Prints JSON lines for a log that could not be opened: a header line, the findings, and a final

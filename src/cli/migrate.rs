@@ -19,7 +19,7 @@ use crate::model::{Fault, GroupId, Severity, TimeForm};
 use crate::report::{Exit, findings, migration};
 use crate::store::detect::product_of_commands;
 use crate::store::open::with_newest_commit;
-use crate::store::redb::{Names, family_of, origin, schemas};
+use crate::store::redb::{Names, name_pattern_of, origin, schemas};
 use crate::store::{
     Description, Format, OpenOptions, Opened, Product, RedbSchema, SinkOptions, StoreError,
 };
@@ -63,7 +63,7 @@ fn steps_to_switch(
     let folder = |log: &Path| session.fs.canonicalize(parent_of(log)).ok();
     let can_open_both = [(store.as_path(), *format), (target, arguments.to)]
         .into_iter()
-        .all(|(log, format)| layout.opened(log, format).is_some());
+        .all(|(log, format)| layout.used_by(log, format).is_some());
     let is_second_log = can_open_both && arguments.to != *format && folder(store) == folder(target);
     let Some(new) = server.store(arguments.to).filter(|_| is_second_log) else {
         return Vec::new();
@@ -269,7 +269,7 @@ fn next_commands(
     // For a single file, or for names without a number, the commands need `--redb-file-pattern`.
     let is_numbered = |names: &Names, group: &GroupId| {
         let name = names.table(group);
-        name.is_some_and(|name| family_of(Path::new(&name)).as_ref() == Some(names))
+        name.is_some_and(|name| name_pattern_of(Path::new(&name)).as_ref() == Some(names))
     };
     let has_several_files = schemas::of_target(sink).file_a_group && groups.len() > 1;
     let needs_pattern = |names: &&Names| {

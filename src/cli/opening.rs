@@ -161,9 +161,9 @@ impl Session {
 
     /// With `--verbose`, prints how the format of a source was recognised.
     pub fn print_evidence(&self, source: &Source) {
-        let path = words::harmless(&source.path);
+        let path = words::escaped_except_backslashes(&source.path);
         for evidence in source.evidence.iter().filter(|_| self.flags.messages.verbose) {
-            tell(&format!("{path}: {}\n", words::harmless(evidence)));
+            tell(&format!("{path}: {}\n", words::escaped_except_backslashes(evidence)));
         }
     }
 
@@ -214,7 +214,7 @@ pub fn source_of(description: &Description) -> Source {
             },
             node: layout.node.clone(),
             node_by_name_only: false,
-            opened: layout.opened(&description.store, description.format).map(str::to_owned),
+            opened: layout.used_by(&description.store, description.format).map(str::to_owned),
         }),
         files: description.files.iter().map(file).collect(),
     }

@@ -121,7 +121,7 @@ fn write(session: &Session, peers: &mut Peers) -> Result<()> {
     for (path, text) in beside.chain([(&peers.path, peers.text.as_str())]) {
         let raft = path.parent().unwrap_or(path);
         let replace_partial = true;
-        let target = session.target(path, replace_partial)?.in_place_of(raft);
+        let target = session.target(path, replace_partial)?.with_permissions_of(raft);
         let target = target.map_err(|error| advice::for_target(error, session, path))?;
         session.write_file(target, text)?;
     }
@@ -136,7 +136,8 @@ fn text(recovery: &Recovery) -> String {
         }
         _ => "it has the newest snapshot".to_owned(),
     };
-    let mut text = format!("keep   {}: {last_entry}\n", words::harmless(&recovery.keep));
+    let mut text =
+        format!("keep   {}: {last_entry}\n", words::escaped_except_backslashes(&recovery.keep));
     let lost: Vec<String> = recovery.lost.iter().map(words::range).collect();
     if !lost.is_empty() {
         text.push_str(&format!("lost   entries {}\n", lost.join(", ")));
@@ -172,7 +173,7 @@ fn peers_step(peers: &Peers) -> String {
         }
     };
     for line in peers.text.lines() {
-        step.push_str(&format!("\n     {}", words::harmless(line)));
+        step.push_str(&format!("\n     {}", words::escaped_except_backslashes(line)));
     }
     step
 }

@@ -14,7 +14,7 @@ use crate::model::Severity;
 use crate::repair::{self, Job, Repair, Wholeness};
 use crate::report::{Exit, Sources, repaired, words};
 use crate::store::detect::detect;
-use crate::store::open::{open_damaged, salvages};
+use crate::store::open::{can_salvage, open_damaged};
 use crate::store::salvage::Salvage;
 use crate::store::{Damaged, Description, Format, OpenOptions, Snapshots, StoreError};
 use crate::vfs::parent_of;
@@ -98,7 +98,7 @@ fn open(session: &Session, arguments: &Arguments, options: &OpenOptions) -> Resu
         }
         let opens = |format: &Format| {
             let options = OpenOptions { format: Some(*format), ..options.clone() };
-            salvages(*format) && detect(&session.fs, path, &options).is_ok()
+            can_salvage(*format) && detect(&session.fs, path, &options).is_ok()
         };
         let formats = Format::ALL.into_iter().filter(opens).map(Format::as_str);
         match formats.collect::<Vec<_>>().as_slice() {

@@ -10,12 +10,12 @@ use crate::cli::flags::{MessageArgs, StoreArgs};
 use crate::cli::session::Session;
 use crate::report::Exit;
 use crate::runbook::strays::{self, Places, Verdict};
-use crate::runbook::{self, Render, twice as first_duplicate};
+use crate::runbook::{self, Render, first_duplicate_name as first_duplicate};
 use crate::store::OpenOptions;
 
 pub fn run(session: &Session, arguments: &Runbook) -> Result<Exit> {
     if let Some(log) = &arguments.in_use {
-        return Ok(match strays::user(session.fs.as_ref(), log) {
+        return Ok(match strays::process_using_log(session.fs.as_ref(), log) {
             Ok(None) => Exit::Ok,
             Ok(Some(_)) => Exit::Locked,
             Err(_) => Exit::Io,

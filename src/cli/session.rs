@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use crate::cli::advice;
 use crate::cli::failure::{Context, Failure, Kind, Result};
-use crate::cli::flags::{OutputArgs, ReadingArgs, Shape, StoreArgs};
+use crate::cli::flags::{OutputArgs, OutputFormat, ReadingArgs, StoreArgs};
 use crate::cli::interruption::Interruption;
 use crate::cli::quote::quoted_path;
 use crate::event::{Event, Observer};
@@ -20,7 +20,7 @@ use crate::report::output::{Output, Stopped, tell};
 use crate::report::{
     Color, Envelope, Exit, Paint, Progress, Sources, Stream, document, progress, words,
 };
-use crate::store::target::left_to_give as missing_owner;
+use crate::store::target::missing_owner;
 use crate::store::{OpenOptions, StoreError, with_suffix};
 use crate::vfs::os::{OsClock, OsFs};
 use crate::vfs::{Clock, Fs, Owner};
@@ -339,7 +339,7 @@ pub struct Watch {
 impl Watch {
     /// Prints something above the progress bar, and keeps the bar.
     pub fn print_above_bar<T>(&self, print: impl FnOnce() -> T) -> T {
-        self.progress.aside(print)
+        self.progress.with_bar_hidden(print)
     }
 }
 
@@ -365,12 +365,12 @@ pub fn exit_of(worst: Option<Severity>, is_strict: bool) -> Exit {
 
 impl OutputArgs {
     pub fn is_json(self) -> bool {
-        self.json || self.format == Some(Shape::Json)
+        self.json || self.format == Some(OutputFormat::Json)
     }
 
     /// Refuses `--output jsonl` and `csv` for a command that prints one result.
     pub fn refuse_stream(self, command: &str) -> Result<()> {
-        if !matches!(self.format, Some(Shape::Jsonl | Shape::Csv)) {
+        if !matches!(self.format, Some(OutputFormat::Jsonl | OutputFormat::Csv)) {
             return Ok(());
         }
         let message = format!("{command} prints one object: --output is text or json");

@@ -136,7 +136,7 @@ fn disk_model(session: &Session, arguments: &Simulate) -> Result<DiskModel> {
     let dir = arguments.dir.as_deref().unwrap_or(Path::new("."));
     match arguments.disk {
         Some(disk) => Ok(disk),
-        None => simulate::measured(session.fs.as_vfs(), &session.clock, dir)
+        None => simulate::measure_disk(session.fs.as_vfs(), &session.clock, dir)
             .map_err(|error| advice::for_io(&error, &session.context(dir))),
     }
 }
@@ -148,7 +148,7 @@ fn imitate_store(
     options: &mut Options,
 ) -> Result<Option<Source>> {
     if let Some(shape) = &arguments.shape {
-        options.shape = shape.clone().over(options.shape.clone());
+        options.shape = shape.clone().applied_to(options.shape.clone());
         options.source = Some("the store of the case".to_owned());
     }
     let Some(path) = &arguments.path else { return Ok(None) };
@@ -258,15 +258,15 @@ fn replay(
     let simulate::Found { replayed, findings, image, root } =
         found.map_err(advice::for_simulation)?;
     if let Some(dir) = &arguments.keep {
-        simulate::keep(&image, &root, session.fs.as_vfs(), dir).map_err(|error| {
-            match error.source.kind() {
+        simulate::save_image(&image, &root, session.fs.as_vfs(), dir).map_err(
+            |error| match error.source.kind() {
                 ErrorKind::AlreadyExists => {
                     let message = format!("{} already exists", dir.display());
                     Failure::new(Kind::Refused, message).hint("use another name")
                 }
                 _ => advice::for_io(&error, &session.context(dir)),
-            }
-        })?;
+            },
+        )?;
     }
     let text = simulation::replayed(&replayed, &findings, session.out);
     Ok((Outcome { result: Simulated::of_case(options, replayed), findings }, text))

@@ -60,7 +60,8 @@ fn report(
     results: Vec<(Source, Judged, u64)>,
     answer: &mut Answer<Verdicts>,
 ) {
-    answer.exit = results.iter().map(|(_, judged, _)| judged.exit).fold(Exit::Ok, Exit::or_graver);
+    answer.exit =
+        results.iter().map(|(_, judged, _)| judged.exit).fold(Exit::Ok, Exit::more_serious);
     let (mut sources, mut verdicts, mut compact) = (Vec::new(), Verdicts::default(), None);
     let mut steps = Vec::new();
     for ((source, judged, elapsed_ms), path) in results.into_iter().zip(&arguments.paths) {

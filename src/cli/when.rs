@@ -50,10 +50,10 @@ impl When {
         !matches!(self, When::At(_) | When::Ago(_))
     }
 
-    /// As [`When::at`], but a day without a time resolves to its end.
-    pub fn through(self, now: Duration) -> Option<Timestamp> {
+    /// As [`When::resolve_to_start`], but a day without a time resolves to its end.
+    pub fn resolve_as_end(self, now: Duration) -> Option<Timestamp> {
         const TO_END_OF_DAY: Duration = Duration::from_nanos(24 * 3600 * 1_000_000_000 - 1);
-        let time = self.at(now)?;
+        let time = self.resolve_to_start(now)?;
         match self {
             When::Day(_) | When::DaysAgo(_) => time.checked_add(TO_END_OF_DAY).ok(),
             _ => Some(time),
@@ -62,7 +62,7 @@ impl When {
 
     /// Resolves to a timestamp; a day without a time resolves to its start. `now` is the time since
     /// the Unix epoch. `None` if the result is outside the years that a log can have.
-    pub fn at(self, now: Duration) -> Option<Timestamp> {
+    pub fn resolve_to_start(self, now: Duration) -> Option<Timestamp> {
         let seconds = i64::try_from(now.as_secs()).ok()?;
         let now = Timestamp::new(seconds, now.subsec_nanos().cast_signed()).ok()?;
         let now = Offset::UTC.to_datetime(now);
@@ -93,7 +93,7 @@ mod tests {
 
     fn at(text: &str) -> String {
         let when = When::of(text).unwrap_or_else(|error| panic!("{text}: {error}"));
-        when.at(NOW).map_or_else(String::new, |time| time.to_string())
+        when.resolve_to_start(NOW).map_or_else(String::new, |time| time.to_string())
     }
 
     #[test]
@@ -129,7 +129,7 @@ mod tests {
             ("2026-12-20 14:00", "2026-12-20T14:00:00Z"),
             ("2h", "2026-12-21T01:00:00Z"),
         ] {
-            let end = When::of(text).ok().and_then(|when| when.through(NOW));
+            let end = When::of(text).ok().and_then(|when| when.resolve_as_end(NOW));
             assert_eq!(end.map(|time| time.to_string()).as_deref(), Some(wanted), "{text}");
         }
     }

@@ -30,7 +30,11 @@ use crate::model::{
 use crate::node::{self, Source};
 use crate::store::{Format, Level, Opened, Snapshots, Store, StoreError};
 
-pub use left_out::{Unfit, unfit};
+pub use left_out::{IncompatiblePair, find_incompatible_pair};
+
+// Earlier releases exported these names.
+#[doc(hidden)]
+pub use self::{IncompatiblePair as Unfit, find_incompatible_pair as unfit};
 
 /// A stopped node.
 #[derive(Clone, Copy)]

@@ -9,7 +9,7 @@ mod requests;
 use data_encoding::BASE64;
 use serde_json::{Map, Value, json};
 
-use crate::bytes::{Field, NoMessage, fields};
+use crate::bytes::{Field, InvalidMessage, fields};
 use crate::model::{Dialect, EntryKind, Server, Suffrage};
 
 pub(super) use requests::{hidden_request, request, request_type};
@@ -43,7 +43,7 @@ fn change_name(dialect: Dialect, number: u64) -> Option<&'static str> {
 }
 
 /// Decodes a v1 change. `None` if its type is not known.
-fn decode_v1(dialect: Dialect, payload: &[u8]) -> Result<Option<Value>, NoMessage> {
+fn decode_v1(dialect: Dialect, payload: &[u8]) -> Result<Option<Value>, InvalidMessage> {
     let (mut id, mut change, mut node, mut context) = (0, 0, 0, None);
     for field in fields(payload) {
         match field? {
@@ -51,7 +51,7 @@ fn decode_v1(dialect: Dialect, payload: &[u8]) -> Result<Option<Value>, NoMessag
             (2, Field::Number(number)) => change = number,
             (3, Field::Number(number)) => node = number,
             (4, Field::Bytes(bytes)) => context = Some(bytes),
-            (1..=4, _) => return Err(NoMessage),
+            (1..=4, _) => return Err(InvalidMessage),
             _ => {}
         }
     }
@@ -105,7 +105,7 @@ fn add_context(context: Option<&[u8]>, decoded: &mut Map<String, Value>) {
 }
 
 /// Decodes a v2 change. `None` if it contains a type that is not known.
-fn decode_v2(dialect: Dialect, payload: &[u8]) -> Result<Option<Value>, NoMessage> {
+fn decode_v2(dialect: Dialect, payload: &[u8]) -> Result<Option<Value>, InvalidMessage> {
     let (mut transition, mut list, mut context) = (0, Vec::new(), None);
     for field in fields(payload) {
         match field? {
@@ -115,7 +115,7 @@ fn decode_v2(dialect: Dialect, payload: &[u8]) -> Result<Option<Value>, NoMessag
                 list.push(change);
             }
             (3, Field::Bytes(bytes)) => context = Some(bytes),
-            (1..=3, _) => return Err(NoMessage),
+            (1..=3, _) => return Err(InvalidMessage),
             _ => {}
         }
     }
@@ -215,13 +215,13 @@ pub(crate) fn apply_change(
     true
 }
 
-fn decode_single_change(dialect: Dialect, message: &[u8]) -> Result<Option<Value>, NoMessage> {
+fn decode_single_change(dialect: Dialect, message: &[u8]) -> Result<Option<Value>, InvalidMessage> {
     let (mut change, mut node) = (0, 0);
     for field in fields(message) {
         match field? {
             (1, Field::Number(number)) => change = number,
             (2, Field::Number(number)) => node = number,
-            (1..=2, _) => return Err(NoMessage),
+            (1..=2, _) => return Err(InvalidMessage),
             _ => {}
         }
     }

@@ -22,6 +22,15 @@ use crate::model::{Dialect, Entry, EntryKind, Server};
 pub(crate) use etcd::{IdNotation, JointStep, apply_change, joint_step};
 pub use program::{Program, RequestType, request_type};
 
+// Earlier releases exported these names.
+#[doc(hidden)]
+pub use self::{
+    MembershipPayload as Carries, apply_membership_change as take_change,
+    apply_membership_change_in_dialect as take_change_of,
+    decodes_as_membership as tells_membership, membership_bytes as members_in,
+    writes_key as writes,
+};
+
 /// The servers of a cluster, in the order in which the entry lists them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Membership {
@@ -147,7 +156,7 @@ fn may_hold_secrets(program: Option<Program>) -> bool {
 
 /// Whether a command, as [`readable()`] returns it, writes or deletes the job, key or variable
 /// `key`. `None` if this cannot be known.
-pub fn writes(program: Option<Program>, command: &Value, key: &str) -> Option<bool> {
+pub fn writes_key(program: Option<Program>, command: &Value, key: &str) -> Option<bool> {
     match program {
         Some(program) => program::writes(program, command, key),
         None => Some(program::contains_key(command, key)),
@@ -183,7 +192,7 @@ const CONFIGURATION_CODE: u32 = 5;
 
 /// Whether an entry carries a membership, and whether raftlog must be able to decode it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Carries {
+pub enum MembershipPayload {
     /// No membership.
     None,
     /// A membership or membership change, in an encoding chosen by the application.
@@ -197,23 +206,27 @@ pub enum Carries {
 /// `kind_code` is the kind's code on disk. It matters because a store can also hold configurations
 /// that another library wrote. Those of hashicorp/raft have code 5, while those of other libraries
 /// have a different code or none.
-pub fn carries(kind: EntryKind, kind_code: Option<u32>, memberships: &[EntryKind]) -> Carries {
+pub fn carries(
+    kind: EntryKind,
+    kind_code: Option<u32>,
+    memberships: &[EntryKind],
+) -> MembershipPayload {
     match kind {
-        EntryKind::Configuration if kind_code != Some(CONFIGURATION_CODE) => Carries::Any,
-        _ if memberships.contains(&kind) => Carries::Known,
+        EntryKind::Configuration if kind_code != Some(CONFIGURATION_CODE) => MembershipPayload::Any,
+        _ if memberships.contains(&kind) => MembershipPayload::Known,
         EntryKind::Configuration
         | EntryKind::AddPeer
         | EntryKind::RemovePeer
         | EntryKind::ConfChange
-        | EntryKind::ConfChangeV2 => Carries::Any,
-        _ => Carries::None,
+        | EntryKind::ConfChangeV2 => MembershipPayload::Any,
+        _ => MembershipPayload::None,
     }
 }
 
 /// Whether the payload of an entry of `kind` decodes as a membership or membership change. Returns
 /// `None` for an undecodable configuration that is JSON or empty, because a hashicorp/raft store
 /// may hold the log of another library that writes such configurations.
-pub fn tells_membership(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> Option<bool> {
+pub fn decodes_as_membership(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> Option<bool> {
     let dialect = if dialect == Dialect::Hashicorp { Dialect::Any } else { dialect };
     let is_change = || etcd::conf_change(dialect, kind, payload).is_some();
     if membership(dialect, kind, payload).is_some() || is_change() {
@@ -226,12 +239,12 @@ pub fn tells_membership(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> Op
 
 /// Applies the membership change in an entry of `kind` to `servers`. Returns false if raftlog does
 /// not recognise the change.
-pub fn take_change(kind: EntryKind, payload: &[u8], servers: &mut Vec<Server>) -> bool {
-    take_change_of(Dialect::Any, kind, payload, servers)
+pub fn apply_membership_change(kind: EntryKind, payload: &[u8], servers: &mut Vec<Server>) -> bool {
+    apply_membership_change_in_dialect(Dialect::Any, kind, payload, servers)
 }
 
-/// As [`take_change`], for a log of `dialect`.
-pub fn take_change_of(
+/// As [`apply_membership_change`], for a log of `dialect`.
+pub fn apply_membership_change_in_dialect(
     dialect: Dialect,
     kind: EntryKind,
     payload: &[u8],
@@ -241,7 +254,7 @@ pub fn take_change_of(
 }
 
 /// The bytes of an entry that hold its membership in a log of `dialect`.
-pub fn members_in(dialect: Dialect, entry: &Entry) -> &[u8] {
+pub fn membership_bytes(dialect: Dialect, entry: &Entry) -> &[u8] {
     match dialect {
         Dialect::Sofa => &entry.extra.note,
         _ => entry.payload_bytes(),

@@ -186,7 +186,7 @@ impl<'b> Reader<'b> {
                 go_time(bytes).unwrap_or_else(|| readable::value(bytes).into())
             }
             Token::Extension(kind, bytes) => {
-                let time = if kind == TIME { time(bytes) } else { None };
+                let time = if kind == TIME { timestamp_extension(bytes) } else { None };
                 time.unwrap_or_else(|| readable::value(bytes).into())
             }
         })
@@ -236,7 +236,7 @@ fn go_time(bytes: &[u8]) -> Option<Value> {
 }
 
 /// Decodes msgpack's timestamp extension.
-fn time(bytes: &[u8]) -> Option<Value> {
+fn timestamp_extension(bytes: &[u8]) -> Option<Value> {
     const SECONDS_BITS: u32 = 34;
     let number = |bytes: &[u8]| bytes.iter().fold(0, |all, byte| (all << 8) | u64::from(*byte));
     let (seconds, nanoseconds) = match bytes.len() {

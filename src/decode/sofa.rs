@@ -13,7 +13,7 @@ use crate::model::{Server, Suffrage};
 const HEADER_BYTES: usize = 6;
 /// Size of the prefix before the header: a zero byte and a length. A note has this prefix if its
 /// entry has data, even empty data.
-const LENGTH_BYTES: usize = 5;
+const PREFIX_BYTES: usize = 5;
 /// The protobuf field number of a voter.
 const VOTER: u64 = 4;
 /// The field number of an old voter during joint consensus.
@@ -25,7 +25,7 @@ const SERVERS_MAX: usize = 1 << 16;
 
 /// Decodes the membership in the note of an entry.
 pub(super) fn membership(note: &[u8]) -> Option<Membership> {
-    let with_header = if note.first() == Some(&0) { note.get(LENGTH_BYTES..)? } else { note };
+    let with_header = if note.first() == Some(&0) { note.get(PREFIX_BYTES..)? } else { note };
     let (mut servers, mut old, mut new) = (Vec::<Server>::new(), Vec::new(), Vec::new());
     let mut ids = HashSet::new();
     for field in fields(with_header.get(HEADER_BYTES..)?) {

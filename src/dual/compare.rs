@@ -1,7 +1,7 @@
 //! Compares the two logs of a `LogPair`: the first log, which the node uses, and the second log,
 //! which mirrors it.
 
-use crate::dual::pair::{LogPair, chunks, in_log};
+use crate::dual::pair::{LogPair, chunks, tag_error_with_side};
 use crate::dual::{Error, Failure, Side};
 use crate::model::{
     Entry, EntryFields, Field, GroupId, IndexRange, LogIndex, LogState, StateFields,
@@ -42,14 +42,14 @@ impl LogPair {
     /// Compares all groups. Fails if a group has not been copied to the second log yet.
     pub(super) fn compare(&self, report: Report<'_>) -> Result<(), Error> {
         self.require_second()?;
-        let groups = in_log(Side::First, self.first.groups())?;
+        let groups = tag_error_with_side(Side::First, self.first.groups())?;
         for group in &groups {
             if !self.is_mirrored(group) {
                 return Err(Error::Behind { group: group.clone() });
             }
             self.compare_group(group, report)?;
         }
-        for group in in_log(Side::Second, self.second.groups())? {
+        for group in tag_error_with_side(Side::Second, self.second.groups())? {
             if !groups.contains(&group) {
                 report(&group, None, Field::Presence);
             }
@@ -58,8 +58,8 @@ impl LogPair {
     }
 
     pub(super) fn compare_group(&self, group: &GroupId, report: Report<'_>) -> Result<(), Error> {
-        let a = in_log(Side::First, self.first.state(group))?;
-        let b = in_log(Side::Second, self.second.state(group))?;
+        let a = tag_error_with_side(Side::First, self.first.state(group))?;
+        let b = tag_error_with_side(Side::Second, self.second.state(group))?;
         if let Some(field) = state_difference(a.as_ref(), b.as_ref()) {
             report(group, None, field);
         }
@@ -69,8 +69,8 @@ impl LogPair {
             (a, b) => a.or(b),
         };
         for chunk in all.into_iter().flat_map(chunks) {
-            let a = in_log(Side::First, self.first.entries(group, chunk))?;
-            let b = in_log(Side::Second, self.second.entries(group, chunk))?;
+            let a = tag_error_with_side(Side::First, self.first.entries(group, chunk))?;
+            let b = tag_error_with_side(Side::Second, self.second.entries(group, chunk))?;
             for (index, field) in entry_differences(&a, &b) {
                 report(group, Some(index), field);
             }

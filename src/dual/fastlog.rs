@@ -5,7 +5,7 @@ use crate::fastlog::format::GroupNo;
 use crate::fastlog::policy::Ack;
 use crate::fastlog::{Batch, FastLog, Refusal};
 use crate::model::{Entry, GroupId, IndexRange, LogState};
-use crate::node::group_words;
+use crate::node::describe_group;
 
 impl NodeLog for FastLog {
     fn groups(&self) -> Result<Vec<GroupId>, Failure> {
@@ -54,7 +54,7 @@ impl NodeLog for FastLog {
 
 /// A change names a group that does not exist.
 #[derive(Debug, thiserror::Error)]
-#[error("there is no {}", group_words(group))]
+#[error("there is no {}", describe_group(group))]
 struct NoGroup {
     group: GroupId,
 }

@@ -29,13 +29,13 @@ mod pair;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use crate::dual::pair::{LogPair, in_log};
+use crate::dual::pair::{LogPair, tag_error_with_side};
 use crate::fastlog::AppliedAndSynced;
 use crate::model::{
     Entry, Field, GroupId, HardState, IndexRange, LogId, LogIndex, LogState, SnapshotNote,
     StableValue,
 };
-use crate::node::group_words;
+use crate::node::describe_group;
 
 /// Maximum number of findings that are kept. Further findings are only counted.
 pub const FINDINGS_MAX: usize = 1000;
@@ -184,7 +184,7 @@ pub enum Error {
     #[error("the second log failed earlier and is no longer written")]
     SecondLost,
     /// A group has not been copied to the second log yet.
-    #[error("{}: the second log has no current copy; call catch_up", group_words(group))]
+    #[error("{}: the second log has no current copy; call catch_up", describe_group(group))]
     Behind {
         /// The group.
         group: GroupId,
@@ -259,7 +259,7 @@ impl DualLog {
     /// When the first log fails. An error in the second log becomes a finding.
     pub fn purge(&self) -> Result<(), Error> {
         let logs = self.write_lock();
-        in_log(Side::First, logs.first.purge())?;
+        tag_error_with_side(Side::First, logs.first.purge())?;
         if logs.has_second()
             && let Err(failure) = logs.second.purge()
         {
@@ -276,7 +276,7 @@ impl DualLog {
         // No write can run while the logs are locked, so both logs have the same changes when they
         // are compared.
         let logs = self.read_lock();
-        let state = in_log(Side::First, logs.first.state(group))?;
+        let state = tag_error_with_side(Side::First, logs.first.state(group))?;
         match logs.compare_state(group, state.as_ref()) {
             Ok(Some(field)) => self.add_difference(group, None, field),
             Ok(None) => {}
@@ -291,7 +291,7 @@ impl DualLog {
     /// When the first log fails.
     pub fn entries(&self, group: &GroupId, range: IndexRange) -> Result<Vec<Entry>, Error> {
         let logs = self.read_lock();
-        let entries = in_log(Side::First, logs.first.entries(group, range))?;
+        let entries = tag_error_with_side(Side::First, logs.first.entries(group, range))?;
         match logs.compare_entries(group, range, &entries) {
             Ok(found) => {
                 for (index, field) in found {
@@ -308,7 +308,7 @@ impl DualLog {
     /// # Errors
     /// When the first log fails.
     pub fn groups(&self) -> Result<Vec<GroupId>, Error> {
-        in_log(Side::First, self.read_lock().first.groups())
+        tag_error_with_side(Side::First, self.read_lock().first.groups())
     }
 
     /// Makes the second log equal to the first one. A group that differs is removed and copied

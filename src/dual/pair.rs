@@ -73,11 +73,12 @@ impl LogPair {
     /// the group had to be copied.
     pub(super) fn catch_up(&mut self, group: &GroupId) -> Result<bool, Error> {
         self.require_second()?;
-        let Some(state) = in_log(Side::First, self.first.state(group))? else {
+        let Some(state) = tag_error_with_side(Side::First, self.first.state(group))? else {
             return Ok(false);
         };
         let mut differs = false;
-        let exists_in_second = in_log(Side::Second, self.second.state(group))?.is_some();
+        let exists_in_second =
+            tag_error_with_side(Side::Second, self.second.state(group))?.is_some();
         if exists_in_second {
             self.compare_group(group, &mut |_, _, _| differs = true)?;
         }
@@ -95,9 +96,9 @@ impl LogPair {
     pub(super) fn remove_extra_groups(&mut self) -> Result<u64, Error> {
         self.require_second()?;
         let first_groups: BTreeSet<GroupId> =
-            in_log(Side::First, self.first.groups())?.into_iter().collect();
+            tag_error_with_side(Side::First, self.first.groups())?.into_iter().collect();
         let mut removed = 0;
-        for group in in_log(Side::Second, self.second.groups())? {
+        for group in tag_error_with_side(Side::Second, self.second.groups())? {
             if !first_groups.contains(&group) {
                 self.write_to_second(&group, vec![Action::Remove])?;
                 self.mirrored_groups.remove(&group);
@@ -123,7 +124,7 @@ impl LogPair {
         self.write_to_second(group, actions)?;
         let Some(bounds) = state.bounds else { return Ok(()) };
         for chunk in chunks(bounds) {
-            let mut entries = in_log(Side::First, self.first.entries(group, chunk))?;
+            let mut entries = tag_error_with_side(Side::First, self.first.entries(group, chunk))?;
             while !entries.is_empty() {
                 let later = entries.split_off(count_within(&entries, BATCH_BYTES_MAX));
                 let batch = std::mem::replace(&mut entries, later);
@@ -136,7 +137,7 @@ impl LogPair {
     fn write_to_second(&self, group: &GroupId, actions: Vec<Action>) -> Result<(), Error> {
         let change = |action| Change { group: group.clone(), action };
         let changes: Vec<Change> = actions.into_iter().map(change).collect();
-        in_log(Side::Second, self.second.write(&changes))
+        tag_error_with_side(Side::Second, self.second.write(&changes))
     }
 }
 
@@ -162,7 +163,7 @@ pub(super) fn chunks(range: IndexRange) -> impl Iterator<Item = IndexRange> {
 }
 
 /// Tags an error with the log that it comes from.
-pub(super) fn in_log<T>(side: Side, result: Result<T, Failure>) -> Result<T, Error> {
+pub(super) fn tag_error_with_side<T>(side: Side, result: Result<T, Failure>) -> Result<T, Error> {
     result.map_err(|source| Error::Log { side, source })
 }
 

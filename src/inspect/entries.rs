@@ -6,7 +6,7 @@ use crate::decode::Program;
 use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::inspect::{
     EntryItem, EntryLine, EntryOptions, Error, PayloadMode, PayloadView, Streamed, UtcTime,
-    chosen_groups, only_damage, program_of, without_r127,
+    chosen_groups, fault_or_error, program_of, without_r127,
 };
 use crate::model::{Dialect, Entry, Fault, GroupId, IndexRange, LogIndex, Selection, Term};
 use crate::store::detect::{product_of, product_of_requests};
@@ -49,7 +49,7 @@ pub fn entries(
                     stream.entry(&group, located, range.terms)
                 }
                 Err(error) => {
-                    let fault = only_damage(error)?;
+                    let fault = fault_or_error(error)?;
                     let is_reported = opening.iter().any(|known| fault.repeats(known));
                     if is_reported { flow } else { stream.finding(fault) }
                 }
@@ -82,7 +82,7 @@ fn damage_in(
         let faults = match piece {
             Ok(HeadPiece::Run(_)) => Vec::new(),
             Ok(HeadPiece::One(located)) => without_r127(located.faults).collect(),
-            Err(error) => vec![only_damage(error)?],
+            Err(error) => vec![fault_or_error(error)?],
         };
         meter.entry(0, observer)?;
         for fault in faults {
@@ -114,7 +114,7 @@ fn shown_range(
         Ok(state) => state.bounds,
         Err(error) => {
             // The entries may be readable even if the state is not, so all indexes are tried.
-            let _wants_to_stop = stream.finding(only_damage(error)?);
+            let _wants_to_stop = stream.finding(fault_or_error(error)?);
             Some(IndexRange::ALL)
         }
     };
@@ -163,7 +163,7 @@ fn last_term(
     for head in store.heads(group, range)? {
         match head {
             Ok(located) => last = Some(located.head.term),
-            Err(error) => drop(only_damage(error)?),
+            Err(error) => drop(fault_or_error(error)?),
         }
     }
     Ok(last)
@@ -248,7 +248,7 @@ impl<'v> Stream<'v> {
         let kinds = &self.options.kinds;
         let has_term_and_kind = (first_term..=last_term).contains(&entry.term)
             && (kinds.is_empty() || kinds.contains(&entry.kind));
-        let is_in_time = self.options.filter.is_in_time(&entry);
+        let is_in_time = self.options.filter.is_in_time_range(&entry);
         if !has_term_and_kind || is_in_time == Some(false) {
             return ControlFlow::Continue(());
         }

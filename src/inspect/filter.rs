@@ -1,7 +1,7 @@
 //! Selects entries by their contents and by when they were appended.
 
-use crate::decode::{Program, writes};
-use crate::inspect::{Data, Error, PayloadView, UtcTime, chosen_groups, only_damage};
+use crate::decode::{Program, writes_key};
+use crate::inspect::{Data, Error, PayloadView, UtcTime, chosen_groups, fault_or_error};
 use crate::model::{Entry, EntryKind, GroupId, IndexRange};
 use crate::store::Store;
 
@@ -30,7 +30,7 @@ impl Filter {
     }
 
     /// Whether `entry` was appended between `since` and `until`. `None` if it has no append time.
-    pub(super) fn is_in_time(&self, entry: &Entry) -> Option<bool> {
+    pub(super) fn is_in_time_range(&self, entry: &Entry) -> Option<bool> {
         if !self.selects_by_time() {
             return Some(true);
         }
@@ -51,7 +51,7 @@ impl Filter {
         let Some(key) = self.key.as_ref().filter(|_| has_text) else { return Some(has_text) };
         match &payload.data {
             _ if kind != EntryKind::Command => Some(false),
-            Some(Data::Decoded(command)) => writes(program, command, key),
+            Some(Data::Decoded(command)) => writes_key(program, command, key),
             Some(Data::Text(_)) => None,
             None => Some(false),
         }
@@ -65,13 +65,13 @@ fn has_text(data: &Option<Data>, text: &str) -> bool {
         Some(Data::Text(data)) => data.contains(text),
         Some(Data::Decoded(value)) => {
             let json = value.to_string();
-            json.contains(text) || json.contains(&in_json(text))
+            json.contains(text) || json.contains(&json_escaped(text))
         }
     }
 }
 
 /// Escapes `text` as a JSON string, without the surrounding quotes.
-pub fn in_json(text: &str) -> String {
+pub fn json_escaped(text: &str) -> String {
     let quoted = serde_json::Value::from(text).to_string();
     let inside = quoted.strip_prefix('"').and_then(|quoted| quoted.strip_suffix('"'));
     inside.unwrap_or(text).to_owned()
@@ -86,7 +86,7 @@ fn time_of(entry: &Entry) -> Option<UtcTime> {
 ///
 /// # Errors
 /// `NoTimes` if there are entries, but none has a time. Another error if entries cannot be read.
-pub fn refuse_without_times(store: &dyn Store, group: Option<&GroupId>) -> Result<(), Error> {
+pub fn require_append_times(store: &dyn Store, group: Option<&GroupId>) -> Result<(), Error> {
     let mut is_empty = true;
     for group in chosen_groups(store, group)? {
         for located in store.entries(&group, IndexRange::ALL)? {
@@ -94,7 +94,7 @@ pub fn refuse_without_times(store: &dyn Store, group: Option<&GroupId>) -> Resul
                 Ok(located) if time_of(&located.entry).is_some() => return Ok(()),
                 Ok(_) => is_empty = false,
                 // Damage is skipped. Any other error ends the search.
-                Err(error) => drop(only_damage(error)?),
+                Err(error) => drop(fault_or_error(error)?),
             }
             // If the format cannot store times, no later entry has a time either.
             if !store.profile().holds.appended_at && !is_empty {

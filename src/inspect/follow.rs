@@ -15,9 +15,9 @@ use std::time::Duration;
 use crate::event::{Meter, Observer, Phase};
 use crate::inspect::entries::{Decoding, Stream, decoding_of, selected_range};
 use crate::inspect::follow::shown::ShownEntries;
-use crate::inspect::{EntryItem, EntryOptions, Error, Streamed, chosen_groups, only_damage};
+use crate::inspect::{EntryItem, EntryOptions, Error, Streamed, chosen_groups, fault_or_error};
 use crate::model::{Code, Dialect, Fault, GroupId, IndexRange, LogIndex, Place, Selection, Term};
-use crate::store::follow::{Follow, Looked, not_followable, skipped};
+use crate::store::follow::{Follow, PollOutcome, not_followable, skipped};
 use crate::store::{Located, Store, StoreError};
 use crate::vfs::Clock;
 
@@ -39,7 +39,7 @@ const REPORTED_MAX: usize = 1_024;
 pub type Reopen<'r> = dyn FnMut() -> Result<Box<dyn Store>, StoreError> + 'r;
 
 /// The callbacks of [`follow`].
-pub struct Audience<'a> {
+pub struct FollowCallbacks<'a> {
     /// Gets each entry. May end the stream.
     pub visit: &'a mut dyn FnMut(EntryItem<'_>) -> ControlFlow<()>,
     /// Called before each pause. May end the stream, for example if the output was closed.
@@ -52,7 +52,7 @@ pub struct Audience<'a> {
 }
 
 /// Streams the entries of a store, and then the entries that a running process appends, until
-/// `audience` ends it or the limit is reached.
+/// `callbacks` ends it or the limit is reached.
 ///
 /// After a conflict, replacement entries are shown with the same index and a different term. If the
 /// whole log is replaced, the new log is shown starting at the first difference. If the store is
@@ -65,10 +65,10 @@ pub fn follow(
     reopen: &mut Reopen<'_>,
     clock: &dyn Clock,
     options: &EntryOptions,
-    audience: Audience<'_>,
+    callbacks: FollowCallbacks<'_>,
     observer: &mut dyn Observer,
 ) -> Result<Streamed, Error> {
-    let Audience { visit, pause, unread, gone } = audience;
+    let FollowCallbacks { visit, pause, unread, gone } = callbacks;
     let stream = Stream::new(options, visit);
     let meter = Meter::start(Phase::Reading, None, None, observer)?;
     let mut following = Following {
@@ -212,23 +212,23 @@ impl Following<'_> {
             if self.wait(clock, wait, pause, observer)?.is_break() {
                 return Ok(ControlFlow::Break(()));
             }
-            let looked = match self.look(live.as_mut(), observer) {
-                Ok(looked) => {
+            let outcome = match self.look(live.as_mut(), observer) {
+                Ok(outcome) => {
                     self.failures.reset();
-                    looked
+                    outcome
                 }
-                Err(Error::Store(error)) if is_gone(&error) => Looked::Lost,
+                Err(Error::Store(error)) if is_gone(&error) => PollOutcome::Lost,
                 Err(error) => {
                     self.failures.tolerate(error)?;
-                    Looked::Nothing
+                    PollOutcome::Nothing
                 }
             };
             self.unreadable.update(live.unread(), clock.monotonic());
-            wait = match looked {
-                Looked::Ended => return Ok(ControlFlow::Break(())),
-                Looked::Lost => return Ok(ControlFlow::Continue(())),
-                Looked::New => PAUSE_MIN,
-                Looked::Nothing => wait.saturating_mul(2).min(PAUSE_MAX),
+            wait = match outcome {
+                PollOutcome::Ended => return Ok(ControlFlow::Break(())),
+                PollOutcome::Lost => return Ok(ControlFlow::Continue(())),
+                PollOutcome::New => PAUSE_MIN,
+                PollOutcome::Nothing => wait.saturating_mul(2).min(PAUSE_MAX),
             };
         }
     }
@@ -259,7 +259,7 @@ impl Following<'_> {
             let bounds = store.state(&group)?.bounds;
             let mut position = match self.groups.remove(&group) {
                 Some(position) => position,
-                None => first_position(store, &group, self.options, bounds)?,
+                None => position_of_existing_group(store, &group, self.options, bounds)?,
             };
             position.decoding = decoding_of(store, &group, self.options);
             let position = self.groups.entry(group.clone()).or_insert(position);
@@ -282,7 +282,7 @@ impl Following<'_> {
             for located in store.entries(&group, range)? {
                 let located = match located {
                     Ok(located) => Ok(located),
-                    Err(error) => Err(only_damage(error)?),
+                    Err(error) => Err(fault_or_error(error)?),
                 };
                 if self.show_entry(&group, located, observer)?.is_break() {
                     return Ok(ControlFlow::Break(()));
@@ -297,9 +297,9 @@ impl Following<'_> {
         &mut self,
         live: &mut dyn Follow,
         observer: &mut dyn Observer,
-    ) -> Result<Looked, Error> {
+    ) -> Result<PollOutcome, Error> {
         let mut shown = Ok(());
-        let looked = live.look(&mut |group, located| {
+        let outcome = live.look(&mut |group, located| {
             if self.options.group.as_ref().is_some_and(|wanted| wanted != group) {
                 return ControlFlow::Continue(());
             }
@@ -310,7 +310,7 @@ impl Following<'_> {
             })
         });
         shown?;
-        Ok(looked?)
+        Ok(outcome?)
     }
 
     /// Shows an entry, or the fault if the entry is damaged.
@@ -327,7 +327,7 @@ impl Following<'_> {
         let index = located.entry.index;
         self.meter.entry(located.entry.payload_bytes().len() as u64, observer)?;
         let position =
-            self.groups.entry(group.clone()).or_insert_with(|| new_position(self.options));
+            self.groups.entry(group.clone()).or_insert_with(|| position_of_new_group(self.options));
         position.next = index.next().unwrap_or(index);
         position.has_entries = true;
         position.shown.add_entry(&located.entry);
@@ -357,7 +357,7 @@ impl Following<'_> {
 
 /// The initial position for a group that is created while the store is being followed. Options that
 /// count from the end of the log, such as "the last 10 entries", do not apply to such a group.
-fn new_position(options: &EntryOptions) -> Position {
+fn position_of_new_group(options: &EntryOptions) -> Position {
     let range = |selection: Selection| match selection.needs_highest() {
         true => (0, u64::MAX),
         false => selection.resolve(None).unwrap_or((0, u64::MAX)),
@@ -370,15 +370,15 @@ fn new_position(options: &EntryOptions) -> Position {
     Position { next: first, first, last, terms, has_entries: false, shown, decoding }
 }
 
-/// As [`new_position`], for a group that is in the store when the store is opened. Options that
-/// count from the end of the log use its current end.
-fn first_position(
+/// As [`position_of_new_group`], for a group that is in the store when the store is opened. Options
+/// that count from the end of the log use its current end.
+fn position_of_existing_group(
     store: &dyn Store,
     group: &GroupId,
     options: &EntryOptions,
     bounds: Option<IndexRange>,
 ) -> Result<Position, Error> {
-    let mut position = new_position(options);
+    let mut position = position_of_new_group(options);
     if let Some((indexes, terms)) = selected_range(store, group, options, bounds)? {
         position.next = indexes.first();
         // "The last 2 terms" chooses only the first term to show. Later terms are shown too.

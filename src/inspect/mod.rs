@@ -12,21 +12,28 @@ mod view;
 use crate::decode::Program;
 use crate::event::Stopped;
 use crate::model::{Code, EntryKind, Fault, Findings, GroupId, Selection, Severity};
-use crate::node::{Identity, group_words};
+use crate::node::{Identity, describe_group};
 use crate::store::{Format, Opened, Product, Snapshots, Store, StoreError};
 
 pub use entries::entries;
-pub use filter::{Filter, in_json, refuse_without_times};
-pub use follow::{Audience, Reopen, follow};
+pub use filter::{Filter, json_escaped, require_append_times};
+pub use follow::{FollowCallbacks, Reopen, follow};
 pub use item::{
     Base64, Checksum, Data, EntryItem, EntryLine, Hex, PayloadMode, PayloadView, RecordItem,
     RecordLine, Status, UtcTime,
 };
-pub use overview::{look, overview, stats};
+pub use overview::{overview, overview_of_node, stats};
 pub use records::records;
 pub use view::{
     GroupView, LogIdView, MembershipView, Overview, RequestStats, SizeBucket, SizeStats, SpaceView,
     StableView, Stats, TermStats, TimesView,
+};
+
+// Earlier releases exported these names.
+#[doc(hidden)]
+pub use self::{
+    FollowCallbacks as Audience, json_escaped as in_json, overview_of_node as look,
+    require_append_times as refuse_without_times,
 };
 
 /// The store that is shown.
@@ -95,7 +102,7 @@ fn program_of(product: Product) -> Option<Program> {
     }
 }
 
-/// The result of [`overview()`], [`stats`] and [`look`].
+/// The result of [`overview()`], [`stats`] and [`overview_of_node`].
 #[derive(Clone, Debug)]
 pub struct Outcome {
     /// What `inspect` prints in JSON as `result`.
@@ -130,7 +137,7 @@ pub enum Error {
     #[error(transparent)]
     Store(StoreError),
     /// The store has no such group.
-    #[error("there is no {}", group_words(group))]
+    #[error("there is no {}", describe_group(group))]
     NoSuchGroup {
         /// The group that the operator chose.
         group: GroupId,
@@ -200,7 +207,7 @@ fn without_r127(faults: Vec<Fault>) -> impl Iterator<Item = Fault> {
 }
 
 /// Returns the fault if `error` is damage, which is a finding. Every other error ends the job.
-fn only_damage(error: StoreError) -> Result<Fault, Error> {
+fn fault_or_error(error: StoreError) -> Result<Fault, Error> {
     match error {
         StoreError::Fault(fault) => Ok(*fault),
         other => Err(Error::Store(other)),

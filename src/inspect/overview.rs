@@ -10,7 +10,7 @@ use crate::inspect::{
     Stats, TermStats, TimesView, chosen_groups, requests,
 };
 use crate::model::{EntryHead, EntryKind, GroupId};
-use crate::node::{self, EachHead, Log, Node};
+use crate::node::{self, HeadVisitor, Log, Node};
 use crate::store::{Description, Level};
 
 /// Maximum number of rows in the per-term statistics.
@@ -26,7 +26,7 @@ pub fn overview(
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Error> {
     let with_stats = false;
-    look(source.into(), group, with_stats, observer)
+    overview_of_node(source.into(), group, with_stats, observer)
 }
 
 /// As [`overview`], with statistics.
@@ -39,7 +39,7 @@ pub fn stats(
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Error> {
     let with_stats = true;
-    look(source.into(), group, with_stats, observer)
+    overview_of_node(source.into(), group, with_stats, observer)
 }
 
 impl<'s> From<Source<'s>> for node::Source<'s> {
@@ -53,7 +53,7 @@ impl<'s> From<Source<'s>> for node::Source<'s> {
 ///
 /// # Errors
 /// As [`overview`].
-pub fn look(
+pub fn overview_of_node(
     source: node::Source<'_>,
     group: Option<&GroupId>,
     with_stats: bool,
@@ -66,7 +66,7 @@ pub fn look(
     }
     let mut counts = Counts::default();
     let mut count = |group: &GroupId, head: &EntryHead| counts.add_entry(group, head);
-    let visit: Option<&mut EachHead<'_>> = if with_stats { Some(&mut count) } else { None };
+    let visit: Option<&mut HeadVisitor<'_>> = if with_stats { Some(&mut count) } else { None };
     let node = Node::read(source, (Level::Quick, group), visit, observer)?;
     let requests = match with_stats {
         true => {

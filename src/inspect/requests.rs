@@ -7,7 +7,7 @@ use std::collections::HashMap;
 
 use crate::decode::{Program, request_type};
 use crate::event::{Meter, Observer, Phase};
-use crate::inspect::{Error, RequestStats, TimesView, UtcTime, only_damage, program_of};
+use crate::inspect::{Error, RequestStats, TimesView, UtcTime, fault_or_error, program_of};
 use crate::model::{Entry, EntryKind, GroupId, IndexRange, LogIndex};
 use crate::store::detect::product_of;
 use crate::store::releases::Release;
@@ -38,7 +38,7 @@ pub(super) fn count(
                 Ok(located) => located.entry,
                 Err(error) => {
                     // The overview already reports this damage.
-                    drop(only_damage(error)?);
+                    drop(fault_or_error(error)?);
                     continue;
                 }
             };

@@ -11,7 +11,7 @@ use crate::model::{
     LogIndex, LogState, SharedBytes, StableValue, Term, TimeForm, Vote, Zone,
 };
 use crate::store::memory::{MemoryStore, entry, located, place};
-use crate::store::{Record, RecordChecksum, RecordSays, RecordStatus};
+use crate::store::{Record, RecordChecksum, RecordRaftState, RecordStatus};
 
 fn fault(code: Code, offset_bytes: u64) -> Fault {
     Fault::new(code, FaultKind::Note { found: "x".to_owned() }).at(place(offset_bytes))
@@ -83,7 +83,7 @@ fn an_empty_group_has_no_bounds_and_holes_are_listed_up_to_a_limit() {
 fn damage_is_a_finding_and_an_undecodable_entry_is_not_a_hole() {
     let mut store = MemoryStore::of(&[(1, 1), (3, 1)]);
     // R119: damaged database file. R122: an entry does not decode.
-    store.opening.push(fault(Code::R119, 1));
+    store.opening_faults.push(fault(Code::R119, 1));
     let log = &mut store.group(&GroupId::Unnamed).1;
     log.insert(1, Err(Box::new(fault(Code::R122, 2).at_index(LogIndex(2)))));
     // Reading runs into the same fault that was reported on opening.
@@ -200,7 +200,7 @@ fn the_last_entry_of_each_group_is_chosen() {
 fn findings_appear_between_the_entries_where_they_occur() {
     let mut store = MemoryStore::of(&[(1, 1), (2, 1), (4, 1)]);
     // R114: torn tail. R124: bytes after an entry. R122: an entry does not decode.
-    store.opening.push(fault(Code::R114, 9));
+    store.opening_faults.push(fault(Code::R114, 9));
     let log = &mut store.group(&GroupId::Unnamed).1;
     // The list of entries must omit R127 (unusual index), because the overview reports it.
     log[1].as_mut().expect("readable").faults = vec![fault(Code::R124, 5), fault(Code::R127, 5)];
@@ -302,7 +302,7 @@ fn records_are_shown_in_file_order_and_damaged_ones_are_counted() {
         entries: 4,
         checksum: RecordChecksum::Bad,
         status,
-        says: RecordSays::default(),
+        says: RecordRaftState::default(),
     };
     store.records = vec![
         record(0, Some(GroupId::Unnamed), RecordStatus::Live),

@@ -81,7 +81,7 @@ impl GroupView {
     pub(super) fn of(log: Log, snapshots: Option<&Snapshots>, recovery: Option<&str>) -> GroupView {
         let is_unnamed = log.group == GroupId::Unnamed;
         let snapshots = snapshots.filter(|_| is_unnamed);
-        let snapshots_in_known_dir = snapshots.filter(|snapshots| snapshots.in_view());
+        let snapshots_in_known_dir = snapshots.filter(|snapshots| snapshots.is_location_known());
         let snapshot = log.state.snapshot.as_ref().map(|known| SnapshotView {
             size_bytes: log.snapshot_bytes,
             ..SnapshotView::from(known)

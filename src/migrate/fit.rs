@@ -5,7 +5,7 @@ use crate::migrate::LossName;
 use crate::model::{
     Candidate, Entry, EntryFields, EntryKind, LogState, SharedBytes, StateFields, TimeForm, Vote,
 };
-use crate::store::codec::in_time_form;
+use crate::store::codec::convert_append_time;
 use crate::store::{Profile, VoteForm};
 
 /// A format stores the kind of an entry as a numeric code. If the target does not support a kind,
@@ -101,7 +101,7 @@ impl Fit {
             entry.extra.note = SharedBytes::default();
         }
         if let Some(form) = self.time_form.filter(|_| holds.time_form_matters) {
-            in_time_form(entry, form);
+            convert_append_time(entry, form);
         }
     }
 

@@ -9,7 +9,7 @@ use crate::store::open::{
     create_sink, open, refuse_group, target_notes, target_profile, target_room,
 };
 use crate::store::target::Target;
-use crate::store::{LogSink, OpenOptions, Profile, RedbSchema, Room, Store, StoreError};
+use crate::store::{LogSink, OpenOptions, Profile, RedbSchema, SpaceEstimator, Store, StoreError};
 use crate::vfs::{Clock, Fs};
 
 /// Creates and reopens a migration target. [`RealTargets`] implements this for real formats; tests
@@ -33,7 +33,7 @@ pub trait TargetMaker {
         Ok(())
     }
     /// Estimates how much disk space a target needs.
-    fn room(&self, options: &Options) -> Room;
+    fn room(&self, options: &Options) -> SpaceEstimator;
     /// What an operator must know about the target, one line each.
     fn notes(&self, options: &Options) -> Vec<String>;
     /// Creates an empty target under a temporary name that ends in `.partial`.
@@ -70,7 +70,7 @@ impl TargetMaker for RealTargets<'_> {
         refuse_group(options.to, &options.sink, target, group)
     }
 
-    fn room(&self, options: &Options) -> Room {
+    fn room(&self, options: &Options) -> SpaceEstimator {
         target_room(options.to, &options.sink)
     }
 

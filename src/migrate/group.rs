@@ -9,7 +9,7 @@ use crate::migrate::append_times::AppendTimeCounts;
 use crate::migrate::fit::Fit;
 use crate::migrate::{GroupPlan, LossName, Options};
 use crate::model::{Entry, GroupId, HeadRun, IndexRange, LogId, LogIndex, LogState, SnapshotNote};
-use crate::store::{Profile, Room};
+use crate::store::{Profile, SpaceEstimator};
 
 /// A group of the source. Add all entries in order, then call [`Group::finish`]. After that the
 /// fields and methods describe what is written and what is lost.
@@ -23,7 +23,7 @@ pub(super) struct Group {
     state: LogState,
     target: &'static Profile,
     /// Estimates the disk space that the group needs in the target.
-    room: Room,
+    space: SpaceEstimator,
     /// Lowest index that may be written.
     index_min: u64,
     written: WrittenEntries,
@@ -52,7 +52,7 @@ impl Group {
         id: GroupId,
         state: LogState,
         source: &Profile,
-        (target, room): (&'static Profile, Room),
+        (target, space): (&'static Profile, SpaceEstimator),
         options: &Options,
     ) -> Group {
         let fit = Fit::new(target, &state, options.time_form);
@@ -79,7 +79,7 @@ impl Group {
             fit,
             state,
             target,
-            room,
+            space,
             index_min: if may_use_lowest { target.index_min } else { target.index_usual_min },
             written: WrittenEntries::default(),
             last_hole: None,
@@ -133,8 +133,8 @@ impl Group {
             self.last_hole = Some(hole);
         }
         // `entry_bytes` includes the overhead of one entry only, so add that of the others.
-        let overhead_bytes = self.room.entry_bytes(0).saturating_mul(count - 1);
-        let target_bytes = self.room.entry_bytes(run.encoded_bytes).saturating_add(overhead_bytes);
+        let overhead_bytes = self.space.entry_bytes(0).saturating_mul(count - 1);
+        let target_bytes = self.space.entry_bytes(run.encoded_bytes).saturating_add(overhead_bytes);
         let written = &mut self.written;
         written.first.get_or_insert(first);
         written.last = Some(run.range.last());
@@ -167,7 +167,7 @@ impl Group {
     /// for a run follows from its total length. This is false for paged files, which grow in steps.
     fn space_grows_with_length(&self) -> bool {
         const SAMPLE_BYTES: u64 = 1_000;
-        self.room.entry_bytes(SAMPLE_BYTES) == self.room.entry_bytes(0) + SAMPLE_BYTES
+        self.space.entry_bytes(SAMPLE_BYTES) == self.space.entry_bytes(0) + SAMPLE_BYTES
     }
 
     /// Ends the group after its last entry. `snapshot` is the newest snapshot, in the log or next
@@ -227,7 +227,7 @@ impl Group {
 
     /// Upper bound on the space that the group needs in the target.
     pub(super) fn target_bytes(&self) -> u64 {
-        self.written.target_bytes.saturating_add(self.room.group_bytes(&self.state))
+        self.written.target_bytes.saturating_add(self.space.group_bytes(&self.state))
     }
 
     pub(super) fn plan(&self) -> GroupPlan {

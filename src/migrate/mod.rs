@@ -15,7 +15,7 @@ use crate::copy::Rejection;
 use crate::event::{Observer, Stopped};
 use crate::migrate::prepare::{Prepared, prepare};
 use crate::model::{Code, Findings, GroupId, TimeForm};
-use crate::node::group_words;
+use crate::node::describe_group;
 use crate::store::target::Target;
 use crate::store::{Format, Opened, Product, SinkOptions, Snapshots, Store, StoreError};
 use crate::vfs::{Clock, Metadata};
@@ -24,6 +24,10 @@ pub use formats::{RealTargets, TargetMaker};
 /// The names that earlier releases used.
 pub use formats::{RealTargets as Doors, TargetMaker as Ends};
 pub use plan::{Compared, Copied, GroupPlan, Loss, LossName, Migration, NoSuchLoss, Plan};
+
+// Earlier releases exported this name.
+#[doc(hidden)]
+pub use self::unmigrated_snapshots_note as snapshots_kept;
 
 /// The findings that an operator may accept: violations of Raft's invariants, and damaged snapshots
 /// (R109). Damage to the log itself can never be accepted. `raftlog explain` describes each code.
@@ -97,7 +101,7 @@ impl<'s> From<&'s Opened> for Source<'s> {
 }
 
 /// A one-line note that the snapshots next to a log are not migrated. `None` without snapshots.
-pub fn snapshots_kept(snapshots: &Snapshots) -> Option<String> {
+pub fn unmigrated_snapshots_note(snapshots: &Snapshots) -> Option<String> {
     let newest = snapshots.list().first()?;
     let count = match snapshots.list().len() {
         1 => "1 snapshot stays".to_owned(),
@@ -123,7 +127,7 @@ pub enum Error {
     #[error(transparent)]
     Store(StoreError),
     /// The source has no such group.
-    #[error("the source has no {}", group_words(group))]
+    #[error("the source has no {}", describe_group(group))]
     NoSuchGroup {
         /// The group that the operator chose.
         group: GroupId,
@@ -231,7 +235,7 @@ pub fn run(
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Error> {
     target.refuse_overlap(source.path)?;
-    let target = target.in_place_of(source.path)?;
+    let target = target.with_permissions_of(source.path)?;
     let source_files = SourceFiles::read(source.store, &target);
     let Prepared { groups, mut outcome } = prepare(source, &target, options, maker, observer)?;
     if options.dry_run {

@@ -8,19 +8,21 @@ use crate::migrate::append_times::AppendTimeCounts;
 use crate::migrate::group::Group;
 use crate::migrate::{
     ACCEPTABLE, Error, Loss, LossName, Migration, Options, Outcome, Plan, Source, TargetMaker,
-    snapshots_kept,
+    unmigrated_snapshots_note,
 };
 use crate::model::{Code, Findings, IndexRange, LogState};
 use crate::node::{self, EntryVisitor, Reader};
 use crate::rules::Surroundings;
 use crate::store::open::note_in_target;
 use crate::store::target::Target;
-use crate::store::{ENCRYPTED_PAYLOADS, Level, Profile, Room, SUPERSEDED_RECORDS, StoreError};
+use crate::store::{
+    ENCRYPTED_PAYLOADS, Level, Profile, SUPERSEDED_RECORDS, SpaceEstimator, StoreError,
+};
 use crate::vfs::parent_of;
 
 /// Codes for damage, such as R119 (damaged database file) and R122 (an entry does not decode).
 /// Damage cannot be accepted: the operator has to restore or repair the source first.
-const DAMAGE: [Code; 7] =
+const DAMAGE_CODES: [Code; 7] =
     [Code::R103, Code::R115, Code::R116, Code::R119, Code::R120, Code::R122, Code::R125];
 
 /// The groups of a migration, and its plan.
@@ -67,7 +69,7 @@ struct Planner<'p> {
     losses: BTreeMap<LossName, u64>,
     findings: Findings,
     plan: Plan,
-    room: Room,
+    space: SpaceEstimator,
 }
 
 impl<'p> Planner<'p> {
@@ -85,7 +87,7 @@ impl<'p> Planner<'p> {
             Some(group) if present.contains(group) => vec![group.clone()],
             Some(group) => return Err(Error::NoSuchGroup { group: group.clone(), present }),
         };
-        let room = maker.room(options);
+        let space = maker.room(options);
         let mut groups = Vec::new();
         for id in chosen {
             let state = match store.state(&id) {
@@ -97,7 +99,7 @@ impl<'p> Planner<'p> {
                 Err(StoreError::Fault(_)) => LogState::default(),
                 Err(error) => return Err(error.into()),
             };
-            groups.push(Group::new(id, state, store.profile(), (profile, room), options));
+            groups.push(Group::new(id, state, store.profile(), (profile, space), options));
         }
         let other_tables = store.other_contents().len() as u64;
         let losses = (other_tables > 0).then_some((LossName::OtherTables, other_tables));
@@ -112,14 +114,14 @@ impl<'p> Planner<'p> {
             notes: maker
                 .notes(options)
                 .into_iter()
-                .chain(source.snapshots.and_then(snapshots_kept))
+                .chain(source.snapshots.and_then(unmigrated_snapshots_note))
                 .collect(),
             // A first estimate from the size of the source. `read` replaces it.
-            space_needed_bytes: room.file_bytes(source_bytes),
+            space_needed_bytes: space.file_bytes(source_bytes),
             space_free_bytes: target.fs().free_bytes(parent_of(target.path())).ok().flatten(),
         };
         let (losses, findings) = (losses.into_iter().collect(), Findings::default());
-        Ok(Planner { source, options, groups, losses, findings, plan, room })
+        Ok(Planner { source, options, groups, losses, findings, plan, space })
     }
 
     /// Reads the source, checks it as `verify` does, and counts what would be lost.
@@ -170,7 +172,7 @@ impl<'p> Planner<'p> {
             reader.snapshot_faults.into_iter().filter(|fault| fault.code == Code::R109);
         self.findings.extend(damaged_snapshots);
         let groups_bytes = self.groups.iter().map(Group::target_bytes);
-        self.plan.space_needed_bytes = self.room.target_bytes(groups_bytes);
+        self.plan.space_needed_bytes = self.space.target_bytes(groups_bytes);
         Ok(())
     }
 
@@ -216,7 +218,7 @@ fn is_refused(code: Code, options: &Options) -> bool {
     // one by one.
     let lacks_group = code == Code::R117 && options.group.is_none();
     let is_unaccepted = ACCEPTABLE.contains(&code) && !options.accept.contains(&code);
-    DAMAGE.contains(&code) || lacks_group || is_unaccepted
+    DAMAGE_CODES.contains(&code) || lacks_group || is_unaccepted
 }
 
 impl Prepared {

@@ -1,5 +1,5 @@
 //! Tests of `migrate` with a source and a target in memory. The test format `EVERYTHING` can hold
-//! all data; `LITTLE` holds little more than bare entries.
+//! all data; `MINIMAL_PROFILE` holds little more than bare entries.
 
 #![allow(clippy::disallowed_methods)]
 
@@ -21,10 +21,10 @@ use crate::model::{
     SharedBytes, SnapshotNote, StableValue, Term, Vote,
 };
 use crate::store::memory::{EVERYTHING, MemoryStore, entry, located, place};
-use crate::store::{Holds, LogSink, Profile, Room, VoteForm};
+use crate::store::{Holds, LogSink, Profile, SpaceEstimator, VoteForm};
 use crate::vfs::os::{OsClock, OsFs};
 use crate::vfs::{Fs, OpenMode};
-use memory_targets::{LITTLE, TestMigration, test_migration};
+use memory_targets::{MINIMAL_PROFILE, TestMigration, test_migration};
 
 /// A log without faults: entries 1 and 2 of term 1, and entry 3 of term 2.
 fn sound_log() -> MemoryStore {
@@ -79,10 +79,10 @@ fn a_dry_run_plans_and_writes_nothing() {
     assert!(outcome.migration.copied.is_none() && outcome.migration.compared.is_none());
 }
 
-/// A log with data of every kind that the format `LITTLE` cannot hold.
+/// A log with data of every kind that the format `MINIMAL_PROFILE` cannot hold.
 fn log_with_everything() -> MemoryStore {
     let mut store = MemoryStore::of(&[(5, 1), (6, 1), (9, 2), (10, 2)]);
-    store.other = vec![("users".to_owned(), 12)];
+    store.other_contents = vec![("users".to_owned(), 12)];
     store.checked.counts = vec![(crate::store::SUPERSEDED_RECORDS, 4)];
     let state = store.unnamed_state();
     state.snapshot = Some(SnapshotNote {
@@ -116,7 +116,7 @@ fn log_with_everything() -> MemoryStore {
 #[test]
 fn every_loss_is_counted_and_stops_the_migration_until_it_is_accepted() {
     use LossName as L;
-    let mut test = test_migration(&LITTLE);
+    let mut test = test_migration(&MINIMAL_PROFILE);
     let (what, outcome) = refused(test.run(&log_with_everything()));
     assert_eq!(what, "the target cannot hold everything: 10 losses need your consent");
     let expected = [
@@ -174,7 +174,7 @@ fn a_target_that_holds_everything_loses_no_log_data() {
 
 #[test]
 fn a_hole_that_no_snapshot_covers_is_refused_even_if_all_losses_are_accepted() {
-    let mut test = test_migration(&LITTLE);
+    let mut test = test_migration(&MINIMAL_PROFILE);
     test.options.allow_loss = LossName::ALL.to_vec();
     let mut store = log_with_everything();
     store.unnamed_state().snapshot.as_mut().expect("there").index = LogIndex(7);
@@ -188,7 +188,7 @@ fn a_hole_that_no_snapshot_covers_is_refused_even_if_all_losses_are_accepted() {
 
 #[test]
 fn a_log_that_the_target_cannot_hold_is_refused() {
-    let mut test = test_migration(&LITTLE);
+    let mut test = test_migration(&MINIMAL_PROFILE);
     let (what, _) = refused(test.run(&MemoryStore::of(&[(0, 1), (1, 1)])));
     assert!(what.contains(" begins at index 1, but the source has entry 0; "), "{what}");
     let mut large = sound_log();
@@ -210,7 +210,7 @@ fn a_log_that_the_target_cannot_hold_is_refused() {
 
 #[test]
 fn an_entry_before_a_hole_may_be_too_large_for_the_target() {
-    let mut test = test_migration(&LITTLE);
+    let mut test = test_migration(&MINIMAL_PROFILE);
     test.options.allow_loss = LossName::ALL.to_vec();
     let mut store = log_with_everything();
     store.unnamed_entry(0).payload = Some(vec![0; 1_001].into());

@@ -4,7 +4,7 @@
 use crate::model::{Candidate, Server, Vote};
 use crate::node::membership::is_tikv_peer;
 use crate::node::{Log, Membership, Node};
-use crate::store::{Description, Product, Whose};
+use crate::store::{Description, MemberAndCluster, Product};
 
 /// Which member of its cluster a node is.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,7 +75,7 @@ pub(super) fn find(
         Some(Identity { why: format!("node {id}: {why}"), id, evidence: Evidence::Files })
     };
     if let [log] = logs
-        && let Some(whose) = Whose::of(&log.state)
+        && let Some(whose) = MemberAndCluster::of(&log.state)
     {
         return (proven(format!("{:x}", whose.member), "recorded in its log"), Some(whose.cluster));
     }

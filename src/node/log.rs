@@ -9,7 +9,7 @@ use crate::model::{
 };
 use crate::node::membership::{MembershipEntries, full_membership, is_tikv_peer};
 use crate::node::{Membership, Source};
-use crate::store::open::{memberships, names_first_members};
+use crate::store::open::{memberships, records_initial_members};
 use crate::store::{Snapshot, StoreError};
 
 /// Maximum number of holes in [`Log::holes`]. [`Log::holes_total`] counts all of them.
@@ -187,7 +187,7 @@ impl LogReader {
         // The membership can be replayed from the log alone if the log starts at index 1 and
         // records the initial members.
         let has_all_changes =
-            names_first_members(&state) && self.first.is_some_and(|(id, _)| id.index.0 == 1);
+            records_initial_members(&state) && self.first.is_some_and(|(id, _)| id.index.0 == 1);
         let applied = store.applied_in(&group);
         let commit = state.hard.commit.max(applied);
         let memberships = self.membership_entries.memberships(
@@ -224,7 +224,7 @@ impl LogReader {
             founders,
             membership: if is_current_known { memberships.next() } else { None },
             earlier: memberships.collect(),
-            snapshots_in_view: snapshots.is_some_and(|snapshots| snapshots.in_view()),
+            snapshots_in_view: snapshots.is_some_and(|snapshots| snapshots.is_location_known()),
         })
     }
 }

@@ -276,7 +276,7 @@ pub(super) fn full_membership(
             Err(StoreError::Fault(_)) => continue,
             Err(error) => return Err(error),
         };
-        let members = decode::members_in(dialect, &entry);
+        let members = decode::membership_bytes(dialect, &entry);
         let found = decode::membership(dialect, entry.kind, members);
         if let Some(found) = found.filter(|_| entry.index == index) {
             let (servers, joint) = (found.servers, found.joint);

@@ -25,8 +25,12 @@ pub use membership::Membership;
 pub(crate) use membership::is_tikv_peer;
 pub(crate) use reader::{EntryVisitor, Reader, check_snapshots};
 
+// Earlier releases exported these names.
+#[doc(hidden)]
+pub use self::{HeadVisitor as EachHead, StoreCheckStats as Container};
+
 /// Formats a group for an error message: `group "a"` or `unnamed group`.
-pub(crate) fn group_words(group: &GroupId) -> String {
+pub(crate) fn describe_group(group: &GroupId) -> String {
     group.name().map_or("unnamed group".to_owned(), |name| format!("group {name:?}"))
 }
 
@@ -68,7 +72,7 @@ pub struct Node {
     /// membership of a hashicorp/raft cluster.
     pub recovery: Option<Recovery>,
     /// Statistics from checking the store and its snapshots.
-    pub container: Container,
+    pub container: StoreCheckStats,
     /// Damage to the store, and unexpected files next to it.
     pub damage: Findings,
     /// All other findings: Raft rule violations, snapshot faults, contradictions between files in
@@ -89,7 +93,7 @@ pub struct Recovery {
 
 /// Statistics from checking a store's files and snapshots.
 #[derive(Clone, Debug, Default)]
-pub struct Container {
+pub struct StoreCheckStats {
     /// Bytes that were verified.
     pub checked_bytes: u64,
     /// Size of a torn write at the end of a log.
@@ -99,7 +103,7 @@ pub struct Container {
 }
 
 /// A callback that receives the head of each entry (its fields without the payload).
-pub type EachHead<'e> = dyn FnMut(&GroupId, &EntryHead) + 'e;
+pub type HeadVisitor<'e> = dyn FnMut(&GroupId, &EntryHead) + 'e;
 
 impl Node {
     /// Reads the node in `source` and checks its logs against the rules of Raft. With `group`, only
@@ -111,7 +115,7 @@ impl Node {
     pub fn read(
         source: Source<'_>,
         (level, group): (Level, Option<&GroupId>),
-        visit: Option<&mut EachHead<'_>>,
+        visit: Option<&mut HeadVisitor<'_>>,
         observer: &mut dyn Observer,
     ) -> Result<Node, StoreError> {
         reader::read(source, (level, group), visit, observer)

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use crate::decode::{self, Carries};
+use crate::decode::{self, MembershipPayload};
 use crate::event::{EntryCount, Meter, Observer, Phase, Stopped};
 use crate::model::{
     Code, Entry, EntryKind, Fault, FaultKind, Findings, GroupId, HeadRun, IndexRange, KnownFaults,
@@ -11,7 +11,7 @@ use crate::model::{
 };
 use crate::node::log::LogReader;
 use crate::node::times::UnreadableTimes;
-use crate::node::{Container, EachHead, Log, Node, Source, contradictions, identity};
+use crate::node::{HeadVisitor, Log, Node, Source, StoreCheckStats, contradictions, identity};
 use crate::rules::{Checker, Surroundings};
 use crate::store::open::{memberships, purge_mark, terms_may_fall};
 use crate::store::snapshots::Checked as CheckedSnapshots;
@@ -27,7 +27,7 @@ pub(crate) enum EntryVisitor<'e> {
     /// Receives runs. Returns false to receive the entries of that run one by one.
     Run(&'e mut (dyn FnMut(&HeadRun) -> bool + 'e)),
     /// Receives entry heads: single entries without their contents.
-    Head(&'e mut EachHead<'e>),
+    Head(&'e mut HeadVisitor<'e>),
     /// Receives single entries with their contents.
     Entry(&'e mut (dyn FnMut(&Entry) + 'e)),
 }
@@ -36,7 +36,7 @@ pub(crate) enum EntryVisitor<'e> {
 pub(super) fn read(
     source: Source<'_>,
     (level, group): (Level, Option<&GroupId>),
-    mut visit: Option<&mut EachHead<'_>>,
+    mut visit: Option<&mut HeadVisitor<'_>>,
     observer: &mut dyn Observer,
 ) -> Result<Node, StoreError> {
     let Source { store, description, snapshots } = source;
@@ -150,7 +150,7 @@ fn log_with_higher_term(source: Source<'_>, state: &LogState, snapshot: &Snapsho
 pub(crate) struct Reader<'s> {
     source: Source<'s>,
     /// Statistics from checking the store and the snapshots.
-    pub(crate) container: Container,
+    pub(crate) container: StoreCheckStats,
     /// Damage to the store.
     pub(crate) damage: Findings,
     /// Violations of the rules of Raft, and notes (severity `Info`) from checking the store.
@@ -203,7 +203,7 @@ impl<'s> Reader<'s> {
         rule_findings.extend(notes);
         let counts = checked.counts.iter().map(|(name, count)| ((*name).to_owned(), *count));
         let of_snapshots = snapshots.in_view.then(|| ("snapshots".to_owned(), snapshots.count));
-        let container = Container {
+        let container = StoreCheckStats {
             checked_bytes: checked.checked_bytes.saturating_add(snapshots.checked_bytes),
             torn_bytes: checked.torn_bytes,
             counts: counts.chain(of_snapshots).collect(),
@@ -223,7 +223,7 @@ impl<'s> Reader<'s> {
     /// Records damage. If the store check already reported it, only fills in missing details.
     fn add_damage(&mut self, fault: Fault) {
         match self.reported.has(&fault) {
-            true => self.damage.complete(&fault),
+            true => self.damage.fill_in_entry_details(&fault),
             false => self.damage.add(fault),
         }
     }
@@ -305,7 +305,7 @@ impl<'s> Reader<'s> {
         let recorded_snapshot = state.snapshot.as_ref().map(|snapshot| snapshot.index);
         if group == GroupId::Unnamed {
             self.ignore_foreign_snapshot(&state);
-            self.snapshots.complete(&mut state);
+            self.snapshots.record_newest_in(&mut state);
         }
         let mut around = self.surroundings(&group, &state);
         adjust(&mut around);
@@ -391,7 +391,7 @@ impl<'s> Reader<'s> {
         group: &GroupId,
     ) -> Result<(), StoreError> {
         let needs_contents =
-            self.membership_to_check(run.kind, run.kind_code, checker) != Carries::None;
+            self.membership_to_check(run.kind, run.kind_code, checker) != MembershipPayload::None;
         if !needs_contents && checker.check_run(run) {
             return Ok(());
         }
@@ -426,9 +426,9 @@ impl<'s> Reader<'s> {
         let head = located.head;
         checker.check_entry(&head, &mut self.rule_findings);
         let carries = self.membership_to_check(head.kind, head.kind_code, checker);
-        if carries != Carries::None
+        if carries != MembershipPayload::None
             && let Some(decodes) = self.membership_decodes(group, head.index)?
-            && (decodes || carries == Carries::Known)
+            && (decodes || carries == MembershipPayload::Known)
         {
             checker.record_membership(&head, decodes, &mut self.rule_findings);
         }
@@ -451,16 +451,16 @@ impl<'s> Reader<'s> {
     }
 
     /// Whether an entry carries a membership that has to be checked. If the application chooses the
-    /// encoding ([`Carries::Any`]), raftlog may not know it, so such entries are checked only until
-    /// one membership decodes.
+    /// encoding ([`MembershipPayload::Any`]), raftlog may not know it, so such entries are checked
+    /// only until one membership decodes.
     fn membership_to_check(
         &self,
         kind: EntryKind,
         kind_code: Option<u32>,
         checker: &Checker<'_>,
-    ) -> Carries {
+    ) -> MembershipPayload {
         match decode::carries(kind, kind_code, self.memberships.must) {
-            Carries::Any if checker.has_membership() => Carries::None,
+            MembershipPayload::Any if checker.has_membership() => MembershipPayload::None,
             carries => carries,
         }
     }
@@ -478,8 +478,8 @@ impl<'s> Reader<'s> {
                 Ok(located) if located.entry.index == index => {
                     let entry = located.entry;
                     let dialect = self.memberships.dialect;
-                    let members = decode::members_in(dialect, &entry);
-                    return Ok(decode::tells_membership(dialect, entry.kind, members));
+                    let members = decode::membership_bytes(dialect, &entry);
+                    return Ok(decode::decodes_as_membership(dialect, entry.kind, members));
                 }
                 Ok(_) => {}
                 Err(error) => drop(damage(error)?),

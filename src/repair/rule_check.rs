@@ -7,7 +7,7 @@ use crate::model::{
 use crate::repair::{GroupRepair, HOLES_MAX, Job, Repair, state_word};
 use crate::rules::{Checker, Surroundings};
 use crate::store::open::{SinkOptions, profile, terms_may_fall};
-use crate::store::salvage::{Salvage, Salvaged, StateTaken};
+use crate::store::salvage::{Salvage, Salvaged, StateOrigin};
 use crate::store::snapshots::Checked as CheckedSnapshots;
 
 /// The saved state of a group. Snapshots next to the source belong to the unnamed group (the only
@@ -19,7 +19,7 @@ pub(super) fn state_with_snapshot(
 ) -> LogState {
     let mut state = salvage.state(group);
     if *group == GroupId::Unnamed {
-        snapshots.complete(&mut state);
+        snapshots.record_newest_in(&mut state);
     }
     state
 }
@@ -83,7 +83,7 @@ impl<'s> RuleCheck<'s> {
         let last_hole = group.holes.last().map(|hole| hole.last());
         let misses_end = group.open_end || lost.is_some() || last_hole > group.last_index;
         // Whether term and vote come from the newest database commit, as far as raftlog can tell.
-        let is_state_newest = salvaged.state < StateTaken::CommitBefore;
+        let is_state_newest = salvaged.state < StateOrigin::CommitBefore;
         let mut state = salvaged.state;
         for fault in found.into_sorted() {
             // Whether the error only repeats a loss that `repair` already contains.
@@ -103,10 +103,10 @@ impl<'s> RuleCheck<'s> {
                 Code::R105 | Code::R118 => group.open_end = true,
                 // The source itself recorded two states that disagree. Nothing is lost.
                 Code::R106 if salvaged.odd.contains(&fault) => {}
-                Code::R106 => state = state.max(StateTaken::CommitBefore),
-                Code::R113 => state = StateTaken::Lost,
+                Code::R106 => state = state.max(StateOrigin::CommitBefore),
+                Code::R113 => state = StateOrigin::Lost,
                 // The term could not be read.
-                Code::R125 if known.hard.term.is_none() => state = StateTaken::Lost,
+                Code::R125 if known.hard.term.is_none() => state = StateOrigin::Lost,
                 _ => {}
             }
             repair.broken_rules += 1;

@@ -2,7 +2,7 @@
 
 use crate::backup::{Backup, BackupPlan, GroupNote, Restored};
 use crate::model::{Findings, GroupId};
-use crate::report::verdict::recorded_words;
+use crate::report::verdict::recorded_verdict_text;
 use crate::report::{Paint, findings, words};
 
 /// A finished backup as text.
@@ -14,12 +14,12 @@ pub fn backup_text(source: &str, backup: &Backup, found: &Findings, paint: Paint
     format!(
         "{}  {} -> {}   {} in an archive of {}, {checked}\n{}      store   {}\n{}{}",
         paint.good("done"),
-        words::harmless(source),
-        words::harmless(&result.archive),
+        words::escaped_except_backslashes(source),
+        words::escaped_except_backslashes(&result.archive),
         files_text(result.files, result.bytes),
         words::size(result.archive_bytes.unwrap_or_default()),
         sha256.map_or(String::new(), |sha256| format!("      sha256  {sha256}\n")),
-        recorded_words(&backup.verdict),
+        recorded_verdict_text(&backup.verdict),
         groups_text(&result.groups),
         findings::text(found, paint)
     )
@@ -31,8 +31,8 @@ pub fn plan_text(source: &str, plan: &BackupPlan, paint: Paint) -> String {
     let mut text = format!(
         "{}  {} -> {}   would pack {}\n",
         paint.strong("plan"),
-        words::harmless(source),
-        words::harmless(&result.archive),
+        words::escaped_except_backslashes(source),
+        words::escaped_except_backslashes(&result.archive),
         files_text(result.files, result.bytes)
     );
     let description = &plan.description;
@@ -67,12 +67,12 @@ pub fn restore_text(archive: &str, restored: &Restored, paint: Paint) -> String 
     };
     let mut text = format!(
         "{status}  {} -> {}   {files}\n      {} of {}, backed up {}\n      store   {}\n{}",
-        words::harmless(archive),
-        words::harmless(&result.target),
+        words::escaped_except_backslashes(archive),
+        words::escaped_except_backslashes(&result.target),
         words::escaped(&manifest.format),
         words::escaped(&manifest.source),
         words::escaped(&manifest.created_at),
-        recorded_words(&manifest.verdict),
+        recorded_verdict_text(&manifest.verdict),
         groups_text(&manifest.groups)
     );
     let planned = manifest.files.iter().filter(|_| restored.dry);
@@ -86,7 +86,7 @@ fn files_text(files: u64, bytes: u64) -> String {
 }
 
 fn file_line(name: &str, bytes: u64) -> String {
-    format!("      {:>10}  {}\n", words::size(bytes), words::harmless(name))
+    format!("      {:>10}  {}\n", words::size(bytes), words::escaped_except_backslashes(name))
 }
 
 fn groups_text(groups: &[GroupNote]) -> String {

@@ -65,14 +65,16 @@ fn table(cluster: &Cluster, with_group: bool, paint: Paint) -> String {
         let vote = node.hard_state.vote.as_ref();
         let mut cells = vec![
             words::group(&node.group),
-            words::harmless(&node.path),
+            words::escaped_except_backslashes(&node.path),
             node.format.clone(),
-            words::run(node.first_index, node.last_index),
+            words::index_span(node.first_index, node.last_index),
             words::or_dash(node.last_term),
             words::or_dash(node.hard_state.term),
             words::or_dash(vote.map(|vote| words::vote(vote, node.is_etcds))),
             match &node.left_out {
-                Some(left_out) => format!("LEFT OUT: {}", words::harmless(&left_out.reason)),
+                Some(left_out) => {
+                    format!("LEFT OUT: {}", words::escaped_except_backslashes(&left_out.reason))
+                }
                 None => agreement(node, lowest_index),
             },
         ];
@@ -111,7 +113,7 @@ fn agreement(node: &NodeView, lowest_index: Option<LogIndex>) -> String {
 
 /// Describes a node's entries starting at `from`: `16 … 19 of term 2`.
 fn tail(node: &NodeView, from: LogIndex) -> String {
-    let run = words::run(Some(from), node.last_index.max(Some(from)));
+    let run = words::index_span(Some(from), node.last_index.max(Some(from)));
     match (node.differs_term, node.last_term) {
         (Some(first), Some(last)) if first < last => format!("{run} of terms {first} … {last}"),
         (Some(term), _) => format!("{run} of term {term}"),
@@ -145,7 +147,8 @@ fn verdict_text(
 fn voter_sets(joint: &Joint) -> String {
     const SHOWN: usize = 9;
     let [old, new] = joint.voters.each_ref().map(|ids| {
-        let mut shown: Vec<String> = ids.iter().take(SHOWN).map(|id| words::harmless(id)).collect();
+        let mut shown: Vec<String> =
+            ids.iter().take(SHOWN).map(|id| words::escaped_except_backslashes(id)).collect();
         shown.extend((ids.len() > SHOWN).then(|| "and more".to_owned()));
         shown.join(", ")
     });
@@ -178,7 +181,7 @@ fn possible_leaders(
         return "not known, because a store does not record terms".to_owned();
     }
     if !verdict.may_lead.is_empty() {
-        let paths = verdict.may_lead.iter().map(|path| words::harmless(path));
+        let paths = verdict.may_lead.iter().map(|path| words::escaped_except_backslashes(path));
         return paths.collect::<Vec<_>>().join(", ");
     }
     if joint.is_some() && is_one_history(verdict) {
@@ -204,7 +207,8 @@ fn most_complete(
     let best: Vec<&&NodeView> =
         nodes.iter().filter(|node| verdict.most_complete.contains(&node.path)).collect();
     let Some(first) = best.first() else { return String::new() };
-    let paths: Vec<String> = best.iter().map(|node| words::harmless(&node.path)).collect();
+    let paths: Vec<String> =
+        best.iter().map(|node| words::escaped_except_backslashes(&node.path)).collect();
     let log = first.last_term.zip(first.last_index);
     let snapshot = first.snapshot.as_ref().map(|snapshot| (snapshot.term, snapshot.index));
     let (term, index) = log.max(snapshot).unwrap_or_default();
@@ -291,7 +295,7 @@ fn up_to(index: Option<LogIndex>, none: &str) -> String {
 /// Describes what happens to a node and its log when the cluster starts. The findings in `damage`
 /// are printed further below, so this only refers to them.
 fn after_start(node: &NodeView, verdict: &GroupVerdict, damage: &Findings) -> String {
-    let path = words::harmless(&node.path);
+    let path = words::escaped_except_backslashes(&node.path);
     let mut text = log_after_start(node, verdict);
     let is_printed_elsewhere =
         |why: &WhyNot| matches!(why.kind, WhyNotKind::Incomplete | WhyNotKind::UnknownMember);
@@ -304,13 +308,13 @@ fn after_start(node: &NodeView, verdict: &GroupVerdict, damage: &Findings) -> St
         };
         let reason = match findings::listed_code(damage, &why.reason) {
             Some(code) => format!("see {code} below"),
-            None => words::harmless(&why.reason),
+            None => words::escaped_except_backslashes(&why.reason),
         };
         text.push_str(&format!("{path}{cannot_lead}: {reason}\n"));
     }
     let is_printed = |text: &str| why_not.is_some_and(|why| why.reason.starts_with(text));
     if let Some(recovery) = node.recovery.as_ref().filter(|text| !is_printed(text)) {
-        text.push_str(&format!("{path}: {}\n", words::harmless(recovery)));
+        text.push_str(&format!("{path}: {}\n", words::escaped_except_backslashes(recovery)));
     }
     if let Some(alone) = node.alone.filter(|_| is_one_history(verdict)) {
         let may_be_committed = verdict.may_be_committed_through >= Some(alone.first());
@@ -358,14 +362,16 @@ fn uncertain_members(nodes: &[&NodeView]) -> String {
     reasons.retain(|reason| seen.insert(*reason));
     let line = |reason: &str| {
         let paths = nodes.iter().filter(|node| unknown_member_reason(node) == Some(reason));
-        let paths: Vec<String> = paths.map(|node| words::harmless(&node.path)).collect();
-        format!("{}: {}\n", paths.join(", "), words::harmless(reason))
+        let paths: Vec<String> =
+            paths.map(|node| words::escaped_except_backslashes(&node.path)).collect();
+        format!("{}: {}\n", paths.join(", "), words::escaped_except_backslashes(reason))
     };
     let mut text: String = reasons.into_iter().map(line).collect();
     let is_anonymous = |node: &&&NodeView| {
         node.member.is_none() && node.why_not.is_none() && node.last_index.is_some()
     };
-    let anonymous = nodes.iter().filter(is_anonymous).map(|node| words::harmless(&node.path));
+    let anonymous =
+        nodes.iter().filter(is_anonymous).map(|node| words::escaped_except_backslashes(&node.path));
     let anonymous: Vec<String> = anonymous.collect();
     if anonymous.len() > 1 {
         text.push_str(&format!(
@@ -379,8 +385,8 @@ fn uncertain_members(nodes: &[&NodeView]) -> String {
             "{}: its log has the same bytes as that of {}. Both count as voters, because two \
              followers can write identical logs. If one is a copy, leave it out and compare \
              again\n",
-            words::harmless(&node.path),
-            words::harmless(other)
+            words::escaped_except_backslashes(&node.path),
+            words::escaped_except_backslashes(other)
         ));
     }
     text
@@ -388,9 +394,9 @@ fn uncertain_members(nodes: &[&NodeView]) -> String {
 
 /// What happens to the log of a node when the cluster starts.
 fn log_after_start(node: &NodeView, verdict: &GroupVerdict) -> String {
-    let path = words::harmless(&node.path);
+    let path = words::escaped_except_backslashes(&node.path);
     // `Some(false)`: this node is not the only voter.
-    let rejoin = || words::harmless(&rejoin(Some(false), &node.other_logs));
+    let rejoin = || words::escaped_except_backslashes(&rejoin(Some(false), &node.other_logs));
     let has_leader = !verdict.may_lead.is_empty();
     let is_one_history = is_one_history(verdict);
     let conflict = verdict.conflict.as_ref().map(|conflict| conflict.kind);
@@ -419,7 +425,7 @@ fn log_after_start(node: &NodeView, verdict: &GroupVerdict) -> String {
     match node.differs_from {
         Some(from) if is_one_history && has_leader && node.may_lead == Some(false) => format!(
             "{path} will drop {} when it rejoins: these entries were never on a majority\n",
-            words::run(Some(from), node.last_index)
+            words::index_span(Some(from), node.last_index)
         ),
         Some(from) if is_one_history && node.may_lead == Some(true) => format!(
             "{path} may keep or drop {}, depending on which node is elected first\n",
@@ -440,7 +446,8 @@ fn log_after_start(node: &NodeView, verdict: &GroupVerdict) -> String {
 fn conflict_text(conflict: &Conflict, paint: Paint) -> String {
     let index = words::grouped(conflict.index.0);
     let (a, b) = (&conflict.a, &conflict.b);
-    let (path_a, path_b) = (words::harmless(&a.path), words::harmless(&b.path));
+    let (path_a, path_b) =
+        (words::escaped_except_backslashes(&a.path), words::escaped_except_backslashes(&b.path));
     match conflict.kind {
         ConflictKind::Diverged => format!(
             "{} from index {index} on: term {} in {path_a}, term {} in {path_b}. Raft resolves \

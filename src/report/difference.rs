@@ -7,7 +7,7 @@ use crate::report::{Paint, findings, words};
 
 /// The comparison of `a` and `b` as text.
 pub fn text(a: &str, b: &str, difference: &Difference, damage: &Findings, paint: Paint) -> String {
-    let (a, b) = (words::harmless(a), words::harmless(b));
+    let (a, b) = (words::escaped_except_backslashes(a), words::escaped_except_backslashes(b));
     let common: u64 = difference.groups.iter().map(|group| group.common).sum();
     let mut text = if difference.identical {
         let in_groups = match difference.groups.len() {
@@ -29,7 +29,7 @@ pub fn text(a: &str, b: &str, difference: &Difference, damage: &Findings, paint:
     if !difference.ignored.is_empty() {
         text.push_str(&format!(
             "not compared, because of --ignore: {}\n",
-            words::harmless(&difference.ignored.join(", "))
+            words::escaped_except_backslashes(&difference.ignored.join(", "))
         ));
     }
     // Many formats do not record the snapshot, because it is in a separate file.

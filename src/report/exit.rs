@@ -52,7 +52,7 @@ impl Exit {
     }
 
     /// The more serious of two exit codes; `self` if both are equally serious.
-    pub fn or_graver(self, other: Exit) -> Exit {
+    pub fn more_serious(self, other: Exit) -> Exit {
         let rank = |exit: Exit| match exit {
             Exit::Ok => 0,
             Exit::Warnings => 1,
@@ -113,7 +113,7 @@ mod tests {
 
     #[test]
     fn the_most_serious_exit_code_wins() {
-        let worst = |ends: &[Exit]| ends.iter().copied().fold(Exit::Ok, Exit::or_graver);
+        let worst = |ends: &[Exit]| ends.iter().copied().fold(Exit::Ok, Exit::more_serious);
         assert_eq!(worst(&[]), Exit::Ok);
         assert_eq!(worst(&[Exit::Warnings, Exit::Ok]), Exit::Warnings);
         assert_eq!(worst(&[Exit::Warnings, Exit::Locked, Exit::NotFound]), Exit::Locked);

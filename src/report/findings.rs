@@ -70,7 +70,8 @@ pub fn lines(fault: &Fault, paint: Paint) -> String {
         Severity::Warning => paint.warning(word),
         Severity::Info => word,
     };
-    let message = format!("{}{}", subject(fault), words::harmless(&fault.kind.to_string()));
+    let message =
+        format!("{}{}", subject(fault), words::escaped_except_backslashes(&fault.kind.to_string()));
     let place = fault.place.as_ref().map(words::place);
     let fits_on_line = place.as_ref().is_none_or(|place| {
         INDENT + message.chars().count() + place.chars().count() + 3
@@ -107,12 +108,15 @@ fn subject(fault: &Fault) -> String {
 fn details(kind: &FaultKind) -> Vec<(&'static str, String)> {
     match kind {
         FaultKind::Checksum { expected, found, .. } => {
-            vec![("expected", words::harmless(expected)), ("found", words::harmless(found))]
+            vec![
+                ("expected", words::escaped_except_backslashes(expected)),
+                ("found", words::escaped_except_backslashes(found)),
+            ]
         }
         FaultKind::Field { expected, .. }
         | FaultKind::Rule { expected, .. }
         | FaultKind::Broken { expected, .. } => {
-            vec![("expected", words::harmless(expected))]
+            vec![("expected", words::escaped_except_backslashes(expected))]
         }
         FaultKind::Bounds { .. }
         | FaultKind::Short { .. }

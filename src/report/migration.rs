@@ -22,12 +22,13 @@ pub fn plan_text(plan: &Plan, found: &Findings, paint: Paint) -> String {
             }
         }
     }
-    let (target, needed) = (words::harmless(&plan.target), words::size(plan.space_needed_bytes));
+    let (target, needed) =
+        (words::escaped_except_backslashes(&plan.target), words::size(plan.space_needed_bytes));
     let free = plan.space_free_bytes.map(|free| format!("{} free", words::size(free)));
     let free = free.unwrap_or("free space unknown".to_owned());
     line("writes", &format!("{target}, at most {needed}; {free}"));
     for note in &plan.notes {
-        line("note", &words::harmless(note));
+        line("note", &words::escaped_except_backslashes(note));
     }
     if !plan.accepted.is_empty() {
         line("accepts", &plan.accepted.join(", "));
@@ -63,7 +64,7 @@ fn group_words(group: &GroupPlan) -> String {
     };
     format!(
         "{}, {}{holes}, {} of payload, {state_keys}",
-        words::run(group.first_index, group.last_index),
+        words::index_span(group.first_index, group.last_index),
         words::count(group.entries, "entry", "entries"),
         words::size(group.payload_bytes)
     )
@@ -84,7 +85,7 @@ pub fn done_text(migration: &Migration, found: &Findings, elapsed_ms: u64, paint
         words::count(compared.entries, "entry", "entries"),
         words::count(compared.state_keys, "state key", "state keys"),
         if compared.equal { "equal" } else { "DIFFERENT" },
-        words::harmless(&plan.target),
+        words::escaped_except_backslashes(&plan.target),
         words::size(copied.bytes),
         words::count(copied.files, "file", "files"),
         words::duration(elapsed_ms)
@@ -93,7 +94,7 @@ pub fn done_text(migration: &Migration, found: &Findings, elapsed_ms: u64, paint
         text.push_str(&losses_text(plan, paint));
     }
     for note in &plan.notes {
-        text.push_str(&format!("note  {}\n", words::harmless(note)));
+        text.push_str(&format!("note  {}\n", words::escaped_except_backslashes(note)));
     }
     text + &findings::brief(found, paint)
 }

@@ -54,7 +54,7 @@ impl Output {
     ///
     /// # Errors
     /// Fails if the thread cannot be started.
-    pub fn flush_when_idle(&mut self) -> io::Result<()> {
+    pub fn flush_periodically(&mut self) -> io::Result<()> {
         let (state, (flusher, ended)) = (Arc::clone(&self.state), channel());
         let thread = std::thread::Builder::new().name("flusher".to_owned());
         thread.spawn(move || flush_until_ended(&state, &ended))?;
@@ -196,7 +196,7 @@ mod tests {
     fn written_text_appears_even_if_nothing_follows() {
         let (sender, receiver) = channel();
         let mut output = Output::to(Box::new(TestSink(None, sender)));
-        output.flush_when_idle().expect("a thread");
+        output.flush_periodically().expect("a thread");
         assert!(output.write("first\n").is_continue());
         let written = receiver.recv_timeout(Duration::from_secs(20)).expect("flushed when idle");
         assert_eq!(written, b"first\n");
@@ -207,7 +207,7 @@ mod tests {
     fn written_text_appears_even_if_more_keeps_arriving() {
         let (sender, receiver) = channel();
         let mut output = Output::to(Box::new(TestSink(None, sender)));
-        output.flush_when_idle().expect("a thread");
+        output.flush_periodically().expect("a thread");
         // These bytes never fill the buffer, so only the flusher can write them out.
         let has_appeared = (0..BUFFER_BYTES / 4).any(|_| {
             assert!(output.write("x").is_continue());

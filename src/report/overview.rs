@@ -65,10 +65,10 @@ fn summary(
 ) -> String {
     let format = source.format.as_deref().unwrap_or("unknown");
     let files = match source.files.as_slice() {
-        [only] => words::harmless(&only.path),
+        [only] => words::escaped_except_backslashes(&only.path),
         files => {
             let count = words::count(files.len() as u64, "file", "files");
-            format!("{} ({count})", words::harmless(&source.path))
+            format!("{} ({count})", words::escaped_except_backslashes(&source.path))
         }
     };
     let used_by = source.layout.as_ref().map(|layout| {
@@ -80,7 +80,8 @@ fn summary(
         opened.strip_prefix("by ").unwrap_or(opened).to_owned()
     });
     let evidence = source.evidence.iter().filter(|_| shows_evidence);
-    let evidence: Vec<String> = evidence.map(|evidence| words::harmless(evidence)).collect();
+    let evidence: Vec<String> =
+        evidence.map(|evidence| words::escaped_except_backslashes(evidence)).collect();
     let mut lines = vec![
         ("log", Some(format!("{files}   {format}   {}", words::size(source.size_bytes())))),
         ("used by", used_by),
@@ -223,7 +224,7 @@ fn entries(group: &GroupView) -> String {
         (Some(first), Some(last)) => format!("   terms {first} … {last}"),
         _ => String::new(),
     };
-    let run = words::run(group.first_index, group.last_index);
+    let run = words::index_span(group.first_index, group.last_index);
     format!("{run}   {}{terms}", words::entries_with_payload(group.entries, group.payload_bytes))
 }
 
@@ -283,7 +284,7 @@ fn group_table(groups: &[GroupView], paint: Paint) -> String {
         let vote = hard.vote.as_ref().map(|vote| words::vote(vote, has_hex_ids(group)));
         grid.row([
             words::group(&group.group),
-            words::run(group.first_index, group.last_index),
+            words::index_span(group.first_index, group.last_index),
             words::grouped(group.entries),
             words::size(group.payload_bytes),
             words::or_dash(group.last_term),
@@ -432,7 +433,7 @@ fn term_table(stats: &Stats, paint: Paint) -> String {
         grid.row([
             words::group(&term.group),
             term.term.to_string(),
-            words::run(Some(term.first_index), Some(term.last_index)),
+            words::index_span(Some(term.first_index), Some(term.last_index)),
             words::grouped(term.entries),
             bar(term.entries, largest, BAR_COLUMNS / 2),
         ]);

@@ -73,7 +73,9 @@ impl<'c> Progress<'c> {
             Event::Advanced { phase, bytes, entries } => self.advance(*phase, *bytes, *entries),
             Event::Finished { .. } => self.end(),
             Event::Noted { message } if self.shows_notes => {
-                self.aside(|| tell(&format!("note: {}\n", words::harmless(message))));
+                self.with_bar_hidden(|| {
+                    tell(&format!("note: {}\n", words::escaped_except_backslashes(message)))
+                });
             }
             Event::Noted { .. } => {}
         }
@@ -107,7 +109,7 @@ impl<'c> Progress<'c> {
     }
 
     /// Runs `print` with the bar hidden, so that its output appears above the bar.
-    pub fn aside<T>(&self, print: impl FnOnce() -> T) -> T {
+    pub fn with_bar_hidden<T>(&self, print: impl FnOnce() -> T) -> T {
         match &self.bar {
             Some(bar) => bar.suspend(print),
             None => print(),

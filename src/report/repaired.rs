@@ -21,11 +21,12 @@ fn unproven_words(repair: &Repair) -> &'static str {
 
 /// Renders the result of repairing `source` into `out`.
 pub fn text(source: &str, out: &str, repair: &Repair, found: &Findings, paint: Paint) -> String {
-    let (source, out) = (words::harmless(source), words::harmless(out));
+    let (source, out) =
+        (words::escaped_except_backslashes(source), words::escaped_except_backslashes(out));
     let mut text = format!("{}   {source} -> {out}   {}\n", verdict(repair, paint), repair.format);
     let mut line = |label: &str, value: &str| text.push_str(&detail(label, value));
     let entries = |count| words::count(count, "entry", "entries");
-    let run = words::run(repair.first_index, repair.last_index);
+    let run = words::index_span(repair.first_index, repair.last_index);
     let saved = words::entries_with_payload(repair.entries, repair.payload_bytes);
     line("entries", &format!("{run}   {saved}"));
     for (count, what) in [
@@ -43,7 +44,7 @@ pub fn text(source: &str, out: &str, repair: &Repair, found: &Findings, paint: P
     }
     let effect = if repair.misses_entries() { "" } else { "; no entry is missing because of it" };
     for renewed in &repair.renewed {
-        line("renewed", &(words::harmless(&renewed.reason) + effect));
+        line("renewed", &(words::escaped_except_backslashes(&renewed.reason) + effect));
     }
     for state in state_lines(repair) {
         line("state", &state);
@@ -58,13 +59,13 @@ pub fn text(source: &str, out: &str, repair: &Repair, found: &Findings, paint: P
                       forgets its vote";
         line("renamed", &format!("{groups}: {effect}"));
     }
-    let lost_files = repair.lost_files.iter().map(|file| words::harmless(file));
+    let lost_files = repair.lost_files.iter().map(|file| words::escaped_except_backslashes(file));
     for missing in missing_lines(repair).into_iter().chain(lost_files) {
         line("missing", &missing);
     }
     if let (Some(first), Some(last)) = (repair.left_in_source.first(), repair.left_in_source.last())
     {
-        let range = words::run(Some(first.first()), Some(last.last()));
+        let range = words::index_span(Some(first.first()), Some(last.last()));
         let count = entries(repair.left_in_source.iter().map(|range| range.count()).sum());
         line(
             "left out",
@@ -76,7 +77,7 @@ pub fn text(source: &str, out: &str, repair: &Repair, found: &Findings, paint: P
     if repair.misses_entries() {
         line("snapshot", &snapshot_words(repair));
         if !repair.covered_by_snapshot {
-            line("next", &words::harmless(&next_step(repair)));
+            line("next", &words::escaped_except_backslashes(&next_step(repair)));
         }
     } else if repair.wholeness() == Wholeness::Holes && repair.groups.len() == 1 && !repair.rejoin {
         // Only the term and the vote are lost.
@@ -91,14 +92,15 @@ pub fn text(source: &str, out: &str, repair: &Repair, found: &Findings, paint: P
     }
     if let Some(first) = repair.set_aside.first().filter(|_| !repair.rejoin) {
         let count = words::count(repair.set_aside.len() as u64, ".snap file", ".snap files");
-        let first = words::harmless(first);
+        let first = words::escaped_except_backslashes(first);
         line(
             "set aside",
             &format!("{count} not matching the new log; keep them away from the server: {first}"),
         );
     }
     for (name, rows) in &repair.other_contents {
-        let (name, rows) = (words::harmless(name), words::count(*rows, "row", "rows"));
+        let (name, rows) =
+            (words::escaped_except_backslashes(name), words::count(*rows, "row", "rows"));
         line("left out", &format!("{name}: {rows}, not part of a Raft log"));
     }
     if repair.unproven > 0 {

@@ -9,7 +9,7 @@ mod answer;
 mod page;
 
 use crate::model::Severity;
-use crate::report::table::{Columns, Grid};
+use crate::report::table::{Grid, StreamingTable};
 use crate::report::{Envelope, ErrorNote, Exit, Paint, Source, words};
 use crate::simulate::{
     Bound, CALLERS, Engine, Finding, ModeResult, Options, Outcome, Replayed, Simulated, Summary,
@@ -66,7 +66,7 @@ pub fn header(options: &Options, paint: Paint) -> String {
 
 /// The table with a row for each mode.
 pub struct Rows {
-    columns: Columns,
+    columns: StreamingTable,
     has_several_profiles: bool,
 }
 
@@ -88,7 +88,7 @@ impl Rows {
             ("groups", 6),
             ("promise kept", 0),
         ]);
-        Rows { columns: Columns::new(&columns), has_several_profiles }
+        Rows { columns: StreamingTable::new(&columns), has_several_profiles }
     }
 
     /// The header row.

@@ -10,11 +10,11 @@ use serde_json::{Value, json};
 
 use crate::inspect::{
     Base64, Checksum, Data, EntryItem, EntryLine, Filter, Hex, PayloadMode, PayloadView,
-    RecordItem, RecordLine, Status, in_json,
+    RecordItem, RecordLine, Status, json_escaped,
 };
 use crate::model::{EntryKind, Fault, Findings, Place};
 use crate::report::output::{Output, Pipe, Stopped, tell};
-use crate::report::table::Columns;
+use crate::report::table::StreamingTable;
 use crate::report::{
     ErrorNote, Exit, Finding, FindingLine, Paint, Source, SourceFile, SourceLine, Summary,
     SummaryLine, findings, line, words,
@@ -56,7 +56,7 @@ enum Writer {
 
 /// How items are printed as text.
 struct Text {
-    columns: Columns,
+    columns: StreamingTable,
     items: Items,
     with_group: bool,
     paint: Paint,
@@ -69,7 +69,7 @@ impl Stream {
     pub fn new(output: Output, form: Form, items: Items, with_group: bool, paint: Paint) -> Stream {
         let writer = match form {
             Form::Text => {
-                let columns = Columns::new(&headings(items, with_group));
+                let columns = StreamingTable::new(&headings(items, with_group));
                 let highlighted = Vec::new();
                 Writer::Text(Text { columns, items, with_group, paint, highlighted })
             }
@@ -87,8 +87,8 @@ impl Stream {
         if let Writer::Text(text) = &mut self.writer {
             let wanted = filter.text.iter().chain(&filter.key).filter(|text| !text.is_empty());
             // Decoded payloads are shown as JSON, which escapes some characters.
-            let forms = wanted.flat_map(|text| [text.clone(), in_json(text)]);
-            text.highlighted = forms.map(|text| words::harmless(&text)).collect();
+            let forms = wanted.flat_map(|text| [text.clone(), json_escaped(text)]);
+            text.highlighted = forms.map(|text| words::escaped_except_backslashes(&text)).collect();
         }
     }
 
@@ -97,12 +97,12 @@ impl Stream {
     /// # Errors
     /// When the background flusher cannot be started.
     pub fn begin(&mut self, source: &Source) -> io::Result<ControlFlow<()>> {
-        self.output.flush_when_idle()?;
+        self.output.flush_periodically()?;
         let flow = match &mut self.writer {
             Writer::Text(text) => {
                 if text.items == Items::Records {
                     let place_column = 0;
-                    text.columns.widen(place_column, place_columns(source));
+                    text.columns.widen(place_column, place_column_width(source));
                 }
                 self.output.write(&text.columns.header(text.paint))
             }
@@ -225,7 +225,7 @@ const RECORD_COLUMNS: [Column<RecordLine>; 7] = [
     ("group", 8, |record, _| words::or_dash(record.group.as_ref().map(words::group))),
     ("indexes", 13, |record, _| match (record.first_index, record.last_index) {
         (None, None) => "-".to_owned(),
-        (first, last) => words::run(first, last),
+        (first, last) => words::index_span(first, last),
     }),
     (">entries", 7, |record, _| words::grouped(record.entries)),
     ("checksum", 8, |record, _| match record.checksum {
@@ -268,7 +268,7 @@ fn cells<T>(item: &T, columns: &[Column<T>], text: &Text) -> Vec<String> {
 
 /// A width for the column `place` that fits nearly every record: the width needed by a record of
 /// 64 KiB at the end of a file.
-fn place_columns(source: &Source) -> usize {
+fn place_column_width(source: &Source) -> usize {
     let of_file = |file: &SourceFile| {
         let (file, offset_bytes) = (Path::new(&file.path).into(), file.size_bytes);
         words::place(&Place { file, offset_bytes, len_bytes: 65_536 }).chars().count()
@@ -336,11 +336,11 @@ fn payload_text(payload: &PayloadView) -> String {
     let base64 = |Base64(bytes): &Base64| format!("base64:{}", data_encoding::BASE64.encode(bytes));
     let nil = || "nil".to_owned();
     let data = payload.data.as_ref().map(|data| match data {
-        Data::Text(text) => format!("\"{}\"", words::harmless(text)),
+        Data::Text(text) => format!("\"{}\"", words::escaped_except_backslashes(text)),
         Data::Decoded(value) => {
             let decoder = payload.decoder.map_or(String::new(), |decoder| format!("{decoder} "));
             // JSON has already escaped line breaks.
-            decoder + &words::harmless(&decoded_text(payload.decoder, value))
+            decoder + &words::escaped_except_backslashes(&decoded_text(payload.decoder, value))
         }
     });
     let extensions_hex = payload.extensions_hex.as_ref().and_then(Option::as_ref);

@@ -7,14 +7,14 @@ use unicode_width::UnicodeWidthStr;
 
 use crate::report::{Paint, html};
 
-/// Number of spaces between the columns of [`Columns`] and of a compact [`Grid`].
+/// Number of spaces between the columns of [`StreamingTable`] and of a compact [`Grid`].
 const GAP: usize = 2;
 /// Number of spaces between the columns of other tables.
 const WIDE_GAP: usize = 3;
 
 /// A table whose rows are printed one by one. A column grows when a row needs more room, and never
 /// shrinks.
-pub struct Columns {
+pub struct StreamingTable {
     columns: Vec<Column>,
     gap: usize,
 }
@@ -25,14 +25,14 @@ struct Column {
     width: usize,
 }
 
-impl Columns {
+impl StreamingTable {
     /// Creates a table from pairs of heading and initial column width.
-    pub fn new(headings: &[(&'static str, usize)]) -> Columns {
+    pub fn new(headings: &[(&'static str, usize)]) -> StreamingTable {
         let column = |(heading, width): &(&'static str, usize)| {
             let html::Column { title, is_number } = parse_heading(heading);
             Column { title, is_number, width: (*width).max(title.width()) }
         };
-        Columns { columns: headings.iter().map(column).collect(), gap: GAP }
+        StreamingTable { columns: headings.iter().map(column).collect(), gap: GAP }
     }
 
     pub fn widen(&mut self, at: usize, width: usize) {
@@ -113,7 +113,7 @@ impl Grid {
     /// becomes a list with one line for each cell.
     pub fn render(&self, paint: Paint, indent: &str) -> String {
         let headings: Vec<_> = self.headings.iter().map(|heading| (*heading, 0)).collect();
-        let mut columns = Columns { gap: self.gap, ..Columns::new(&headings) };
+        let mut columns = StreamingTable { gap: self.gap, ..StreamingTable::new(&headings) };
         for row in &self.rows {
             for (at, cell) in row.iter().enumerate() {
                 columns.widen(at, cell.width());
@@ -247,7 +247,7 @@ mod tests {
 
     #[test]
     fn columns_of_a_stream_grow_with_their_cells() {
-        let mut columns = Columns::new(&[(">index", 3), ("kind", 0)]);
+        let mut columns = StreamingTable::new(&[(">index", 3), ("kind", 0)]);
         assert_eq!(columns.header(Paint::PLAIN), "index  kind\n");
         assert_eq!(columns.row(&["7".to_owned(), "noop".to_owned()]), "    7  noop\n");
         assert_eq!(columns.row(&["1000000".to_owned(), "x".to_owned()]), "1000000  x\n");
@@ -258,12 +258,12 @@ mod tests {
     fn long_cells_are_printed_whole_and_the_last_column_does_not_grow() {
         let long = "x".repeat(70_000);
         for data in ["data", ">data"] {
-            let mut columns = Columns::new(&[(data, 0), (">ext", 3)]);
+            let mut columns = StreamingTable::new(&[(data, 0), (">ext", 3)]);
             assert_eq!(columns.row(&[long.clone(), "0".to_owned()]), format!("{long}    0\n"));
             // The column stays 70,000 wide. Two spaces, the column "ext" and a newline follow.
             assert_eq!(columns.row(&["y".to_owned(), "0".to_owned()]).len(), 70_006);
         }
-        let mut columns = Columns::new(&[(">index", 3), ("data", 0)]);
+        let mut columns = StreamingTable::new(&[(">index", 3), ("data", 0)]);
         assert_eq!(columns.row(&["7".to_owned(), long.clone()]), format!("    7  {long}\n"));
         let before = columns.columns[1].width;
         assert_eq!(columns.row(&["8".to_owned(), "y".to_owned()]), "    8  y\n");

@@ -99,7 +99,7 @@ impl StoreVerdict {
     /// The verdict as text, with the findings; `elapsed_ms` is how long this PATH took.
     pub fn text(&self, found: &Findings, elapsed_ms: u64, paint: Paint) -> String {
         let format = self.format.as_ref().map_or(String::new(), |format| format!("   {format}"));
-        let path = paint.strong(words::harmless(&self.path));
+        let path = paint.strong(words::escaped_except_backslashes(&self.path));
         let is_store_unchecked =
             self.recorded.as_ref().is_some_and(|recorded| recorded.sound.is_none());
         let answer = match found.errors() {
@@ -137,12 +137,12 @@ impl StoreVerdict {
         let mut line = |label: &str, value: &str| text.push_str(&detail(label, value));
         line("contents", &format!("{counts}; {checked} verified{level_note}{checksum_note}"));
         if let Some(foreign) = &self.foreign {
-            line("archive", &words::harmless(foreign));
+            line("archive", &words::escaped_except_backslashes(foreign));
         }
         match &self.recorded {
             // A warning among the findings says why the store was not verified.
             Some(_) if is_store_unchecked => {}
-            Some(recorded) => line("store", &recorded_words(recorded)),
+            Some(recorded) => line("store", &recorded_verdict_text(recorded)),
             // Nothing is known about the entries in an archive without a manifest.
             None if self.format.as_deref() == Some("archive") && self.groups == 0 => {}
             None => {
@@ -173,7 +173,7 @@ fn answer(found: &Findings, paint: Paint) -> String {
 }
 
 /// The verdict on a store, as its archive records it.
-pub(super) fn recorded_words(recorded: &backup::Verdict) -> String {
+pub(super) fn recorded_verdict_text(recorded: &backup::Verdict) -> String {
     if let Some(reason) = &recorded.not_judged {
         return format!(
             "raftlog could not check it when it was backed up: {}",

@@ -4,6 +4,10 @@ use std::path::Path;
 
 use crate::model::{GroupId, IndexRange, LogIndex, Place, VoteView};
 
+// Earlier releases exported these names.
+#[doc(hidden)]
+pub use self::{escaped_except_backslashes as harmless, index_span as run};
+
 /// A number with its digits in groups of three: `1,000,000`.
 pub fn grouped(number: u64) -> String {
     let digits = number.to_string();
@@ -56,7 +60,7 @@ pub(super) fn entries_with_payload(number: u64, payload_bytes: u64) -> String {
 }
 
 /// The range from `first` to `last`: `1 … 613`, `7`, or `none`.
-pub fn run(first: Option<LogIndex>, last: Option<LogIndex>) -> String {
+pub fn index_span(first: Option<LogIndex>, last: Option<LogIndex>) -> String {
     match (first, last) {
         (Some(first), Some(last)) if first == last => grouped(first.0),
         (Some(first), Some(last)) => format!("{} … {}", grouped(first.0), grouped(last.0)),
@@ -64,9 +68,9 @@ pub fn run(first: Option<LogIndex>, last: Option<LogIndex>) -> String {
     }
 }
 
-/// An index range, formatted like [`run`].
+/// An index range, formatted like [`index_span`].
 pub(crate) fn range(range: &IndexRange) -> String {
-    run(Some(range.first()), Some(range.last()))
+    index_span(Some(range.first()), Some(range.last()))
 }
 
 /// Makes untrusted text safe for a terminal by escaping control characters, backslashes, and
@@ -105,12 +109,12 @@ fn is_invisible(c: char) -> bool {
 
 /// A path, escaped for a terminal.
 pub fn path(path: &Path) -> String {
-    harmless(&path.to_string_lossy())
+    escaped_except_backslashes(&path.to_string_lossy())
 }
 
 /// Like [`escaped`], but leaves backslashes alone. Use it for text that contains a path or has
 /// already been escaped.
-pub fn harmless(text: &str) -> String {
+pub fn escaped_except_backslashes(text: &str) -> String {
     escaped(text).replace("\\\\", "\\")
 }
 

@@ -11,6 +11,10 @@ use std::str::FromStr;
 
 pub use procedure::Name;
 
+// Earlier releases exported this name.
+#[doc(hidden)]
+pub use self::first_duplicate_name as twice;
+
 /// The template of all procedures. Placeholders such as `{{from}}` are replaced.
 const TEMPLATE: &str = include_str!("switch.md");
 /// The playbook that runs the script on several hosts. Its placeholders are written `[[from]]`,
@@ -90,7 +94,7 @@ impl FromStr for Node {
 }
 
 /// The first duplicate node name, if any.
-pub fn twice(nodes: &[Node]) -> Option<&str> {
+pub fn first_duplicate_name(nodes: &[Node]) -> Option<&str> {
     let mut names = HashSet::new();
     nodes.iter().map(|node| node.name.as_str()).find(|name| !names.insert(*name))
 }
@@ -252,6 +256,9 @@ mod tests {
         let node: Node = "eu-1.n_2=/mnt/a b=c".parse().expect("a node");
         assert_eq!((node.name.as_str(), node.data.as_deref()), ("eu-1.n_2", Some("/mnt/a b=c")));
         let nodes = ["a", "b", "a"].map(|name| name.parse().expect("a node"));
-        assert_eq!((twice(&nodes), twice(&nodes[..2])), (Some("a"), None));
+        assert_eq!(
+            (first_duplicate_name(&nodes), first_duplicate_name(&nodes[..2])),
+            (Some("a"), None)
+        );
     }
 }

@@ -84,18 +84,25 @@ pub(super) struct ServerLog {
     path: &'static str,
     /// The setting that makes a server open this log. The script puts this text in single quotes,
     /// so it must not contain any.
-    needs: &'static str,
+    required_setting: &'static str,
     /// The value of `--allow-loss` when another log is converted to this one; empty if nothing is
     /// lost.
-    allow: &'static str,
+    allowed_losses: &'static str,
     /// The value of `migrate --time-form` (`old` or `new`) when converting to this log. If empty,
     /// append times keep their encoding.
-    times: &'static str,
+    time_form: &'static str,
 }
 
 impl ServerLog {
     const fn boltdb(path: &'static str, needs: &'static str, times: &'static str) -> ServerLog {
-        ServerLog { format: Format::BoltDb, ending: "boltdb", path, needs, allow: "", times }
+        ServerLog {
+            format: Format::BoltDb,
+            ending: "boltdb",
+            path,
+            required_setting: needs,
+            allowed_losses: "",
+            time_form: times,
+        }
     }
 
     const fn raft_wal(path: &'static str, needs: &'static str) -> ServerLog {
@@ -103,9 +110,9 @@ impl ServerLog {
             format: Format::RaftWal,
             ending: "raft-wal",
             path,
-            needs,
-            allow: "hole",
-            times: KEEP_FORM,
+            required_setting: needs,
+            allowed_losses: "hole",
+            time_form: KEEP_FORM,
         }
     }
 }
@@ -122,16 +129,16 @@ pub(super) struct Procedure {
     purpose: &'static str,
     /// What to prepare besides the configuration, one line each. The script puts the lines in
     /// single quotes, so they must not contain any.
-    before: &'static str,
+    preparations: &'static str,
     /// What the conversion loses. The template puts it at the end of a sentence.
     losses: &'static str,
     /// What a rollback loses. The template puts it in parentheses after "no entry, term or vote is
     /// lost".
-    back_losses: &'static str,
+    rollback_losses: &'static str,
     /// A sentence on how to configure a server for the new log.
     configure: &'static str,
     /// A sentence on how the script's `START_OLD` command restarts the servers on the old log.
-    unconfigure: &'static str,
+    how_to_restart_on_old_log: &'static str,
 }
 
 impl Procedure {
@@ -155,23 +162,23 @@ impl Procedure {
             ("purpose", self.purpose.to_owned()),
             ("before", notes.join("\n")),
             ("notes", commands.join("\n")),
-            ("needs", to.needs.to_owned()),
-            ("needs_old", from.needs.to_owned()),
+            ("needs", to.required_setting.to_owned()),
+            ("needs_old", from.required_setting.to_owned()),
             ("from", from.format.to_string()),
             ("to", to.format.to_string()),
             ("new", to.ending.to_owned()),
             ("old", from.ending.to_owned()),
             ("log", from.path.to_owned()),
-            ("allow", to.allow.to_owned()),
-            ("allow_back", from.allow.to_owned()),
+            ("allow", to.allowed_losses.to_owned()),
+            ("allow_back", from.allowed_losses.to_owned()),
             ("losses", self.losses.to_owned()),
-            ("back_losses", self.back_losses.to_owned()),
+            ("back_losses", self.rollback_losses.to_owned()),
             ("configure", self.configure.to_owned()),
-            ("unconfigure", self.unconfigure.to_owned()),
-            ("allow_flag", flag("--allow-loss", to.allow)),
-            ("times", to.times.to_owned()),
-            ("times_back", from.times.to_owned()),
-            ("times_flag", flag("--time-form", to.times)),
+            ("unconfigure", self.how_to_restart_on_old_log.to_owned()),
+            ("allow_flag", flag("--allow-loss", to.allowed_losses)),
+            ("times", to.time_form.to_owned()),
+            ("times_back", from.time_form.to_owned()),
+            ("times_flag", flag("--time-form", to.time_form)),
             ("new_log", new_log),
             ("new_name", format!("{}.{}", to.path, to.ending)),
             ("old_name", format!("{}.{}", from.path, from.ending)),
@@ -205,13 +212,13 @@ impl Procedure {
                 self.program.service
             ));
         }
-        notes.extend(self.before.lines().map(str::to_owned));
+        notes.extend(self.preparations.lines().map(str::to_owned));
         // The script prints the notes as plain text, without Markdown backticks.
         notes.into_iter().map(|note| note.replace('`', "")).collect()
     }
 }
 
-/// The value of [`ServerLog::times`] that leaves the encoding of append times unchanged.
+/// The value of [`ServerLog::time_form`] that leaves the encoding of append times unchanged.
 const KEEP_FORM: &str = "";
 const DKRON_BOLTDB_LOG: ServerLog =
     ServerLog::boltdb("raft/raft.db", "no --fast option", KEEP_FORM);
@@ -219,9 +226,9 @@ const DKRON_FASTLOG_LOG: ServerLog = ServerLog {
     format: Format::RaftFastlog,
     ending: "fastlog",
     path: "raft/raft.db",
-    needs: "the --fast option",
-    allow: "appended-at",
-    times: KEEP_FORM,
+    required_setting: "the --fast option",
+    allowed_losses: "appended-at",
+    time_form: KEEP_FORM,
 };
 
 static DKRON_FASTLOG: Procedure = Procedure {
@@ -233,13 +240,13 @@ static DKRON_FASTLOG: Procedure = Procedure {
 Dkron's own procedure for this deletes the Raft log, and with it every job not yet in a snapshot.
 This procedure converts the log: entries, terms, votes, membership and snapshots stay, and the
 cluster sees an ordinary restart.",
-    before: "Set LOG and NEW_LOG to the path at which Dkron Pro keeps its file.",
+    preparations: "Set LOG and NEW_LOG to the path at which Dkron Pro keeps its file.",
     losses: "\
 append times (`appended-at`), which servers do not need. An entry with extensions would stop the
 script with exit code 12, but Dkron writes no such entry",
-    back_losses: "except append times, which raft-fastlog does not hold",
+    rollback_losses: "except append times, which raft-fastlog does not hold",
     configure: "From now on the server needs the option `--fast`.",
-    unconfigure: "`START_OLD` starts them without `--fast`.",
+    how_to_restart_on_old_log: "`START_OLD` starts them without `--fast`.",
 };
 
 static DKRON_BOLTDB: Procedure = Procedure {
@@ -251,11 +258,11 @@ static DKRON_BOLTDB: Procedure = Procedure {
 Undoes the switch, keeping what the servers have written since they moved to raft-fastlog. If no
 server has started on the new log yet, `sh dkron-fastlog.sh rollback` is quicker and restores the
 old file.",
-    before: "Set LOG and NEW_LOG if a Dkron Pro server keeps its file elsewhere.",
+    preparations: "Set LOG and NEW_LOG if a Dkron Pro server keeps its file elsewhere.",
     losses: "nothing; append times were lost in the switch to raft-fastlog",
-    back_losses: "except the append times of entries written since the switch",
+    rollback_losses: "except the append times of entries written since the switch",
     configure: "From now on the server must not be given the option `--fast`.",
-    unconfigure: "`START_OLD` starts them with `--fast`.",
+    how_to_restart_on_old_log: "`START_OLD` starts them with `--fast`.",
 };
 
 static REDB_TO_FASTLOG: Procedure = Procedure {
@@ -264,27 +271,27 @@ static REDB_TO_FASTLOG: Procedure = Procedure {
         format: Format::Redb,
         ending: "redb",
         path: "raft/raft.db",
-        needs: "the option for redb",
-        allow: "",
-        times: KEEP_FORM,
+        required_setting: "the option for redb",
+        allowed_losses: "",
+        time_form: KEEP_FORM,
     },
     to: ServerLog {
         format: Format::FastLog,
         ending: "fastlog",
         path: "raft/raft.db",
-        needs: "the option for FastLog",
-        allow: "",
-        times: KEEP_FORM,
+        required_setting: "the option for FastLog",
+        allowed_losses: "",
+        time_form: KEEP_FORM,
     },
     title: "A log in redb to raftlog's FastLog",
     purpose: "\
 For programs that keep their Raft log in redb and can open a FastLog instead. Entries, terms,
 votes, membership and snapshots stay, and the cluster sees an ordinary restart.",
-    before: "\
+    preparations: "\
 Prepare the options with which the servers open a FastLog, so that START can apply them.
 If the log has another name, set LOG. Set HEALTH to a command that reads data from the server.",
     losses: "nothing",
-    back_losses: "nothing else is lost either",
+    rollback_losses: "nothing else is lost either",
     configure: "From now on the server must open a FastLog: `START` has to make sure of that.",
-    unconfigure: "`START_OLD` starts them so that they open redb.",
+    how_to_restart_on_old_log: "`START_OLD` starts them so that they open redb.",
 };

@@ -21,6 +21,10 @@ use crate::runbook::Name;
 use crate::store::{Entries, Opened, Snapshot, StoreError};
 use crate::vfs::{FileKind, Fs, Holder, LockState, Writers};
 
+// Earlier releases exported this name.
+#[doc(hidden)]
+pub use self::process_using_log as user;
+
 /// How many entries at either end of a log to search for an append time. Not every entry has one.
 const TIME_SEARCH_ENTRIES: u64 = 64;
 /// A snapshot is assumed to contain every entry that was appended at least this long before it was
@@ -279,7 +283,7 @@ pub fn strays(
     let mut strays = empty;
     strays.extend(other.into_iter().map(|log| log.path));
     if !strays.is_empty() || !foreign.is_empty() {
-        check_start(&own, &foreign)?;
+        check_server_can_start(&own, &foreign)?;
     }
     let dir = own.opened.snapshots.as_ref().map(|snapshots| snapshots.dir().to_owned());
     let paths = foreign.iter().filter_map(|snapshot| Some(dir.as_ref()?.join(&snapshot.id)));
@@ -467,7 +471,7 @@ fn milliseconds(time: &AppendInstant) -> i64 {
 
 /// Fails if the server could not start on `own` once the strays are moved away. `foreign` lists the
 /// stray snapshots.
-fn check_start(own: &FoundLog, foreign: &[Snapshot]) -> Result<(), StoreError> {
+fn check_server_can_start(own: &FoundLog, foreign: &[Snapshot]) -> Result<(), StoreError> {
     let Some(bounds) = own.bounds()? else { return Ok(()) };
     let list = own.opened.snapshots.as_ref().map_or(&[][..], |snapshots| snapshots.list());
     let mut own_snapshots =
@@ -520,7 +524,7 @@ fn refuse_unreadable_format(procedure: Name, log: &FoundLog) -> Result<(), Store
 ///
 /// # Errors
 /// When the files or their locks cannot be examined.
-pub fn user(fs: &dyn Fs, path: &Path) -> io::Result<Option<Holder>> {
+pub fn process_using_log(fs: &dyn Fs, path: &Path) -> io::Result<Option<Holder>> {
     let found = match fs.metadata(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         found => found?,

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::event::{Observer, Stopped};
 use crate::model::{Findings, GroupId};
-use crate::node::{self, Log, Node, group_words};
+use crate::node::{self, Log, Node, describe_group};
 use crate::store::{Description, Level, Opened, Snapshots, Store, StoreError};
 
 /// Options of [`verify`].
@@ -66,7 +66,7 @@ pub enum Error {
     #[error(transparent)]
     Store(StoreError),
     /// The store has no such group.
-    #[error("there is no {}", group_words(group))]
+    #[error("there is no {}", describe_group(group))]
     NoSuchGroup {
         /// The group that the operator chose.
         group: GroupId,

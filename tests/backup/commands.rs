@@ -444,7 +444,7 @@ fn each_directory_store_reports_the_one_file_that_its_server_locks() {
     use raftlog::store::{Detected, OpenOptions, detect::detect};
 
     let dir = tempfile::tempdir().unwrap();
-    let segments = etcd::wal(etcd::PACKAGE);
+    let segments = etcd::wal(etcd::WRITTEN_BY_WAL_PACKAGE);
     let names = names_in(&segments);
     let newest = names.iter().filter(|name| name.ends_with(".wal")).max().unwrap();
     let fs: std::sync::Arc<dyn raftlog::vfs::Fs> = std::sync::Arc::new(raftlog::vfs::os::OsFs);

@@ -1,7 +1,7 @@
 //! The damage rules for each format: which stores to damage, and what damage the format cannot
-//! detect. `numbers` lists the offset and size of numeric fields to corrupt. `may_invent` selects
-//! the cases in which entries may be added or changed undetected, and `may_lose` those in which
-//! they may be lost undetected.
+//! detect. `integer_fields` lists the offset and size of numeric fields to corrupt. `may_invent`
+//! selects the cases in which entries may be added or changed undetected, and `may_lose` those in
+//! which they may be lost undetected.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -27,7 +27,17 @@ const BOLTDB: FormatRules = FormatRules {
         all.filter(|one| is_tested(one.fixture)).map(|one| bolt::file(one, dir)).collect()
     },
     // The page type, count and overflow, and the first fields of the page's elements.
-    numbers: &[(8, 2), (10, 2), (12, 4), (16, 4), (20, 4), (24, 4), (28, 4), (32, 4), (40, 8)],
+    integer_fields: &[
+        (8, 2),
+        (10, 2),
+        (12, 4),
+        (16, 4),
+        (20, 4),
+        (24, 4),
+        (28, 4),
+        (32, 4),
+        (40, 8),
+    ],
     has_checksums: false,
     ..WITH_CHECKSUMS
 };
@@ -59,7 +69,7 @@ const REDB: FormatRules = FormatRules {
         schemas.chain(others).map(copy).collect()
     },
     // The page type and count, and the end offsets of the first values.
-    numbers: &[(0, 1), (2, 2), (4, 4), (8, 4)],
+    integer_fields: &[(0, 1), (2, 2), (4, 4), (8, 4)],
     ..WITH_CHECKSUMS
 };
 
@@ -77,8 +87,8 @@ const FASTLOG: FormatRules = FormatRules {
         vec![path]
     },
     // Checksum and length of a frame; its type, flags and number; its sequence number.
-    numbers: &[(0, 4), (4, 4), (8, 8), (16, 8)],
-    entries_stand_alone: false,
+    integer_fields: &[(0, 4), (4, 4), (8, 8), (16, 8)],
+    unreported_entries_are_correct: false,
     ..WITH_CHECKSUMS
 };
 
@@ -95,9 +105,9 @@ const RAFT_FASTLOG: FormatRules = FormatRules {
         all.map(|one| raft_fastlog::unpacked(one, dir)).collect()
     },
     // Count or length after the marker; index, term and length of the first entry.
-    numbers: &[(1, 8), (9, 8), (17, 8), (26, 8)],
+    integer_fields: &[(1, 8), (9, 8), (17, 8), (26, 8)],
     has_checksums: false,
-    entries_stand_alone: false,
+    unreported_entries_are_correct: false,
     may_invent: |case| {
         matches!(case.damage.kind, Kind::Overwrite | Kind::Cut)
             || touches_record(case, "delete range")
@@ -163,7 +173,7 @@ const RAFT_WAL: FormatRules = FormatRules {
     },
     can_damage: is_segment,
     // Type and length of a frame.
-    numbers: &[(0, 1), (4, 4)],
+    integer_fields: &[(0, 1), (4, 4)],
     // If the newest segment is truncated after a batch, nothing shows that later batches existed.
     may_lose: |case| is_newest(case) && case.ends_at(&batch_ends(case)),
     extra_check: |case| {
@@ -212,7 +222,7 @@ fn raft_wal_segments() {
 fn raft_wal_metadata() {
     damage(&FormatRules {
         can_damage: |path| !is_segment(path),
-        numbers: &[],
+        integer_fields: &[],
         may_invent: |case| {
             let sound = &case.subject.sound.entries;
             let mut entries = case.after.entries.iter();
@@ -232,8 +242,8 @@ const RAFT_ENGINE: FormatRules = FormatRules {
     },
     can_damage: |path| !path.ends_with("LOCK") && !text(path).ends_with(".reserved"),
     // Length of a batch, and the offset at which its items begin.
-    numbers: &[(0, 8), (8, 8)],
-    entries_stand_alone: false,
+    integer_fields: &[(0, 8), (8, 8)],
+    unreported_entries_are_correct: false,
     // A file that ends between two batches looks as if the later batches were never written.
     // Batches have no sequence numbers, so reordering goes undetected too.
     may_invent: |case| ends_at_batch(case) || is_reordered(case),
@@ -269,15 +279,21 @@ fn raft_engine_files() {
 
 const ETCD: FormatRules = FormatRules {
     stores: |dir| {
-        let all =
-            [etcd::BASIC, etcd::SNAP, etcd::PACKAGE, etcd::INSTALLED, etcd::OVERWRITE, etcd::TORN];
+        let all = [
+            etcd::BASIC,
+            etcd::SNAP,
+            etcd::WRITTEN_BY_WAL_PACKAGE,
+            etcd::INSTALLED,
+            etcd::OVERWRITE,
+            etcd::TORN,
+        ];
         let names = all.into_iter().take(ci_or_deep(3, 6));
-        names.map(|name| segments(name, &dir.join(name))).collect()
+        names.map(|name| copy_trimmed_etcd_segments(name, &dir.join(name))).collect()
     },
     can_damage: is_segment,
     // Length of a frame, and type of a record.
-    numbers: &[(0, 8), (9, 1)],
-    entries_stand_alone: false,
+    integer_fields: &[(0, 8), (9, 1)],
+    unreported_entries_are_correct: false,
     // If only zeros follow a record, the log looks as if the later records were never written:
     // their entries are gone, and the entries they replaced are back.
     may_invent: ends_at_frame,
@@ -312,7 +328,7 @@ fn ends_at_frame(case: &Case<'_>) -> bool {
 
 /// Copies the segments of a bundled etcd log to `to`. Drops most of the 64 MB that etcd
 /// preallocates for each segment.
-pub fn segments(archive: &str, to: &Path) -> PathBuf {
+pub fn copy_trimmed_etcd_segments(archive: &str, to: &Path) -> PathBuf {
     const RESERVED: usize = 16 << 10;
     fs::create_dir_all(to).expect("directory");
     for (path, mut bytes) in etcd::contents(&etcd::wal(archive)) {
@@ -397,9 +413,9 @@ const DGRAPH: FormatRules = FormatRules {
     },
     can_damage: is_segment,
     // An entry's length prefix, then the term, index, offset and kind in its slot.
-    numbers: &[(0, 4), (0, 8), (8, 8), (16, 8), (24, 8)],
+    integer_fields: &[(0, 4), (0, 8), (8, 8), (16, 8), (24, 8)],
     has_checksums: false,
-    entries_stand_alone: false,
+    unreported_entries_are_correct: false,
     // The first 8 bytes of each slot are the term.
     may_invent: |case| case.damage.at < DGRAPH_SLOTS_BYTES && case.damage.at % 32 < 8,
     // The loss of entries after the commit index cannot be detected, because the log looks as if
@@ -439,7 +455,7 @@ fn dgraph_state() {
     damage(&FormatRules {
         can_damage: |path| !is_segment(path),
         // Length of the state, and index of the snapshot.
-        numbers: &[(0, 4), (0, 8)],
+        integer_fields: &[(0, 4), (0, 8)],
         // Without the snapshot, the entries that it covers belong to the log again.
         may_invent: |case| case.damage.kind == Kind::Overwrite,
         ..DGRAPH
@@ -458,9 +474,9 @@ const D_ENGINE: FormatRules = FormatRules {
         all.iter().map(store).collect()
     },
     // An entry's length, index, term and payload length.
-    numbers: &[(0, 8), (9, 1), (11, 1), (13, 1)],
+    integer_fields: &[(0, 8), (9, 1), (11, 1), (13, 1)],
     has_checksums: false,
-    entries_stand_alone: false,
+    unreported_entries_are_correct: false,
     // A log truncated after an entry looks as if the later entries were never written.
     may_lose: |case| {
         let records = case.subject.records(case.damage.file);
@@ -483,7 +499,7 @@ fn etcd_snapshots_and_key_value_store() {
         stores: |dir| {
             let member = |name: &&str| {
                 let member = dir.join(name).join("member");
-                segments(name, &member.join("wal"));
+                copy_trimmed_etcd_segments(name, &member.join("wal"));
                 fs::create_dir(member.join("snap")).expect("directory");
                 let snapshots = etcd::wal(name).parent().expect("a member").join("snap");
                 for (path, bytes) in etcd::contents(&snapshots) {
@@ -497,7 +513,7 @@ fn etcd_snapshots_and_key_value_store() {
         },
         options: OpenOptions::default,
         can_damage: |path| !is_segment(path),
-        numbers: &[],
+        integer_fields: &[],
         may_invent: |_| false,
         may_lose: |_| false,
         extra_check: |case| {
@@ -520,10 +536,10 @@ const ROCKSDB: FormatRules = FormatRules {
     },
     can_damage: |path| path.extension().is_some_and(|suffix| suffix == "log" || suffix == "sst"),
     // Checksum, length and type of a record.
-    numbers: &[(0, 4), (4, 2), (6, 1)],
+    integer_fields: &[(0, 4), (4, 2), (6, 1)],
     // If part of RocksDB's write-ahead log is damaged, RocksDB shows the values that the damaged
     // records would have replaced, and so does raftlog.
-    entries_stand_alone: false,
+    unreported_entries_are_correct: false,
     // A log that ends at a record boundary looks as if the later records were never written: their
     // entries are gone, and the entries they replaced are back.
     may_invent: log_ends_at_record,
@@ -548,7 +564,7 @@ fn rocksdb_logs_and_tables() {
 fn rocksdb_manifest() {
     damage(&FormatRules {
         can_damage: |path| !(ROCKSDB.can_damage)(path),
-        numbers: &[],
+        integer_fields: &[],
         ..ROCKSDB
     });
 }

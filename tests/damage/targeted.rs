@@ -10,7 +10,7 @@ use raftlog::model::Code;
 use raftlog::store::{OpenOptions, Reading};
 use xxhash_rust::xxh3::xxh3_128;
 
-use super::formats::segments;
+use super::formats::copy_trimmed_etcd_segments;
 use super::{
     Contents, DAMAGE, Damage, FormatRules, Kind, LEFTOVER, MISSING_FILES, NO_SNAPSHOT,
     OLDER_DATABASE_COMMIT, Subject, TORN_TAIL, WITH_CHECKSUMS, read,
@@ -222,7 +222,7 @@ fn missing_swapped_duplicated_or_renamed_raft_wal_segments_are_reported() {
 #[test]
 fn missing_swapped_duplicated_or_renamed_etcd_segments_break_the_chain() {
     let dir = tempfile::tempdir().expect("directory");
-    let log = segments(etcd::PACKAGE, &dir.path().join("wal"));
+    let log = copy_trimmed_etcd_segments(etcd::WRITTEN_BY_WAL_PACKAGE, &dir.path().join("wal"));
     let files = etcd::contents(&log);
     let path = |at: usize| files[at].0.clone();
     let write = |to: &Path, at: usize| fs::write(to, &files[at].1).expect("written");
@@ -267,8 +267,9 @@ fn missing_swapped_duplicated_or_renamed_etcd_segments_break_the_chain() {
 #[test]
 fn an_etcd_segment_from_another_cluster_is_not_part_of_the_log() {
     let dir = tempfile::tempdir().expect("directory");
-    let log = segments(etcd::BASIC, &dir.path().join("wal"));
-    let other = etcd::contents(&segments(etcd::INSTALLED, &dir.path().join("other")));
+    let log = copy_trimmed_etcd_segments(etcd::BASIC, &dir.path().join("wal"));
+    let other =
+        etcd::contents(&copy_trimmed_etcd_segments(etcd::INSTALLED, &dir.path().join("other")));
     let second = log.join("0000000000000001-000000000000001d.wal");
     fs::write(second, &other[0].1).expect("written");
     let findings = read_log(&log).findings;

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::support::bolt::unpack;
 use crate::support::codes::{
-    DAMAGED_SNAPSHOT, FALLING_TERM, GAP_AFTER_SNAPSHOT, HOLE, LEFTOVER, OTHER_TERM,
+    DAMAGED_SNAPSHOT, FALLING_TERM, GAP_AFTER_SNAPSHOT, HOLE, LEFTOVER, TERM_MISMATCH,
     UNKNOWN_MEMBERS, WRONG_HARD_STATE,
 };
 use crate::support::stores::{write_bolt_log, write_snapshot};
@@ -85,7 +85,7 @@ fn verify_reports_an_error_if_hashicorp_raft_would_not_start() {
         (range(5..=8, 2), Some((2, 10)), vec![]),
         ([range(3..=5, 2), range(11..=15, 2)].concat(), Some((2, 10)), vec![(HOLE, "info")]),
         ([range(5..=11, 2), range(13..=15, 2)].concat(), Some((2, 10)), vec![(HOLE, "error")]),
-        (range(5..=15, 2), Some((1, 10)), vec![(OTHER_TERM, "error")]),
+        (range(5..=15, 2), Some((1, 10)), vec![(TERM_MISMATCH, "error")]),
         (
             range(11..=15, 2),
             Some((3, 10)),

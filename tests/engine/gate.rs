@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 
-use raftlog::vfs::sim::{SimFs, Tries};
+use raftlog::vfs::sim::{ImageSampling, SimFs};
 use raftlog::vfs::{Held, LockError, LockMode, OpenMode, Vfs, VfsFile};
 
 /// How many writes and syncs the segment files have received.
@@ -91,7 +91,7 @@ impl GatedFs {
 
     /// The disk after a power cut that loses all pending changes.
     pub fn after_power_cut(&self) -> SimFs {
-        let tries = Tries { samples: 1, exhaustive_max: 1, ..Tries::default() };
+        let tries = ImageSampling { samples: 1, exhaustive_max: 1, ..ImageSampling::default() };
         let mut images = self.fs.disk().images(tries).distinct();
         SimFs::on(images.next().expect("one image").disk)
     }

@@ -15,8 +15,8 @@ use crate::support::codes::{
     STATE_MACHINE_DIFFERS, TORN_TAIL, UNKNOWN_MEMBERS, WRONG_HARD_STATE,
 };
 use crate::support::etcd::{
-    ALL, BASIC, DumpedEntry, INSTALLED, OVERWRITE, PACKAGE, SNAP, TORN, contents, dump, frames,
-    segment, unpack, unpacked, varint_of, wal, write_sparse,
+    ALL, BASIC, DumpedEntry, INSTALLED, OVERWRITE, SNAP, TORN, WRITTEN_BY_WAL_PACKAGE, contents,
+    dump, frames, segment, unpack, unpacked, varint_of, wal, write_sparse,
 };
 use crate::support::{findings, inspect_entries, json, pairs, raftlog, result_of, run_json, text};
 
@@ -223,7 +223,7 @@ fn only_the_interrupted_write_is_reported() {
     assert_eq!((count(SNAP, "records"), count(SNAP, "snapshots")), (713, 3));
     assert_eq!(count(OVERWRITE, "stored entries"), 5444);
     assert_eq!(count(INSTALLED, "stored entries"), 39);
-    assert_eq!(count(PACKAGE, "segments"), 3);
+    assert_eq!(count(WRITTEN_BY_WAL_PACKAGE, "segments"), 3);
 }
 
 #[test]
@@ -247,7 +247,7 @@ fn the_data_member_and_wal_directories_open_the_same_store() {
 
 #[test]
 fn logs_written_directly_by_etcds_wal_package_are_read() {
-    let dir = unpacked(PACKAGE);
+    let dir = unpacked(WRITTEN_BY_WAL_PACKAGE);
     let found = inspect_entries(&dir, &["--payload", "auto"], &[0]);
     assert_eq!(found.len(), 199);
     let kinds: Vec<&str> =
@@ -294,7 +294,7 @@ fn records_show_what_was_overwritten() {
 #[test]
 fn a_log_converts_to_fastlog_without_losses_and_to_redb_with_listed_losses() {
     let dir = tempfile::tempdir().expect("directory");
-    for archive in [BASIC, SNAP, OVERWRITE, INSTALLED, PACKAGE] {
+    for archive in [BASIC, SNAP, OVERWRITE, INSTALLED, WRITTEN_BY_WAL_PACKAGE] {
         let source = unpacked(archive);
         let target = dir.path().join(format!("{archive}.fl"));
         let report =
@@ -331,7 +331,7 @@ fn a_log_converts_to_fastlog_without_losses_and_to_redb_with_listed_losses() {
         // Kind codes below 0x80 are reserved for hashicorp/raft. Two logs have a membership change.
         let expected: &[u64] = match archive {
             BASIC => &[0x81],
-            PACKAGE => &[0x82],
+            WRITTEN_BY_WAL_PACKAGE => &[0x82],
             _ => &[],
         };
         assert_eq!(serde_json::json!(codes), serde_json::json!(expected), "{archive}");
@@ -344,7 +344,9 @@ fn many_members_become_groups_of_one_log() {
     let target = dir.path().join("groups.fl");
     let bolt = support::bolt::file(&support::bolt::DUMPED[0], dir.path());
     let mut members: Vec<(&str, std::path::PathBuf)> =
-        [BASIC, SNAP, OVERWRITE, INSTALLED, PACKAGE].map(|name| (name, unpacked(name))).to_vec();
+        [BASIC, SNAP, OVERWRITE, INSTALLED, WRITTEN_BY_WAL_PACKAGE]
+            .map(|name| (name, unpacked(name)))
+            .to_vec();
     members.push(("bolt", bolt));
     let named = members.iter().map(|(name, path)| format!("{name}={}", path.display()));
     let named: Vec<String> = named.collect();
@@ -407,8 +409,9 @@ fn migrate_refuses_invalid_arguments_for_the_group_of_option() {
     }
     // A target cannot be inside a member's directory.
     let inside = dir.path().join("copy");
-    unpack(PACKAGE, &inside);
-    let (member, inner) = (format!("a={}", inside.display()), inside.join(PACKAGE).join("wal/in"));
+    unpack(WRITTEN_BY_WAL_PACKAGE, &inside);
+    let (member, inner) =
+        (format!("a={}", inside.display()), inside.join(WRITTEN_BY_WAL_PACKAGE).join("wal/in"));
     expect_exit(12, &[&words[..], &[member.as_str(), text(&inner)]].concat());
     assert!(!other.exists() && !inner.exists());
     let dry = [&words[..], &[named[0].as_str(), to, "--dry-run"]].concat();
@@ -439,8 +442,8 @@ fn repair_copies_the_sound_prefix_and_reports_what_it_dropped() {
     assert!(copy == source[..copy.len()]);
     expect_exit(0, &["verify", "--strict", text(&out("torn"))]);
     // With damage in the middle, the copy holds the entries before it, and the exit code is 4.
-    unpack(PACKAGE, dir.path());
-    let log = dir.path().join(PACKAGE).join("wal");
+    unpack(WRITTEN_BY_WAL_PACKAGE, dir.path());
+    let log = dir.path().join(WRITTEN_BY_WAL_PACKAGE).join("wal");
     let second = log.join("0000000000000001-000000000000005d.wal");
     let mut bytes = fs::read(&second).expect("segment");
     let entries = frames(&bytes).into_iter().filter(|frame| frame.kind == ENTRY);
@@ -835,8 +838,8 @@ fn backup_compare_and_simulate_accept_an_etcd_log() {
 #[test]
 fn a_segment_that_a_live_etcd_has_locked_is_not_touched() {
     let dir = tempfile::tempdir().expect("directory");
-    unpack(PACKAGE, dir.path());
-    let wal = dir.path().join(PACKAGE).join("wal");
+    unpack(WRITTEN_BY_WAL_PACKAGE, dir.path());
+    let wal = dir.path().join(WRITTEN_BY_WAL_PACKAGE).join("wal");
     let segment = wal.join("0000000000000001-000000000000005d.wal");
     let locked = fs::OpenOptions::new().read(true).write(true).open(segment).expect("opened");
     // This is a per-process `fcntl` lock. etcd uses open file description locks, which
@@ -848,7 +851,7 @@ fn a_segment_that_a_live_etcd_has_locked_is_not_touched() {
         vec!["verify", text(&wal)],
         vec!["migrate", text(&wal), text(&target), "--to", "fastlog"],
         vec!["backup", text(&wal), text(&target)],
-        vec!["diff", text(&wal), text(&unpacked(PACKAGE))],
+        vec!["diff", text(&wal), text(&unpacked(WRITTEN_BY_WAL_PACKAGE))],
     ] {
         let (code, out, err) = result_of(&raftlog(&arguments));
         assert_eq!((code, out.as_str()), (11, ""), "{arguments:?}: {err}");
@@ -988,8 +991,8 @@ fn without_a_snapshot_the_members_are_derived_from_membership_changes() {
 #[test]
 fn a_missing_newest_segment_is_reported() {
     let dir = tempfile::tempdir().expect("directory");
-    unpack(PACKAGE, dir.path());
-    let wal = dir.path().join(PACKAGE).join("wal");
+    unpack(WRITTEN_BY_WAL_PACKAGE, dir.path());
+    let wal = dir.path().join(WRITTEN_BY_WAL_PACKAGE).join("wal");
     expect_exit(0, &["verify", text(&wal)]);
     fs::remove_file(wal.join("0000000000000002-00000000000000b5.wal")).expect("removed");
     let report = json(3, &["verify", "--json", text(&wal)]);

@@ -9,7 +9,7 @@ use std::path::Path;
 
 use crate::support;
 use crate::support::codes::{
-    COMMIT_PAST_END, DAMAGE, DAMAGED_SNAPSHOT, FALLING_TERM, OTHER_TERM, STATE_MACHINE_DIFFERS,
+    COMMIT_PAST_END, DAMAGE, DAMAGED_SNAPSHOT, FALLING_TERM, STATE_MACHINE_DIFFERS, TERM_MISMATCH,
 };
 use crate::support::etcd_builder::{WalBuilder, bytes, write_snap};
 use crate::support::{findings, inspect_entries, json, pairs, raftlog, result_of, text};
@@ -89,7 +89,7 @@ fn entries_written_before_a_leader_snapshot_are_reported_and_kept() {
     // says that entry 15 is from term 3.
     fs::remove_dir_all(data.join("member/snap")).expect("removed");
     let out = expect_exit(1, &["inspect", text(&data)]);
-    assert!(out.contains(OTHER_TERM), "{out}");
+    assert!(out.contains(TERM_MISMATCH), "{out}");
     // etcd through 3.6 starts with these entries.
     let found = findings(&json(1, &["verify", "--json", text(&data)]));
     assert!(found.contains(&(STATE_MACHINE_DIFFERS.into(), "info".into())), "{found:?}");

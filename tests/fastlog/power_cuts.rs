@@ -17,7 +17,9 @@ use raftlog::simulate::moments_of_job;
 use raftlog::store::fastlog::{FastLogSink, FastLogStore};
 use raftlog::store::target::Target;
 use raftlog::store::{LogSink, LogSource, Store, unwatched};
-use raftlog::vfs::sim::{CallNo, Disk, Fault, FaultPlan, Profile, Refusal, SimClock, SimFs, Tries};
+use raftlog::vfs::sim::{
+    CallNo, Disk, Fault, FaultPlan, ImageSampling, Profile, Refusal, SimClock, SimFs,
+};
 use raftlog::vfs::{Fs, OpenMode, Vfs};
 
 use crate::fastlog::archive;
@@ -81,7 +83,7 @@ fn an_interrupted_copy_is_missing_or_complete() {
         }
     });
     copy(&fs);
-    let tries = Tries { samples: ci_or_deep(16, 256), ..Tries::default() };
+    let tries = ImageSampling { samples: ci_or_deep(16, 256), ..ImageSampling::default() };
     let (mut missing, mut complete) = (0, 0);
     for (number, disk) in disks_before_syncs.lock().expect("not poisoned").iter().enumerate() {
         for image in disk.images(tries).distinct() {
@@ -90,7 +92,7 @@ fn an_interrupted_copy_is_missing_or_complete() {
         }
     }
     assert!(missing > 20 && complete > 0, "{missing} missing, {complete} complete");
-    for image in fs.disk().images(Tries::default()).distinct() {
+    for image in fs.disk().images(ImageSampling::default()).distinct() {
         assert!(has_copy("published", image.disk), "a power cut lost the published copy");
     }
 }
@@ -110,7 +112,7 @@ fn a_sealed_copy_of_many_segments_survives_completely() {
     }
     let report = writer.seal().expect("sealed");
     assert!(report.files > 5, "{report:?}");
-    for image in fs.disk().images(Tries::default()).distinct() {
+    for image in fs.disk().images(ImageSampling::default()).distinct() {
         assert!(has_copy("sealed", image.disk), "a power cut lost the sealed copy");
     }
 }
@@ -151,7 +153,7 @@ fn a_power_cut_while_segments_are_archived_loses_nothing() {
         let moments = moments_of_job(&fs, &purge).expect("purged");
         let all: Vec<Entry> = (1..=30).map(archive::entry).collect();
         assert!(read_with_archive(&SimFs::on(fs.disk())) == all);
-        let tries = Tries { samples: ci_or_deep(8, 256), ..Tries::default() };
+        let tries = ImageSampling { samples: ci_or_deep(8, 256), ..ImageSampling::default() };
         let (mut unfinished, mut finished) = (0, 0);
         for (number, moment) in moments.iter().enumerate() {
             for image in moment.disk.images(tries).distinct() {

@@ -9,7 +9,9 @@ use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 
-use crate::support::etcd::{ALL, BASIC, Frame, PACKAGE, TORN, contents, frames, unpack};
+use crate::support::etcd::{
+    ALL, BASIC, Frame, TORN, WRITTEN_BY_WAL_PACKAGE, contents, frames, unpack,
+};
 use crate::support::go::{go, interop_etcd, output_of};
 use crate::support::{inspect_entries, raftlog, result_of, text};
 
@@ -236,7 +238,7 @@ fn etcd_opens_a_repaired_log_and_appends_to_it() {
 fn a_log_that_etcd_has_open_is_locked() {
     let Some(program) = interop_etcd() else { return };
     let dir = tempfile::tempdir().expect("directory");
-    for archive in [BASIC, PACKAGE] {
+    for archive in [BASIC, WRITTEN_BY_WAL_PACKAGE] {
         unpack(archive, dir.path());
         let log = dir.path().join(archive);
         let mut holder = Command::new(program)

@@ -329,7 +329,7 @@ fn an_etcd_log_is_followed_through_partial_records_and_new_segments() {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("wal");
     fs::create_dir(&path).expect("directory");
-    let segments = segments(etcd::PACKAGE);
+    let segments = segments(etcd::WRITTEN_BY_WAL_PACKAGE);
     assert_eq!(segments.len(), 3);
     let (name, first) = &segments[0];
     // How much of the current segment is written before raftlog reads it.
@@ -418,7 +418,7 @@ fn an_etcd_log_is_followed_after_unread_entries_were_removed() {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("wal");
     fs::create_dir(&path).expect("directory");
-    let segments = segments(etcd::PACKAGE);
+    let segments = segments(etcd::WRITTEN_BY_WAL_PACKAGE);
     fs::write(path.join(&segments[0].0), &segments[0].1).expect("written");
     let mut following = Following::start(&path, &[]);
     following.indexes_through(92);
@@ -503,11 +503,11 @@ fn unreadable_bytes_after_the_last_entry_are_reported_once() {
     for (store, file) in [(&wal, &tail), (&etcd, &etcd.join(name)), (&fast, &segment)] {
         let shown = follow_in_process(store, &mut |shown, now| {
             // No report in the first five seconds, and then only one.
-            assert!(shown.unread.len() <= usize::from(now.as_secs() >= 5), "{now:?}");
+            assert!(shown.unreadable.len() <= usize::from(now.as_secs() >= 5), "{now:?}");
             if now.as_secs() < 60 { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         });
-        assert_eq!(shown.unread.len(), 1, "{}", store.display());
-        assert_eq!(&*shown.unread[0].file, file.as_path());
+        assert_eq!(shown.unreadable.len(), 1, "{}", store.display());
+        assert_eq!(&*shown.unreadable[0].file, file.as_path());
     }
     // If the write is completed later, its entries are shown.
     let shown = follow_in_process(&etcd, &mut |shown, now| {
@@ -519,7 +519,7 @@ fn unreadable_bytes_after_the_last_entry_are_reported_once() {
         }
         if shown.entries.len() < 28 { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     });
-    assert_eq!(shown.unread.len(), 1);
+    assert_eq!(shown.unreadable.len(), 1);
 }
 
 /// The real binary waits for five real seconds before it prints the message.

@@ -35,12 +35,13 @@ fn a_dry_run_agrees_with_a_real_run_if_the_purge_mark_does_not_fit_the_log() {
     // The log begins at 11, so only a purge mark of 10 is consistent.
     for (purged, expected) in [(10, 0), (6, 12), (11, 12), (20, 12)] {
         let path = write_log(dir.path(), 11, &[], Some(purged));
-        let (code, done) = migrated(&path, &into, &["--to", "fastlog"]);
+        let (code, done) = migrate_after_dry_run(&path, &into, &["--to", "fastlog"]);
         assert_eq!(code, expected, "{purged}: {done}");
         let _ = std::fs::remove_dir_all(&into);
-        // For raft-wal, only check that the dry run and the real run agree, as `migrated` does.
+        // For raft-wal, only check that the dry run and the real run agree, as
+        // `migrate_after_dry_run` does.
         let losses = "unknown-fields,stable-keys,vote-candidate";
-        migrated(&path, &into, &["--to", "raft-wal", "--allow-loss", losses]);
+        migrate_after_dry_run(&path, &into, &["--to", "raft-wal", "--allow-loss", losses]);
         let _ = std::fs::remove_dir_all(&into);
     }
 }
@@ -69,7 +70,7 @@ fn a_hole_between_the_purge_mark_and_the_first_entry_is_refused() {
     let into = dir.path().join("into");
     let path = write_log(dir.path(), 11, &[], Some(6));
     let flags = ["--to", "fastlog", "--allow-loss", "snapshot-marker,hole"];
-    let (code, shown) = migrated(&path, &into, &flags);
+    let (code, shown) = migrate_after_dry_run(&path, &into, &flags);
     assert_eq!(code, 12, "{shown}");
     let message = shown["error"]["message"].to_string();
     assert!(message.contains("indexes 7 to 10 are missing"), "{message}");
@@ -78,7 +79,7 @@ fn a_hole_between_the_purge_mark_and_the_first_entry_is_refused() {
 
 /// Runs a migration as a dry run and then for real, and asserts that the exit codes match. Returns
 /// the real run's exit code and JSON.
-fn migrated(from: &Path, into: &Path, flags: &[&str]) -> (i32, Value) {
+fn migrate_after_dry_run(from: &Path, into: &Path, flags: &[&str]) -> (i32, Value) {
     let command = [&["migrate", text(from), text(into)], flags].concat();
     let (planned, plan) = run_json(&[&command[..], &["--dry-run"]].concat());
     let (run, done) = run_json(&command);
@@ -91,13 +92,13 @@ fn an_openraft_log_with_index_0_is_refused_for_hashicorp_stores() {
     let dir = tempfile::tempdir().expect("directory");
     let (into, fastlog) = (dir.path().join("into"), dir.path().join("x.fastlog"));
     let path = support::redb("redb-real", "real-tatara-full");
-    assert_eq!(migrated(&path, &fastlog, &["--to", "fastlog"]).0, 0);
+    assert_eq!(migrate_after_dry_run(&path, &fastlog, &["--to", "fastlog"]).0, 0);
     let losses = ["--allow-loss", "unknown-fields,vote-candidate"];
     for source in [&path, &fastlog] {
         for target in
             [&["--to", "boltdb"][..], &["--to", "redb", "--to-redb-schema", "raft-boltdb"]]
         {
-            let (code, done) = migrated(source, &into, &[target, &losses].concat());
+            let (code, done) = migrate_after_dry_run(source, &into, &[target, &losses].concat());
             assert_eq!(code, 12, "{done}");
             assert!(done["error"]["message"].to_string().contains("begins at index 1"), "{done}");
         }
@@ -110,13 +111,16 @@ fn falling_terms_must_be_accepted_if_another_program_will_use_the_log() {
     let path = support::redb("redb-real", "real-sorock-unclean");
     let flags = ["--to", "boltdb", "--group", "1", "--allow-loss", "unknown-fields,groups"];
     let into = dir.path().join("into.db");
-    assert_eq!(migrated(&path, &into, &flags).0, 1);
+    assert_eq!(migrate_after_dry_run(&path, &into, &flags).0, 1);
     assert!(!into.exists());
     let accepted = [&flags[..], &["--accept", FALLING_TERM]].concat();
-    assert!([0, 3].contains(&migrated(&path, &into, &accepted).0));
+    assert!([0, 3].contains(&migrate_after_dry_run(&path, &into, &accepted).0));
     // FastLog preserves the log as the original program wrote it, so falling terms are only a
     // warning.
-    assert_eq!(migrated(&path, &dir.path().join("x.fastlog"), &["--to", "fastlog"]).0, 3);
+    assert_eq!(
+        migrate_after_dry_run(&path, &dir.path().join("x.fastlog"), &["--to", "fastlog"]).0,
+        3
+    );
 }
 
 #[test]
@@ -126,7 +130,7 @@ fn a_term_in_json_is_converted_for_other_stores() {
     for target in ["boltdb", "raft-wal", "raft-fastlog"] {
         let into = dir.path().join(target);
         let flags = ["--to", target, "--allow-loss", "unknown-fields"];
-        let (code, done) = migrated(&path, &into, &flags);
+        let (code, done) = migrate_after_dry_run(&path, &into, &flags);
         assert_eq!(code, 0, "{target}: {done}");
         let (_, shown) = run_json(&["inspect", text(&into)]);
         let hard = &shown["result"]["groups"][0]["hard_state"];

@@ -320,6 +320,7 @@ use raftlog::inspect::{
     Filter as _, RequestStats as _, TimesView as _, in_json as _, look as _,
     refuse_without_times as _,
 };
+use raftlog::model::bytes::crc32_four_bytes as _;
 use raftlog::model::bytes::{
     BytesError as _, Crc32 as _, Crc64 as _, Cursor as _, Field as _, Fields as _, NoMessage as _,
     Overlong as _, VARINT_LEN_MAX as _, crc32 as _, crc32_wrong_byte as _, crc32c_before as _,

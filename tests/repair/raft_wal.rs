@@ -13,7 +13,7 @@ use crate::support::codes::WRONG_HARD_STATE;
 use crate::support::etcd::contents;
 use crate::support::go::{interop, output_of};
 use crate::support::raft_wal::{
-    Bundled, Content, TWO_SEGMENTS, inspected, named, shortened_copy, unpacked,
+    Bundled, Content, TWO_SEGMENTS, bundled_by_name, inspected, shortened_copy, unpacked,
 };
 use crate::support::{quick_or_ci, raftlog, result_of, text};
 
@@ -97,7 +97,7 @@ impl CopiedLog {
 fn a_sound_log_is_copied_completely_and_raft_wal_appends_to_it() {
     let names = ["wal-plain", "wal-prefix", "wal-unreadable", "nomad-wal"];
     for name in names.into_iter().skip(quick_or_ci(3, 0)) {
-        let copy = CopiedLog::of(named(name));
+        let copy = CopiedLog::of(bundled_by_name(name));
         let outcome = copy.repair();
         assert_eq!(outcome.code, 0, "{name}: {}", outcome.report);
         copy.assert_first_entries(&outcome, copy.original.entries.len());

@@ -320,7 +320,7 @@ fn an_etcd_member_that_lost_the_end_of_its_log_is_restored_from_its_key_value_st
 #[test]
 fn entries_after_damage_are_reported_with_the_command_that_shows_them() {
     let dir = tempfile::tempdir().expect("directory");
-    let log = raft_wal::unpacked(raft_wal::named("nomad-wal"), dir.path());
+    let log = raft_wal::unpacked(raft_wal::bundled_by_name("nomad-wal"), dir.path());
     let segment = log.join("00000000000000000001-0000000000000000.wal");
     let segment = fs::OpenOptions::new().write(true).open(segment).expect("segment");
     // Damage two bytes of entry 26, because `repair` would correct a single one.
@@ -344,7 +344,7 @@ fn entries_after_damage_are_reported_with_the_command_that_shows_them() {
 #[test]
 fn verify_and_repair_say_which_entries_follow_a_lost_sector() {
     let dir = tempfile::tempdir().expect("directory");
-    let log = raft_wal::unpacked(raft_wal::named("nomad-wal"), dir.path());
+    let log = raft_wal::unpacked(raft_wal::bundled_by_name("nomad-wal"), dir.path());
     let segment = log.join("00000000000000000001-0000000000000000.wal");
     let segment = fs::OpenOptions::new().write(true).open(segment).expect("segment");
     segment.write_all_at(&[0; 512], 19_456).expect("written");

@@ -13,7 +13,7 @@ use raftlog::vfs::os::{OsClock, OsFs};
 use serde_json::Value;
 
 use crate::support;
-use crate::support::codes::{FALLING_TERM, IMPOSSIBLE_VALUE, OTHER_TERM, WRONG_HARD_STATE};
+use crate::support::codes::{FALLING_TERM, IMPOSSIBLE_VALUE, TERM_MISMATCH, WRONG_HARD_STATE};
 use crate::support::text;
 
 /// The readable entries of a file, by group and index.
@@ -285,7 +285,7 @@ fn repair_does_not_call_a_log_complete_if_verify_finds_errors() {
     // reports.
     for (name, path, code, exit, state) in [
         ("vote", with("vote", "vote", r#"{"leader"#), IMPOSSIBLE_VALUE, 4, "lost"),
-        ("other-term", with("other-term", "committed", &id(9, 20)), OTHER_TERM, 1, "newest"),
+        ("other-term", with("other-term", "committed", &id(9, 20)), TERM_MISMATCH, 1, "newest"),
         (
             "purged",
             with("purged", "last_purged", &id(9, 5_000)),

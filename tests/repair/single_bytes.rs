@@ -286,7 +286,7 @@ fn losses_after_a_wrong_byte_in_etcd_are_reported() {
     // An etcd server preallocates 64 MB per segment, which is slow to read. So only the `deep`
     // level uses logs from servers. The other levels use a small log that etcd's `wal` package
     // wrote.
-    let archives = ci_or_deep(&[etcd::PACKAGE][..], &etcd::ALL[..]);
+    let archives = ci_or_deep(&[etcd::WRITTEN_BY_WAL_PACKAGE][..], &etcd::ALL[..]);
     scan(
         archives.iter().map(|archive| etcd::wal(archive)).collect(),
         ci_or_deep(quick_or_ci(1, 6), 3_000),

@@ -13,7 +13,7 @@ pub const WRONG_HARD_STATE: &str = "R106";
 /// Entries are missing between the snapshot and the first entry.
 pub const GAP_AFTER_SNAPSHOT: &str = "R107";
 /// A snapshot and the entry with the same index have different terms.
-pub const OTHER_TERM: &str = "R108";
+pub const TERM_MISMATCH: &str = "R108";
 /// A snapshot is damaged: its checksum is wrong or missing.
 pub const DAMAGED_SNAPSHOT: &str = "R109";
 /// The cluster membership is unknown or in doubt.

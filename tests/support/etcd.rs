@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use super::{UNPACKING, fixtures, used_len};
 
 /// The archives by their names in `fixtures/etcd/`.
-pub const ALL: [&str; 6] = [BASIC, SNAP, OVERWRITE, INSTALLED, TORN, PACKAGE];
+pub const ALL: [&str; 6] = [BASIC, SNAP, OVERWRITE, INSTALLED, TORN, WRITTEN_BY_WAL_PACKAGE];
 
 /// A stopped member without a snapshot.
 pub const BASIC: &str = "etcd34-basic";
@@ -21,7 +21,7 @@ pub const INSTALLED: &str = "etcd34-3node-a3-snapinstall";
 /// A member that was killed during a large write.
 pub const TORN: &str = "etcd34-kill9-torn";
 /// A log of three small segments, written by etcd's `wal` package without a server.
-pub const PACKAGE: &str = "etcd35-walpkg-3seg";
+pub const WRITTEN_BY_WAL_PACKAGE: &str = "etcd35-walpkg-3seg";
 
 /// Unpacks an archive and returns the directory. Tests share it: never write into it.
 pub fn unpacked(archive: &str) -> PathBuf {

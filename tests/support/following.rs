@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raftlog::event::Unobserved;
-use raftlog::inspect::{Audience, EntryItem, EntryOptions, follow};
+use raftlog::inspect::{EntryItem, EntryOptions, FollowCallbacks, follow};
 use raftlog::model::Place;
 use raftlog::store::OpenOptions;
 use raftlog::store::open::open;
@@ -115,7 +115,7 @@ pub struct Shown {
     /// The number of findings.
     pub findings: u32,
     /// The byte ranges that were reported as unreadable.
-    pub unread: Vec<Place>,
+    pub unreadable: Vec<Place>,
     /// How often the store was reported as gone.
     pub gone: u32,
 }
@@ -131,7 +131,7 @@ pub fn follow_in_process(
     let options = OpenOptions { alone: true, live: true, ..OpenOptions::default() };
     let mut reopen = || open(&fs, &clock, path, &options).map(|opened| opened.store);
     let shown = RefCell::new(Shown::default());
-    let audience = Audience {
+    let callbacks = FollowCallbacks {
         visit: &mut |item| {
             let mut shown = shown.borrow_mut();
             match item {
@@ -141,10 +141,10 @@ pub fn follow_in_process(
             ControlFlow::Continue(())
         },
         pause: &mut || wait(&shown.borrow(), clock.monotonic()),
-        unread: &mut |place| shown.borrow_mut().unread.push(place.clone()),
+        unread: &mut |place| shown.borrow_mut().unreadable.push(place.clone()),
         gone: &mut || shown.borrow_mut().gone += 1,
     };
-    follow(&mut reopen, &clock, &EntryOptions::default(), audience, &mut Unobserved)
+    follow(&mut reopen, &clock, &EntryOptions::default(), callbacks, &mut Unobserved)
         .expect("followed");
     shown.into_inner()
 }

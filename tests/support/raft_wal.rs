@@ -34,7 +34,7 @@ pub const DUMPED: [Bundled; 4] = [
 pub const TWO_SEGMENTS: Bundled = bundled("two-segments", "hwal");
 
 /// Looks up a bundled directory by fixture name.
-pub fn named(fixture: &str) -> &'static Bundled {
+pub fn bundled_by_name(fixture: &str) -> &'static Bundled {
     DUMPED.iter().find(|bundled| bundled.fixture == fixture).expect("bundled")
 }
 

@@ -53,8 +53,8 @@ pub(super) enum Change {
     /// Makes an empty group start after this entry.
     StartAfter(LogId),
     /// Replaces term, vote and commit index.
-    Hard(Arc<HardState>),
-    Stable,
+    SetHardState(Arc<HardState>),
+    SetOrRemoveStableKey,
     /// Records a snapshot.
     Note,
     /// Creates a group, or changes its name.
@@ -207,7 +207,7 @@ impl Batch {
     /// `TooLarge`.
     pub fn hard_state(&mut self, group: GroupNo, hard: &HardState) -> Result<(), Refusal> {
         self.payload.hard_state(group, hard)?;
-        self.effects.push(group, Change::Hard(Arc::new(hard.clone())));
+        self.effects.push(group, Change::SetHardState(Arc::new(hard.clone())));
         Ok(())
     }
 
@@ -222,7 +222,7 @@ impl Batch {
         value: &StableValue,
     ) -> Result<(), Refusal> {
         self.payload.stable_put(group, key, value)?;
-        self.effects.push(group, Change::Stable);
+        self.effects.push(group, Change::SetOrRemoveStableKey);
         Ok(())
     }
 
@@ -232,7 +232,7 @@ impl Batch {
     /// `TooLarge`.
     pub fn remove_stable(&mut self, group: GroupNo, key: &[u8]) -> Result<(), Refusal> {
         self.payload.stable_delete(group, key)?;
-        self.effects.push(group, Change::Stable);
+        self.effects.push(group, Change::SetOrRemoveStableKey);
         Ok(())
     }
 
@@ -262,7 +262,7 @@ impl Batch {
 /// Where the entries of a group begin and end. This is enough to decide whether an operation is
 /// allowed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Ends {
+pub(super) struct GroupExtent {
     pub(super) exists: bool,
     /// The index range of the group's entries; `None` if there are none.
     pub(super) bounds: Option<IndexRange>,
@@ -270,14 +270,14 @@ pub(super) struct Ends {
     pub(super) compacted: Option<LogIndex>,
 }
 
-impl Ends {
+impl GroupExtent {
     /// Applies an effect and returns the new ends, or why the effect is refused. `term_at` returns
     /// the term of the entry at an index, if readers can see an entry there.
     pub(super) fn after(
         self,
         Effect { group, change }: &Effect,
         term_at: impl Fn(LogIndex) -> Option<Term>,
-    ) -> Result<Ends, Refusal> {
+    ) -> Result<GroupExtent, Refusal> {
         match change {
             Change::Append(range) => self.after_append(*range),
             Change::Truncate(first) => self.after_truncation(*first),
@@ -294,15 +294,15 @@ impl Ends {
                 if self.bounds.is_some() || self.compacted.is_some() {
                     return Err(Refusal::GroupNotEmpty { group: *group });
                 }
-                Ok(Ends { compacted: Some(last_dropped.index), ..self })
+                Ok(GroupExtent { compacted: Some(last_dropped.index), ..self })
             }
-            Change::Hard(_) | Change::Stable | Change::Note => Ok(self),
-            Change::Name(_) => Ok(Ends { exists: true, ..self }),
-            Change::Remove => Ok(Ends::default()),
+            Change::SetHardState(_) | Change::SetOrRemoveStableKey | Change::Note => Ok(self),
+            Change::Name(_) => Ok(GroupExtent { exists: true, ..self }),
+            Change::Remove => Ok(GroupExtent::default()),
         }
     }
 
-    fn after_append(self, range: IndexRange) -> Result<Ends, Refusal> {
+    fn after_append(self, range: IndexRange) -> Result<GroupExtent, Refusal> {
         let found = range.first();
         // New entries may replace existing ones, so they may begin anywhere from `lowest` to
         // `next`.
@@ -318,10 +318,10 @@ impl Ends {
             return Err(Refusal::OutOfPlace { found, lowest, next });
         }
         let first = self.bounds.map_or(found, |bounds| bounds.first().min(found));
-        Ok(Ends { bounds: IndexRange::new(first, range.last()), ..self })
+        Ok(GroupExtent { bounds: IndexRange::new(first, range.last()), ..self })
     }
 
-    fn after_truncation(self, first_removed: LogIndex) -> Result<Ends, Refusal> {
+    fn after_truncation(self, first_removed: LogIndex) -> Result<GroupExtent, Refusal> {
         if let Some(compacted) = self.compacted
             && first_removed <= compacted
         {
@@ -331,7 +331,7 @@ impl Ends {
             let last_kept = first_removed.previous()?.min(bounds.last());
             IndexRange::new(bounds.first(), last_kept)
         };
-        Ok(Ends { bounds: self.bounds.and_then(kept), ..self })
+        Ok(GroupExtent { bounds: self.bounds.and_then(kept), ..self })
     }
 
     fn after_compaction(
@@ -339,7 +339,7 @@ impl Ends {
         through: LogId,
         applied: LogIndex,
         stored_term: Option<Term>,
-    ) -> Result<Ends, Refusal> {
+    ) -> Result<GroupExtent, Refusal> {
         let index = through.index;
         if index > applied {
             return Err(Refusal::NotApplied { through: index, applied });
@@ -356,6 +356,6 @@ impl Ends {
             index.next().and_then(|next| IndexRange::new(next.max(bounds.first()), bounds.last()))
         };
         let bounds = self.bounds.and_then(kept);
-        Ok(Ends { bounds, compacted: Some(index), ..self })
+        Ok(GroupExtent { bounds, compacted: Some(index), ..self })
     }
 }

@@ -20,7 +20,7 @@ use raftlog_vfs::{Clock, Held, Vfs};
 pub struct BulkWriter {
     writer: Writer,
     /// The last batch, kept to reuse its buffer unless the buffer is very large.
-    written: Option<Accepted>,
+    reusable_batch: Option<Accepted>,
     /// The current group; 0 before the first one.
     group: GroupNo,
     names: BTreeMap<GroupId, GroupNo>,
@@ -72,7 +72,7 @@ impl BulkWriter {
         let opener = Opener { vfs, clock: &clock, dir, options: &options, bulk: true };
         let Opened { writer, lock, .. } = opener.create()?;
         let (group, names) = (GroupNo(0), BTreeMap::new());
-        Ok(BulkWriter { writer, written: None, group, names, previous: None, _lock: lock })
+        Ok(BulkWriter { writer, reusable_batch: None, group, names, previous: None, _lock: lock })
     }
 
     /// Begins the next group, and writes its state.
@@ -124,9 +124,10 @@ impl BulkWriter {
         check_size(&payload)?;
         let (mut tail, syncs) = (Tail::of(&self.writer), &self.writer.syncs);
         // Nobody waits for this batch, so it needs no operation number.
-        let batch = tail.add(payload, syncs, (OpNo(0), Ack::Written), self.written.take());
+        let batch = tail.add(payload, syncs, (OpNo(0), Ack::Written), self.reusable_batch.take());
         self.writer.write(Duration::ZERO, std::slice::from_ref(&batch), false).1?;
-        self.written = Some(batch).filter(|batch| batch.bytes.capacity() <= REUSABLE_BYTES_MAX);
+        self.reusable_batch =
+            Some(batch).filter(|batch| batch.bytes.capacity() <= REUSABLE_BYTES_MAX);
         Ok(())
     }
 

@@ -523,7 +523,7 @@ impl Core {
         waiting: usize,
     ) -> (Locked<'c>, Result<(), Error>) {
         let Some(writer) = &mut guard.writer else { return (state, Ok(())) };
-        let taken = state.take();
+        let taken = state.take_waiting();
         let needs_sync = |accepted: &Accepted| accepted.ack == Ack::Durable;
         let durably = self.promise.flush_to == Ack::Durable || taken.iter().any(needs_sync);
         let durably = durably && !taken.is_empty();

@@ -15,7 +15,7 @@ use raftlog_model::{FaultKind, IoError};
 /// this number plus four times the size of the searched range.
 const SEARCH_EXTRA_BYTES: u64 = 64 << 20;
 /// Number of bytes that [`end_of_data`] reads at once.
-const SEARCH_BYTES: usize = 256 << 10;
+const READ_CHUNK_BYTES: usize = 256 << 10;
 
 impl Walk<'_> {
     /// Counts the valid frames from `place` onward, including those in unread segments. Also
@@ -43,7 +43,7 @@ impl Walk<'_> {
 
     /// The first segment after the stop, up to `newest`, that is missing or has no valid header.
     /// Also returns what is wrong with it.
-    pub(super) fn lost_header(
+    pub(super) fn first_segment_without_header(
         &self,
         stop: &Stop,
         newest: SegmentNo,
@@ -165,7 +165,7 @@ impl Walk<'_> {
 /// The offset just past the last nonzero byte, or `from` if the rest of the file is all zeros.
 fn end_of_data(file: &NamedFile, from: u64) -> Result<u64, IoError> {
     let len = usize::try_from(file.size()?.saturating_sub(from)).unwrap_or(usize::MAX);
-    let mut buffer = vec![0; len.clamp(1, SEARCH_BYTES)];
+    let mut buffer = vec![0; len.clamp(1, READ_CHUNK_BYTES)];
     let (mut at, mut end) = (from, from);
     loop {
         let read = file.read(at, &mut buffer)?;

@@ -15,7 +15,7 @@ const THREADS_PER_PROCESSOR: usize = 4;
 const LATE: Duration = Duration::from_millis(1);
 /// Threads stop polling for a while if delays of at least [`LATE`] take more than
 /// `1 / TIME_PER_DELAY` of the time.
-const TIME_PER_DELAY: u32 = 50;
+const DELAY_SHARE_DIVISOR: u32 = 50;
 /// The share of delays is measured over this period, so a single short delay causes no pause. A
 /// pause is never longer than this period.
 const DELAY_PERIOD: Duration = Duration::from_secs(1);
@@ -24,7 +24,7 @@ const DELAY_PERIOD: Duration = Duration::from_secs(1);
 #[derive(Default)]
 pub(super) struct GroupCommit {
     /// Minimum number of waiting threads for polling; `None` disables it.
-    polls_from: Option<usize>,
+    min_threads_for_polling: Option<usize>,
     /// Number of threads that waited for the previous flush.
     threads: usize,
     /// When that flush ended, and how long it took.
@@ -42,7 +42,7 @@ impl GroupCommit {
     pub(super) fn new(processors: Option<u32>) -> GroupCommit {
         let processors = processors.and_then(|count| usize::try_from(count).ok());
         let polls_from = processors.map(|count| count.saturating_mul(THREADS_PER_PROCESSOR));
-        GroupCommit { polls_from, ..GroupCommit::default() }
+        GroupCommit { min_threads_for_polling: polls_from, ..GroupCommit::default() }
     }
 
     /// Records a synced flush for which `threads` threads waited.
@@ -60,7 +60,7 @@ impl GroupCommit {
     /// The time until which a waiting thread polls before it sleeps: long enough to collect and
     /// write the next flush.
     pub(super) fn polls_until(&self) -> Option<Duration> {
-        let are_many = self.polls_from.is_some_and(|from| self.threads >= from);
+        let are_many = self.min_threads_for_polling.is_some_and(|from| self.threads >= from);
         let polls = are_many && self.took <= POLLED_FLUSH_MAX && self.ended >= self.paused_until;
         polls.then(|| self.ended.saturating_add(3 * self.took))
     }
@@ -72,7 +72,7 @@ impl GroupCommit {
         let delay = now.saturating_sub(until).saturating_sub(self.took);
         if delay >= LATE && self.ended > begun && begun >= self.delayed_until {
             let from = self.paused_until.max(now.saturating_sub(DELAY_PERIOD));
-            let until = from.saturating_add(delay.saturating_mul(TIME_PER_DELAY));
+            let until = from.saturating_add(delay.saturating_mul(DELAY_SHARE_DIVISOR));
             self.paused_until = until.min(now.saturating_add(DELAY_PERIOD));
             self.delayed_until = now;
         }

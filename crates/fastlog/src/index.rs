@@ -166,7 +166,7 @@ struct Slot {
     encoded: u32,
     payload: u32,
     /// First index of the span, relative to the first index of the chunk.
-    skip: u16,
+    index_in_chunk: u16,
     /// Position of the other fields in [`Chunk::shared`].
     shared: u16,
 }
@@ -220,7 +220,7 @@ impl Chunk {
             at: span.at,
             encoded: lengths.encoded,
             payload: lengths.payload,
-            skip: u16::try_from(span.range.first().0 - self.first.0).unwrap_or(u16::MAX),
+            index_in_chunk: u16::try_from(span.range.first().0 - self.first.0).unwrap_or(u16::MAX),
             shared: u16::try_from(number).unwrap_or(u16::MAX),
         });
         self.last = span.range.last();
@@ -232,15 +232,18 @@ impl Chunk {
         // If each slot has one entry, the position of the slot is `skip`.
         let guess = usize::try_from(skip).ok()?;
         match self.slots.get(guess) {
-            Some(slot) if u64::from(slot.skip) == skip => Some(guess),
-            _ => self.slots.partition_point(|slot| u64::from(slot.skip) <= skip).checked_sub(1),
+            Some(slot) if u64::from(slot.index_in_chunk) == skip => Some(guess),
+            _ => self
+                .slots
+                .partition_point(|slot| u64::from(slot.index_in_chunk) <= skip)
+                .checked_sub(1),
         }
     }
 
     fn span_at(&self, number: usize) -> Option<Span> {
         let slot = self.slots.get(number)?;
         let shared = self.shared.get(usize::from(slot.shared))?;
-        let index = |slot: &Slot| LogIndex(self.first.0.saturating_add(slot.skip.into()));
+        let index = |slot: &Slot| LogIndex(self.first.0.saturating_add(slot.index_in_chunk.into()));
         let last = match self.slots.get(number + 1) {
             Some(next) => index(next).previous()?,
             None => self.last,
@@ -348,7 +351,7 @@ impl EntryIndex {
     }
 
     /// The lowest index at or above `from` that has an entry.
-    pub(super) fn next_at(&self, from: LogIndex) -> Option<LogIndex> {
+    pub(super) fn first_at_or_after(&self, from: LogIndex) -> Option<LogIndex> {
         let chunk = self.0.partition_point(|(_, chunk)| chunk.last < from);
         self.0.get(chunk).map(|(first, _)| from.max(*first))
     }
@@ -406,8 +409,10 @@ mod tests {
 
     /// The indexes of all entries.
     fn indexes(index: &EntryIndex) -> Vec<u64> {
-        let next = |from: &LogIndex| index.next_at(from.next()?);
-        std::iter::successors(index.next_at(LogIndex(0)), next).map(|index| index.0).collect()
+        let next = |from: &LogIndex| index.first_at_or_after(from.next()?);
+        std::iter::successors(index.first_at_or_after(LogIndex(0)), next)
+            .map(|index| index.0)
+            .collect()
     }
 
     #[test]
@@ -456,7 +461,7 @@ mod tests {
         index.truncate(LogIndex(11));
         assert_eq!(index.spans().collect::<Vec<_>>(), [span(1, 10, 1)]);
         index.truncate(LogIndex(0));
-        assert_eq!(index.next_at(LogIndex(0)), None);
+        assert_eq!(index.first_at_or_after(LogIndex(0)), None);
     }
 
     #[test]

@@ -25,7 +25,7 @@ use raftlog_model::{Code, Fault, FaultKind, IoError};
 use raftlog_vfs::{Clock, Held, LockMode, OpenMode, Vfs, parent_of};
 
 /// Maximum number of bytes that are zero-filled in advance at levels that do not sync each flush.
-const FILL_UNSYNCED_BYTES: u64 = 64 << 10;
+const UNSYNCED_FILL_STEP_MAX: u64 = 64 << 10;
 /// Maximum number of bytes that [`rewrite`] reads and writes at once.
 const REWRITE_BYTES: usize = 1 << 20;
 
@@ -81,7 +81,9 @@ impl Opener<'_> {
             Durability::High => self.options.fill_step(),
             // Zero-filling speeds up syncs, but these levels do not sync each flush. Here it only
             // lets the system write several pages in one call, so a small step is enough.
-            Durability::Mid | Durability::Low => self.options.fill_step().min(FILL_UNSYNCED_BYTES),
+            Durability::Mid | Durability::Low => {
+                self.options.fill_step().min(UNSYNCED_FILL_STEP_MAX)
+            }
         };
         WriterOptions {
             segment_bytes: settings.segment_bytes,
@@ -89,7 +91,7 @@ impl Opener<'_> {
             spares: self.options.spares,
             unsynced_max: self.half_of_file_limit(),
             past_cache: self.options.past_cache(),
-            syncing: match settings.level {
+            rotation_sync: match settings.level {
                 _ if self.bulk => RotationSync::AtTheEnd,
                 Durability::High => RotationSync::Always,
                 Durability::Mid => RotationSync::Later,

@@ -25,7 +25,7 @@ pub(super) trait Lookup: Send + Sync {
     fn chunk(&self, group: GroupNo, index: LogIndex) -> Option<Arc<Chunk>>;
     /// The first entry at or after `from`. Only a damaged log needs this, because entries may be
     /// missing there.
-    fn next_at(&self, _group: GroupNo, _from: LogIndex) -> Option<LogIndex> {
+    fn first_entry_from(&self, _group: GroupNo, _from: LogIndex) -> Option<LogIndex> {
         None
     }
     /// The cached block that contains the frame at `place`.
@@ -115,7 +115,7 @@ impl RangeReader {
             self.next = None;
             return Err(Error::Gone { index: wanted });
         }
-        let next_present = self.source.lookup.next_at(self.group, wanted);
+        let next_present = self.source.lookup.first_entry_from(self.group, wanted);
         self.next = next_present.filter(|next| *next <= self.last);
         let missing_last = self.next.and_then(LogIndex::previous).unwrap_or(self.last);
         let name = format!("{wanted} to {missing_last}");

@@ -98,7 +98,7 @@ impl LogView {
                 Ok(())
             })?;
         }
-        if let Some(anchor) = &self.slots {
+        if let Some(anchor) = &self.anchor_slots {
             let counters = anchor.slots.iter().map(|slot| slot.as_ref().map(|slot| slot.counter));
             visit_slots("anchor slot", &anchor.file, [0, PAGE_BYTES], counters, visit)?;
         }

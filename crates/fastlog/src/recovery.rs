@@ -131,7 +131,7 @@ pub(super) fn judge(
     newest: SegmentNo,
 ) -> Result<Verdict, crate::Error> {
     let sync_point_before = walk.sync_point;
-    let lost_header = walk.lost_header(&stop, newest)?;
+    let lost_header = walk.first_segment_without_header(&stop, newest)?;
     let bytes = stop.place.map_or(Ok(0), |place| walk.bytes_after(place))?;
     let (frames, first_frame) = walk.count_frames_after(stop.place.filter(|_| bytes > 0))?;
     let bytes_follow = match stop.place {
@@ -157,8 +157,10 @@ pub(super) fn judge_damage(
     next_batch: Option<&(FramePlace, Frame)>,
 ) -> Result<Verdict, crate::Error> {
     let next = next_batch.map(|(place, _)| *place);
-    let lost_header =
-        walk.lost_header(&stop, next.map_or(newest, |next| next.segment.min(newest)))?;
+    let lost_header = walk.first_segment_without_header(
+        &stop,
+        next.map_or(newest, |next| next.segment.min(newest)),
+    )?;
     let bytes = match (stop.place, next) {
         (Some(at), Some(next)) if next.segment == at.segment => {
             next.offset.saturating_sub(at.offset)

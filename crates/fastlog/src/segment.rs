@@ -43,7 +43,7 @@ pub(super) struct NamedFile {
     pub(super) path: Arc<Path>,
     pub(super) file: Box<dyn VfsFile>,
     /// The byte ranges of [`Files::broken_batches`] in this file, in ascending order.
-    split_ranges: Vec<Range<u64>>,
+    broken_batches: Vec<Range<u64>>,
 }
 
 impl NamedFile {
@@ -174,7 +174,7 @@ impl Files {
     pub(super) fn open(&self, path: &Path, mode: OpenMode) -> Result<NamedFile, IoError> {
         let action = if mode == OpenMode::CreateNew { "create" } else { "open" };
         let file = self.vfs.open(path, mode).map_err(|e| IoError::new(action, path, e))?;
-        Ok(NamedFile { path: Arc::from(path), file, split_ranges: Vec::new() })
+        Ok(NamedFile { path: Arc::from(path), file, broken_batches: Vec::new() })
     }
 
     /// The segments in the directory, in ascending order.
@@ -198,7 +198,8 @@ impl Files {
         let broken_batches = self.broken_batches.iter().filter(|place| *place.file == *path);
         let end = |place: &Place| place.offset_bytes.saturating_add(place.len_bytes);
         let split_ranges = broken_batches.map(|place| place.offset_bytes..end(place)).collect();
-        let file = Arc::new(NamedFile { path: Arc::from(path), file, split_ranges });
+        let file =
+            Arc::new(NamedFile { path: Arc::from(path), file, broken_batches: split_ranges });
         while open.len() >= self.open_max {
             open.pop_first();
         }
@@ -335,7 +336,7 @@ impl SegmentReader {
             match Found::at_start(self.buffered(), remaining, self.salt) {
                 Found::NeedBytes(len) => self.fill(len)?,
                 Found::Frame(frame)
-                    if frame.kind != FrameType::Filler && self.is_in_split_place() =>
+                    if frame.kind != FrameType::Filler && self.is_in_broken_batch() =>
                 {
                     return Ok(Found::Frame(Frame { kind: FrameType::Batch, part: 1, ..frame }));
                 }
@@ -344,8 +345,8 @@ impl SegmentReader {
         }
     }
 
-    fn is_in_split_place(&self) -> bool {
-        let ranges = &self.file.split_ranges;
+    fn is_in_broken_batch(&self) -> bool {
+        let ranges = &self.file.broken_batches;
         let number = ranges.partition_point(|range| range.end <= self.next);
         ranges.get(number).is_some_and(|range| range.start <= self.next)
     }

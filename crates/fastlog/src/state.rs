@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use crate::batch::{Batch, Change, Effect, Ends};
+use crate::batch::{Batch, Change, Effect, GroupExtent};
 use crate::cache::FrameCache;
 use crate::core::Chore;
 use crate::format::{
@@ -96,7 +96,7 @@ impl Amount {
 #[derive(Clone, Default)]
 pub(super) struct Pending {
     /// Where the group's entries begin and end; `None` if the tables have the current value.
-    ends: Option<Ends>,
+    ends: Option<GroupExtent>,
     /// The hard state; `None` if the tables have the current value.
     hard: Option<Arc<HardState>>,
     /// The last operation that added, removed or replaced entries.
@@ -408,8 +408,8 @@ impl State {
                 checked.owners.get_or_insert_default().extend(removed);
                 checked.removed += 1;
             }
-            Change::Stable => changes_vote = true,
-            Change::Hard(hard) => {
+            Change::SetOrRemoveStableKey => changes_vote = true,
+            Change::SetHardState(hard) => {
                 let in_tables = || tables.group(group).map(|group| &group.hard);
                 let old = known.and_then(|known| known.hard.as_deref()).or_else(in_tables);
                 // If the batch repeats a term or a vote that is not durable yet, it must be synced,
@@ -438,8 +438,8 @@ impl State {
             (checked.is_vote, pending.vote_op) = (true, op);
         }
         match change {
-            Change::Hard(hard) => pending.hard = Some(Arc::clone(hard)),
-            Change::Stable | Change::Note | Change::Name(_) => {}
+            Change::SetHardState(hard) => pending.hard = Some(Arc::clone(hard)),
+            Change::SetOrRemoveStableKey | Change::Note | Change::Name(_) => {}
             Change::Remove => (pending.hard, pending.entries_op) = (Some(Arc::default()), op),
             _ => pending.entries_op = op,
         }
@@ -507,7 +507,7 @@ impl State {
     }
 
     /// Takes all waiting batches to flush them.
-    pub(super) fn take(&mut self) -> Vec<Accepted> {
+    pub(super) fn take_waiting(&mut self) -> Vec<Accepted> {
         self.in_flight = std::mem::take(&mut self.queued);
         self.urgent = false;
         self.flushing = self.marks.accepted;
@@ -555,7 +555,7 @@ impl State {
         if std::mem::take(&mut self.abandoned) > self.marks.written {
             self.unreported = Some(error.clone());
         }
-        self.take();
+        self.take_waiting();
         (self.in_flight, self.tail) = (Amount::default(), tail);
         for (pending, ops) in self.groups.values_mut() {
             *pending = Pending { vote_op: pending.vote_op, ..Pending::default() };

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::batch::Ends;
+use crate::batch::GroupExtent;
 use crate::format::{GroupNo, Malformed, Op, Record, Records, SegmentNo};
 use crate::index::{EntryIndex, Span, spans_of};
 use crate::segment::FramePlace;
@@ -169,8 +169,8 @@ impl Tables {
         self.groups.get(&group)
     }
 
-    pub(super) fn ends(&self, group: GroupNo) -> Ends {
-        self.groups.get(&group).map_or(Ends::default(), |known| Ends {
+    pub(super) fn ends(&self, group: GroupNo) -> GroupExtent {
+        self.groups.get(&group).map_or(GroupExtent::default(), |known| GroupExtent {
             exists: true,
             bounds: known.bounds,
             compacted: known.compacted.map(|id| id.index),

@@ -26,7 +26,8 @@ use raftlog_model::{
 };
 use raftlog_vfs::os::{OsClock, OsFs};
 use raftlog_vfs::sim::{
-    CallNo, Damage, Fault, FaultPlan, Profile, Refusal as DiskRefusal, SimClock, SimFs, Tries,
+    CallNo, Damage, Fault, FaultPlan, ImageSampling, Profile, Refusal as DiskRefusal, SimClock,
+    SimFs,
 };
 use raftlog_vfs::{Clock, OpenMode, Vfs, read_exact_at};
 
@@ -113,7 +114,7 @@ fn fresh(options: &Options) -> (SimFs, FastLog, GroupNo) {
     (fs, log, group)
 }
 
-fn appended(group: GroupNo, entries: &[Entry]) -> Batch {
+fn append_batch(group: GroupNo, entries: &[Entry]) -> Batch {
     let mut batch = Batch::new();
     batch.append(group, entries).expect("fits");
     batch
@@ -143,15 +144,16 @@ fn refused(outcome: Result<(), Error>) -> Refusal {
 #[test]
 fn invalid_operations_are_refused_and_change_nothing() {
     let (_fs, log, group) = fresh(&options());
-    log.write(appended(group, &[entry(5, 1, 1), entry(6, 1, 1), entry(7, 1, 1)])).expect("written");
+    log.write(append_batch(group, &[entry(5, 1, 1), entry(6, 1, 1), entry(7, 1, 1)]))
+        .expect("written");
     let write = |batch: Batch| refused(log.write(batch));
     let (lowest, next) = (LogIndex(5), LogIndex(8));
     let out_of_place = |found| Refusal::OutOfPlace { found: LogIndex(found), lowest, next };
-    assert_eq!(write(appended(group, &[entry(9, 1, 1)])), out_of_place(9));
-    assert_eq!(write(appended(group, &[entry(4, 1, 1)])), out_of_place(4));
+    assert_eq!(write(append_batch(group, &[entry(9, 1, 1)])), out_of_place(9));
+    assert_eq!(write(append_batch(group, &[entry(4, 1, 1)])), out_of_place(4));
     let unknown = GroupNo(99);
     assert_eq!(
-        write(appended(unknown, &[entry(1, 1, 1)])),
+        write(append_batch(unknown, &[entry(1, 1, 1)])),
         Refusal::UnknownGroup { group: unknown }
     );
     let hole = Batch::new().append(group, &[entry(8, 1, 1), entry(10, 1, 1)]);
@@ -184,8 +186,8 @@ fn invalid_operations_are_refused_and_change_nothing() {
 fn an_entry_larger_than_a_segment_works_and_one_above_the_limit_is_refused() {
     let (fs, log, group) = fresh(&options());
     let large = entry(1, 1, 100_000);
-    log.write(appended(group, std::slice::from_ref(&large))).expect("written");
-    log.write(appended(group, &[entry(2, 1, 10)])).expect("written");
+    log.write(append_batch(group, std::slice::from_ref(&large))).expect("written");
+    log.write(append_batch(group, &[entry(2, 1, 10)])).expect("written");
     drop(log);
     let log = sim_log(&fs, &options()).expect("opens");
     assert_eq!(log.read(group, LogIndex(1)).expect("reads"), Some(large));
@@ -197,7 +199,7 @@ fn an_entry_larger_than_a_segment_works_and_one_above_the_limit_is_refused() {
 #[test]
 fn readers_see_an_operation_only_when_it_is_durable() {
     let (_fs, log, group) = fresh(&options());
-    let ticket = log.submit(appended(group, &[entry(1, 1, 5)])).expect("accepted");
+    let ticket = log.submit(append_batch(group, &[entry(1, 1, 5)])).expect("accepted");
     let marks = log.watermarks();
     // Operation 1 created the group.
     assert_eq!((marks.accepted, marks.durable), (OpNo(2), OpNo(1)));
@@ -213,7 +215,7 @@ fn batches_that_wait_at_the_same_time_share_one_sync() {
     let (fs, log, group) = fresh(&options());
     let before = fs.calls().0;
     let tickets: Vec<Ticket> = (1..=20)
-        .map(|index| log.submit(appended(group, &[entry(index, 1, 10)])).expect("accepted"))
+        .map(|index| log.submit(append_batch(group, &[entry(index, 1, 10)])).expect("accepted"))
         .collect();
     for ticket in &tickets {
         ticket.wait().expect("durable");
@@ -233,10 +235,10 @@ fn a_batch_flush_begins_at_its_threshold_or_after_its_interval() {
     let log = log.expect("created");
     let group = log.create_group(&GroupId::Unnamed).expect("created");
     let started = clock.monotonic();
-    log.write(appended(group, &[entry(1, 1, 1)])).expect("written");
+    log.write(append_batch(group, &[entry(1, 1, 1)])).expect("written");
     assert_eq!(clock.monotonic() - started, interval);
     let started = clock.monotonic();
-    let submit = |index| log.submit(appended(group, &[entry(index, 1, 1)])).expect("accepted");
+    let submit = |index| log.submit(append_batch(group, &[entry(index, 1, 1)])).expect("accepted");
     let tickets = [submit(2), submit(3), submit(4)];
     tickets.iter().for_each(|ticket| ticket.wait().expect("durable"));
     assert_eq!(clock.monotonic(), started);
@@ -248,32 +250,32 @@ fn a_batch_flush_begins_at_its_threshold_or_after_its_interval() {
 #[test]
 fn after_a_failed_sync_a_log_refuses_writes_until_it_is_reopened() {
     let (fs, log, group) = fresh(&options());
-    log.write(appended(group, &[entry(1, 1, 10)])).expect("written");
+    log.write(append_batch(group, &[entry(1, 1, 10)])).expect("written");
     // The next call is the write, and the one after it is the sync.
     let sync = CallNo(fs.calls().0 + 1);
     fs.set_faults(FaultPlan::new().at(sync, Fault::SyncFails { read_old: false }));
-    let failed = log.write(appended(group, &[entry(2, 1, 10)]));
+    let failed = log.write(append_batch(group, &[entry(2, 1, 10)]));
     assert!(matches!(failed, Err(Error::Poisoned { .. })), "{failed:?}");
-    let after = log.write(appended(group, &[entry(2, 1, 10)]));
+    let after = log.write(append_batch(group, &[entry(2, 1, 10)]));
     assert!(matches!(after, Err(Error::Poisoned { .. })));
     assert!(matches!(log.sync(), Err(Error::Poisoned { .. })));
     assert_eq!(log.read(group, LogIndex(1)).expect("reads"), Some(entry(1, 1, 10)));
     assert_eq!(log.read(group, LogIndex(2)).expect("reads"), None);
     drop(log);
     let log = sim_log(&fs, &options()).expect("opens");
-    log.write(appended(group, &[entry(2, 7, 10)])).expect("written");
+    log.write(append_batch(group, &[entry(2, 7, 10)])).expect("written");
 }
 
 #[test]
 fn a_failed_write_is_undone_and_the_log_stays_usable() {
     let (fs, log, group) = fresh(&options());
-    log.write(appended(group, &[entry(1, 1, 10)])).expect("written");
+    log.write(append_batch(group, &[entry(1, 1, 10)])).expect("written");
     let disk_full = Fault::WriteFails { refusal: DiskRefusal::Enospc, written_bytes: 700 };
     fs.set_faults(FaultPlan::new().at(fs.calls(), disk_full));
-    let failed = log.write(appended(group, &[entry(2, 1, 3000)]));
+    let failed = log.write(append_batch(group, &[entry(2, 1, 3000)]));
     assert!(matches!(failed, Err(Error::Io(_))), "{failed:?}");
     assert_eq!(log.read(group, LogIndex(2)).expect("reads"), None);
-    log.write(appended(group, &[entry(2, 2, 10)])).expect("written");
+    log.write(append_batch(group, &[entry(2, 2, 10)])).expect("written");
     fs.set_faults(FaultPlan::new().at(fs.calls(), disk_full));
     log.create_group(&GroupId::named("other")).expect_err("no space");
     log.create_group(&GroupId::named("other")).expect("its name is free");
@@ -288,7 +290,7 @@ fn the_next_sync_or_close_reports_the_error_of_an_unchecked_dropped_ticket() {
     let (fs, log, group) = fresh(&options());
     let submit = || {
         fs.set_faults(FaultPlan::new().at(fs.calls(), Fault::Fails(DiskRefusal::Enospc)));
-        log.submit(appended(group, &[entry(1, 1, 10)])).expect("accepted")
+        log.submit(append_batch(group, &[entry(1, 1, 10)])).expect("accepted")
     };
     let read = submit();
     read.wait().expect_err("no space");
@@ -373,16 +375,16 @@ fn an_unknown_flag_or_setting_with_a_valid_checksum_is_a_newer_version() {
 fn a_failure_to_write_zeros_in_advance_loses_no_entry() {
     for strategy in Strategy::ALL {
         let (fs, log, group) = fresh(&Options { strategy: Some(strategy), ..options() });
-        log.write(appended(group, &[entry(1, 1, 10)])).expect("written");
+        log.write(append_batch(group, &[entry(1, 1, 10)])).expect("written");
         log.sync().expect("synced");
         let disk_full = Fault::WriteFails { refusal: DiskRefusal::Enospc, written_bytes: 700 };
         fs.set_faults(FaultPlan::new().at(CallNo(fs.calls().0 + 1), disk_full));
         // The entry overwrites all the zero-filled space, so the log fills more space after it.
         // That write fails.
-        log.write(appended(group, &[entry(2, 1, 5000)])).expect("written");
+        log.write(append_batch(group, &[entry(2, 1, 5000)])).expect("written");
         log.sync().expect("synced");
         assert_eq!(fs.faults_hit(), 1, "{strategy:?}");
-        log.write(appended(group, &[entry(3, 1, 3000)])).expect("written");
+        log.write(append_batch(group, &[entry(3, 1, 3000)])).expect("written");
         log.close().expect("closed");
         let log = sim_log(&fs, &options()).expect("opens");
         assert_eq!(log.entries(group, IndexRange::ALL).filter(Result::is_ok).count(), 3);
@@ -395,16 +397,17 @@ fn failed_writes_free_their_queue_space() {
     let disk_full = Fault::WriteFails { refusal: DiskRefusal::Enospc, written_bytes: 0 };
     for _ in 0..6 {
         fs.set_faults(FaultPlan::new().at(fs.calls(), disk_full));
-        log.write(appended(group, &[entry(1, 1, 10), entry(2, 1, 10)])).expect_err("no space");
+        log.write(append_batch(group, &[entry(1, 1, 10), entry(2, 1, 10)])).expect_err("no space");
     }
-    log.write(appended(group, &[entry(1, 1, 10)])).expect("written");
+    log.write(append_batch(group, &[entry(1, 1, 10)])).expect("written");
 }
 
 #[test]
 fn a_full_queue_is_flushed_before_the_next_entry_is_accepted() {
     let (_fs, log, group) = fresh(&Options { queue_entries: 4, ..options() });
     for index in 1..=30 {
-        let _not_waited_for = log.submit(appended(group, &[entry(index, 1, 1)])).expect("accepted");
+        let _not_waited_for =
+            log.submit(append_batch(group, &[entry(index, 1, 1)])).expect("accepted");
         let marks = log.watermarks();
         assert!(marks.accepted.0 - marks.durable.0 <= 4, "{marks:?}");
     }
@@ -414,7 +417,7 @@ fn a_full_queue_is_flushed_before_the_next_entry_is_accepted() {
 fn a_reader_of_a_truncated_range_gets_an_error() {
     let (_fs, log, group) = fresh(&options());
     for index in 1..=600 {
-        log.write(appended(group, &[entry(index, 1, 10)])).expect("written");
+        log.write(append_batch(group, &[entry(index, 1, 10)])).expect("written");
     }
     let mut reader = log.entries(group, IndexRange::ALL);
     assert_eq!(reader.next().expect("one").expect("reads").entry, entry(1, 1, 10));
@@ -438,7 +441,7 @@ fn concurrent_writers_lose_nothing() {
         for group in &groups {
             scope.spawn(|| {
                 for index in 1..=50 {
-                    log.write(appended(*group, &[entry(index, 1, 100)])).expect("written");
+                    log.write(append_batch(*group, &[entry(index, 1, 100)])).expect("written");
                 }
             });
         }
@@ -455,7 +458,7 @@ fn concurrent_writers_lose_nothing() {
 #[test]
 fn another_version_and_an_unknown_record_are_not_reported_as_damage() {
     let (fs, log, group) = fresh(&options());
-    log.write(appended(group, &[entry(1, 1, 10)])).expect("written");
+    log.write(append_batch(group, &[entry(1, 1, 10)])).expect("written");
     log.close().expect("closed");
     let check_unsupported = |name: &str, change: &dyn Fn(&mut Vec<u8>)| {
         let fs = SimFs::on(fs.disk());
@@ -498,7 +501,7 @@ fn another_version_and_an_unknown_record_are_not_reported_as_damage() {
 fn a_view_continues_after_damage_and_reports_what_is_missing() {
     let (fs, log, group) = fresh(&options());
     for index in 1..=120 {
-        log.write(appended(group, &[entry(index, 1, 500)])).expect("written");
+        log.write(append_batch(group, &[entry(index, 1, 500)])).expect("written");
     }
     log.close().expect("closed");
     let path = Path::new("/log/00000003.seg");
@@ -547,7 +550,8 @@ fn a_view_does_not_checksum_the_same_bytes_repeatedly() {
     payload[16..24].copy_from_slice(&sequence.to_le_bytes());
     for index in 1..=400 {
         let payload = Some(SharedBytes::from(payload.clone()));
-        log.write(appended(group, &[Entry { payload, ..entry(index, 1, 0) }])).expect("written");
+        log.write(append_batch(group, &[Entry { payload, ..entry(index, 1, 0) }]))
+            .expect("written");
     }
     drop(log);
     let view = || LogView::open(Arc::new(fs.clone()), Path::new("/log")).expect("opens");
@@ -568,7 +572,7 @@ fn a_view_does_not_checksum_the_same_bytes_repeatedly() {
 fn each_damaged_region_is_reported_as_one_fault() {
     let (fs, log, group) = fresh(&options());
     for index in 1..=240 {
-        log.write(appended(group, &[entry(index, 1, 500)])).expect("written");
+        log.write(append_batch(group, &[entry(index, 1, 500)])).expect("written");
     }
     log.close().expect("closed");
     let dir = Path::new("/log");
@@ -618,9 +622,9 @@ fn each_damaged_region_is_reported_as_one_fault() {
 #[test]
 fn records_show_whether_they_are_still_in_use() {
     let (fs, log, group) = fresh(&Options { segment_bytes: Some(1 << 20), ..options() });
-    log.write(appended(group, &[entry(1, 1, 5), entry(2, 1, 5)])).expect("written");
-    log.write(appended(group, &[entry(3, 1, 5)])).expect("written");
-    log.write(appended(group, &[entry(3, 2, 5), entry(4, 2, 5)])).expect("written");
+    log.write(append_batch(group, &[entry(1, 1, 5), entry(2, 1, 5)])).expect("written");
+    log.write(append_batch(group, &[entry(3, 1, 5)])).expect("written");
+    log.write(append_batch(group, &[entry(3, 2, 5), entry(4, 2, 5)])).expect("written");
     let mut batch = Batch::new();
     let through = LogId { index: LogIndex(2), term: Term(1) };
     batch.compact(group, through, AppliedAndSynced::through(LogIndex(2)));

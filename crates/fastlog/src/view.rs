@@ -40,7 +40,7 @@ pub struct LogView {
     /// Where the frames of each segment end.
     pub(super) ends: BTreeMap<SegmentNo, u64>,
     /// The contents of the anchor, the small file that lists the segments in use.
-    pub(super) slots: Option<AnchorSlots>,
+    pub(super) anchor_slots: Option<AnchorSlots>,
     pub(super) head: ChainHead,
     faults: Vec<Fault>,
     torn: Option<TornTail>,
@@ -234,7 +234,7 @@ impl LogView {
             spares,
             oldest,
             ends,
-            slots,
+            anchor_slots: slots,
             head,
             faults,
             torn,
@@ -245,7 +245,7 @@ impl LogView {
 
     /// The content of the anchor; `None` if the anchor is missing or damaged.
     pub fn anchor(&self) -> Option<&Anchor> {
-        self.slots.as_ref()?.newest()
+        self.anchor_slots.as_ref()?.newest()
     }
 
     /// All faults, in log order. A torn tail has the code R114.
@@ -270,7 +270,7 @@ impl LogView {
 
     /// Every file of the store.
     pub fn paths(&self) -> Vec<PathBuf> {
-        let anchor = self.slots.as_ref().map(|_| self.files.anchor_path());
+        let anchor = self.anchor_slots.as_ref().map(|_| self.files.anchor_path());
         let mut segments = self.segments.clone();
         segments.extend(&self.spares);
         segments.sort_unstable();
@@ -350,8 +350,8 @@ impl Lookup for Tables {
         self.group(group)?.entries.chunk(index).cloned()
     }
 
-    fn next_at(&self, group: GroupNo, from: LogIndex) -> Option<LogIndex> {
-        self.group(group)?.entries.next_at(from)
+    fn first_entry_from(&self, group: GroupNo, from: LogIndex) -> Option<LogIndex> {
+        self.group(group)?.entries.first_at_or_after(from)
     }
 }
 
@@ -420,7 +420,8 @@ fn read_past_damage(
         // is damage, and there is no need to search again.
         let is_known_damage = searched
             && stop.place.is_some()
-            && (walk.head.next <= walk.sync_point || walk.lost_header(&stop, newest)?.is_some());
+            && (walk.head.next <= walk.sync_point
+                || walk.first_segment_without_header(&stop, newest)?.is_some());
         let stop = if is_known_damage {
             stop
         } else {

@@ -55,7 +55,7 @@ impl GroupOps {
     }
 
     /// The last operation of the group at or below `watermark`.
-    pub(super) fn through(&self, watermark: OpNo) -> OpNo {
+    pub(super) fn last_at_or_below(&self, watermark: OpNo) -> OpNo {
         self.0.iter().rev().find(|op| **op <= watermark).copied().unwrap_or_default()
     }
 
@@ -68,8 +68,8 @@ impl GroupOps {
     pub(super) fn watermarks(&self, log: &Watermarks) -> Watermarks {
         Watermarks {
             accepted: self.last(),
-            written: self.through(log.written),
-            durable: self.through(log.durable),
+            written: self.last_at_or_below(log.written),
+            durable: self.last_at_or_below(log.durable),
         }
     }
 }

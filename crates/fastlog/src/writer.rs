@@ -42,7 +42,7 @@ pub(super) struct WriterOptions {
     /// Maximum number of full segments that may wait for a sync. Each of them is an open file.
     pub(super) unsynced_max: usize,
     pub(super) past_cache: PastCache,
-    pub(super) syncing: RotationSync,
+    pub(super) rotation_sync: RotationSync,
 }
 
 /// What is synced when a new segment begins. This depends on the durability level.
@@ -198,7 +198,7 @@ impl Writer {
             };
         }
         active.end = end;
-        if active.filled == end && self.options.syncing == RotationSync::Always {
+        if active.filled == end && self.options.rotation_sync == RotationSync::Always {
             active.fill_ahead(self.average_bytes, &self.options);
         }
         self.head = last.end.head;
@@ -240,7 +240,8 @@ impl Writer {
     /// Requests a spare file for the next segment once the active segment is full enough. Returns
     /// whether it made the request.
     pub(super) fn request_spare(&mut self) -> bool {
-        let WriterOptions { segment_bytes, fill_step, spares, syncing, .. } = self.options;
+        let WriterOptions { segment_bytes, fill_step, spares, rotation_sync: syncing, .. } =
+            self.options;
         let is_small = self.average_bytes <= SMALL_FLUSH_BYTES_MAX;
         let (due_after_quarters, size) = match syncing {
             RotationSync::Always if fill_step > 0 && is_small => (1, segment_bytes),
@@ -262,7 +263,7 @@ impl Writer {
 
     /// Before the first write, records in the anchor that the log is not closed.
     fn mark_dirty(&mut self) -> Result<(), Error> {
-        if self.dirty || self.options.syncing == RotationSync::AtTheEnd {
+        if self.dirty || self.options.rotation_sync == RotationSync::AtTheEnd {
             return Ok(());
         }
         if self.syncs.with_anchor(|anchor| !anchor.is_durable() || anchor.current().clean) {
@@ -275,7 +276,7 @@ impl Writer {
     /// Begins the next segment.
     #[cold]
     pub(super) fn rotate(&mut self, now: Duration) -> Result<(), Error> {
-        let WriterOptions { syncing, unsynced_max, .. } = self.options;
+        let WriterOptions { rotation_sync: syncing, unsynced_max, .. } = self.options;
         if syncing == RotationSync::Always {
             // This sync is not needed for safety, because every batch is synced before it is
             // acknowledged, whatever segment it is in. But it lets the next header record that all
@@ -369,7 +370,7 @@ impl Writer {
             active.file.file.set_size(active.end).map_err(active.file.error("shorten"))?;
             active.filled = active.end;
         }
-        if self.options.syncing == RotationSync::AtTheEnd {
+        if self.options.rotation_sync == RotationSync::AtTheEnd {
             for number in 1..self.end().place.segment.0 {
                 self.files.segment(SegmentNo(number))?.sync()?;
             }
@@ -420,7 +421,8 @@ impl Writer {
     /// never recycles: the old data may not be on disk yet, and removing the file saves the kernel
     /// from writing it.
     fn is_worth_recycling(&self, number: SegmentNo) -> bool {
-        let WriterOptions { segment_bytes: full, spares, syncing, .. } = self.options;
+        let WriterOptions { segment_bytes: full, spares, rotation_sync: syncing, .. } =
+            self.options;
         let size = self.files.segment(number).and_then(|file| file.size());
         let fits = size.is_ok_and(|size| size > full / 2 && size <= full);
         spares && syncing != RotationSync::OnRequest && fits
@@ -439,7 +441,7 @@ impl Active {
     ) -> Result<(), IoError> {
         // Unless every batch is synced, write the zeros in the same call, so that the file's page
         // cache is allocated in larger units.
-        if end > self.filled && self.writes_zeros && options.syncing != RotationSync::Always {
+        if end > self.filled && self.writes_zeros && options.rotation_sync != RotationSync::Always {
             let target = end.next_multiple_of(PADDING_BYTES).min(options.segment_bytes).max(end);
             if self.write_with_zeros(batches, target - end).is_ok() {
                 self.filled = target;
@@ -449,8 +451,13 @@ impl Active {
             self.writes_zeros = false;
         }
         match batches {
-            [batch] if matches!(options.syncing, RotationSync::Always | RotationSync::AtTheEnd) => {
-                self.write_before_sync(&batch.bytes, options.syncing)?;
+            [batch]
+                if matches!(
+                    options.rotation_sync,
+                    RotationSync::Always | RotationSync::AtTheEnd
+                ) =>
+            {
+                self.write_before_sync(&batch.bytes, options.rotation_sync)?;
             }
             [batch] => self.file.write(self.end, &batch.bytes)?,
             _ => self.write_with_zeros(batches, 0)?,

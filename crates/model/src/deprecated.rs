@@ -2,7 +2,7 @@
 
 use crate::event::{Meter, Observer, Stopped};
 use crate::rules::Checker;
-use crate::{EntryHead, Findings, HeadRun};
+use crate::{EntryHead, Fault, Findings, HeadRun};
 
 impl Checker<'_> {
     #[doc(hidden)]
@@ -43,5 +43,13 @@ impl Meter {
     #[deprecated(note = "it is now called `report_now`")]
     pub fn waited(&mut self, observer: &mut dyn Observer) -> Result<(), Stopped> {
         self.report_now(observer)
+    }
+}
+
+impl Findings {
+    #[doc(hidden)]
+    #[deprecated(note = "it is now called `fill_in_entry_details`")]
+    pub fn complete(&mut self, fault: &Fault) {
+        self.fill_in_entry_details(fault)
     }
 }

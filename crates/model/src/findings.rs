@@ -59,7 +59,7 @@ impl Findings {
 
     /// Fills in a missing group, index or term from `fault`, in all kept faults with the same code
     /// and location. This is for damage that was found before its entry could be identified.
-    pub fn complete(&mut self, fault: &Fault) {
+    pub fn fill_in_entry_details(&mut self, fault: &Fault) {
         let faults = self.by_code.get_mut(&fault.code);
         let kept = faults.map(|faults| faults.kept.iter_mut()).into_iter().flatten();
         for known in kept.filter(|known| known.place.is_some() && known.place == fault.place) {

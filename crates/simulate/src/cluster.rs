@@ -33,18 +33,18 @@ pub struct ClusterResult {
 
 /// Counts what power cuts do to clusters.
 #[derive(Clone, Debug, Default)]
-pub struct Clusters {
+pub struct ClusterLossCounter {
     /// All results except the numbers of lost entries, which are in `lost`.
     counts: ClusterResult,
     /// How many committed entries each cut lost.
     lost: Histogram,
 }
 
-impl Clusters {
+impl ClusterLossCounter {
     /// Starts counting for clusters of `nodes` nodes.
-    pub fn of(nodes: u32) -> Clusters {
+    pub fn of(nodes: u32) -> ClusterLossCounter {
         let counts = ClusterResult { nodes, ..ClusterResult::default() };
-        Clusters { counts, lost: Histogram::default() }
+        ClusterLossCounter { counts, lost: Histogram::default() }
     }
 
     /// Simulates a power cut at one moment on several random clusters. Each node is left with a
@@ -91,7 +91,7 @@ mod tests {
 
     use super::*;
     use crate::mode::Mode;
-    use crate::oracle::{Action, Held, History, row};
+    use crate::oracle::{Action, GroupContents, History, promise_of};
     use crate::workload::next_entry;
     use raftlog_model::{Durability, GroupId};
 
@@ -99,27 +99,27 @@ mod tests {
     /// appends an entry. Item `n` of the result is what is lost if `n` operations survive.
     fn losses_of_three_entries() -> Vec<Loss> {
         let mode = Mode { durability: Durability::Low, ..Mode::default() };
-        let mut history = History::new(row(&mode, 8));
+        let mut history = History::new(promise_of(&mode, 8));
         let id = GroupId::named("g");
         let mut accept = |action| {
             let op = history.accept(vec![(id.clone(), action)]);
             history.acknowledge(op, Duration::from_millis(1));
         };
         accept(Action::Create);
-        let mut held = Held::default();
+        let mut held = GroupContents::default();
         for _ in 0..3 {
             let entry = next_entry(&held);
             held.entries.push(entry.clone());
             accept(Action::Append(vec![entry]));
         }
-        history.losses(&history.standing(Duration::from_millis(5)).0)
+        history.losses(&history.promises(Duration::from_millis(5)).0)
     }
 
     #[test]
     fn entries_that_two_of_three_nodes_keep_are_not_lost() {
         let losses = losses_of_three_entries();
         let cut_power = |kept_in_images: &[Option<OpNumber>]| {
-            let mut clusters = Clusters::of(3);
+            let mut clusters = ClusterLossCounter::of(3);
             clusters.cut_power(&losses, kept_in_images, Seed(1));
             clusters.result()
         };

@@ -9,7 +9,7 @@ use crate::engine::{self, QUEUE_ENTRIES};
 use crate::latency::DiskTimes;
 use crate::mode::{Flushing, Mode, Order};
 use crate::options::Stop;
-use crate::oracle::{Action, Actions, History, OpNumber, Wrong, row};
+use crate::oracle::{Action, Actions, FailedCheck, History, OpNumber, promise_of};
 use crate::recording::{Record, Recorder};
 use crate::trial::Continuation;
 use crate::workload::Step;
@@ -60,13 +60,13 @@ pub struct Run {
     /// log was opened.
     failed_operations: usize,
     /// Checks that failed during the run itself, without any crash.
-    failed_checks: Vec<Wrong>,
+    failed_checks: Vec<FailedCheck>,
 }
 
 impl Run {
     /// Prepares a run on an empty disk. `options` must open the log in `mode`.
     pub fn new(fs: &SimFs, mode: Mode, options: Options, times: DiskTimes) -> Run {
-        let promises = row(&mode, QUEUE_ENTRIES);
+        let promises = promise_of(&mode, QUEUE_ENTRIES);
         let recorder = Recorder::start(fs, History::new(promises), times);
         Run {
             fs: fs.clone(),
@@ -86,7 +86,7 @@ impl Run {
     /// Any error that the log returns.
     pub fn run_steps(&mut self, steps: &[Step], stop: &Stop) -> Result<(), Error> {
         self.open()?;
-        for step in steps.iter().take_while(|_| !stop.is_asked()) {
+        for step in steps.iter().take_while(|_| !stop.is_requested()) {
             self.run_step(step)?;
             self.advance(Duration::ZERO)?;
         }
@@ -105,7 +105,7 @@ impl Run {
             Ok(None) => {}
             Err(error) => {
                 let message = format!("a reader sees an entry that cannot be read: {error}");
-                self.failed_checks.push(Wrong::new(Check::S16, message));
+                self.failed_checks.push(FailedCheck::new(Check::S16, message));
             }
         }
         if matches!(error, Error::Io(_)) {
@@ -173,7 +173,7 @@ impl Run {
         let since_opening = usize::try_from(marks.durable.0).unwrap_or(usize::MAX);
         let durable =
             self.opened_at.0.saturating_add(since_opening).saturating_sub(self.failed_operations);
-        self.recorder.notes().history.called_durable(OpNumber(durable));
+        self.recorder.notes().history.record_reported_durable(OpNumber(durable));
         Ok(OpNumber(durable))
     }
 
@@ -224,7 +224,7 @@ impl Run {
         let found = engine::digest_of(self.log()?)?;
         if found != self.recorder.notes().history.model().digest() {
             let message = "the log changes when it is closed and opened again";
-            self.failed_checks.push(Wrong::new(Check::S05, message));
+            self.failed_checks.push(FailedCheck::new(Check::S05, message));
         }
         Ok(())
     }
@@ -363,7 +363,7 @@ impl Run {
         let seen = self.recorder.notes().history.surely_seen(digest);
         if seen.is_none() {
             self.failed_checks
-                .push(Wrong::new(Check::S16, "a reader sees a state that the log never had"));
+                .push(FailedCheck::new(Check::S16, "a reader sees a state that the log never had"));
         }
         Ok(seen)
     }

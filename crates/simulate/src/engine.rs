@@ -11,7 +11,9 @@ use std::sync::Arc;
 
 use crate::check::Check;
 use crate::mode::{Flushing, Mode};
-use crate::oracle::{self, Action, Actions, Held, History, OpNumber, Standing, State, Wrong};
+use crate::oracle::{
+    self, Action, Actions, FailedCheck, GroupContents, History, OpNumber, Promises, State,
+};
 use raftlog_fastlog::format::{FRAMES_OFFSET, LogUid};
 use raftlog_fastlog::policy::Flush;
 use raftlog_fastlog::{AppliedAndSynced, Batch, Error, FastLog, Fill, Options, Stepping};
@@ -86,7 +88,7 @@ pub fn state_of(log: &FastLog) -> Result<State, Error> {
     for (id, number) in log.groups() {
         let entries = log.entries(number, IndexRange::ALL);
         let entries = entries.map(|entry| entry.map(|entry| entry.entry));
-        let held = Held {
+        let held = GroupContents {
             state: log.state(number).unwrap_or_default(),
             entries: entries.collect::<Result<_, _>>()?,
         };
@@ -114,12 +116,12 @@ pub struct RecoveredLog {
 
 /// Recovers the log on `disk`. Fails check S01 or S17 if the log does not open, and check S05 if it
 /// opens but cannot be read.
-pub fn recover(disk: Disk, options: &Options) -> Result<RecoveredLog, Wrong> {
+pub fn recover(disk: Disk, options: &Options) -> Result<RecoveredLog, FailedCheck> {
     recover_on(SimFs::on(disk), options)
 }
 
 /// Like [`recover`], but on a file system that the caller watches.
-pub fn recover_on(fs: SimFs, options: &Options) -> Result<RecoveredLog, Wrong> {
+pub fn recover_on(fs: SimFs, options: &Options) -> Result<RecoveredLog, FailedCheck> {
     let (log, state) = open_and_read(|| open(&fs, &SimClock::new(), options))?;
     Ok(RecoveredLog { digest: oracle::digest_of(&state), log, fs, state })
 }
@@ -128,66 +130,74 @@ pub fn recover_on(fs: SimFs, options: &Options) -> Result<RecoveredLog, Wrong> {
 /// same checks as [`recover`].
 pub fn open_and_read(
     open: impl FnOnce() -> Result<FastLog, Error>,
-) -> Result<(FastLog, State), Wrong> {
+) -> Result<(FastLog, State), FailedCheck> {
     let log = match catch_unwind(AssertUnwindSafe(open)) {
         Ok(Ok(log)) => log,
         // A crash alone must never look like corruption.
         Ok(Err(Error::Fault(fault))) => {
             let place = fault.place.as_ref().map(|place| format!(", {place}")).unwrap_or_default();
             let message = format!("what a crash left behind is reported as damage: {fault}{place}");
-            return Err(Wrong::new(Check::S17, message));
+            return Err(FailedCheck::new(Check::S17, message));
         }
-        Ok(Err(error)) => return Err(Wrong::new(Check::S01, format!("does not open: {error}"))),
-        Err(_) => return Err(Wrong::new(Check::S01, "recovery panics")),
+        Ok(Err(error)) => {
+            return Err(FailedCheck::new(Check::S01, format!("does not open: {error}")));
+        }
+        Err(_) => return Err(FailedCheck::new(Check::S01, "recovery panics")),
     };
     match state_of(&log) {
         Ok(state) => Ok((log, state)),
         Err(error) => {
             let message = format!("the recovered log cannot be read: {error}");
-            Err(Wrong::new(Check::S05, message))
+            Err(FailedCheck::new(Check::S05, message))
         }
     }
 }
 
 /// Recovers the log on `disk`. Returns how many operations of `history` the recovered log holds, or
-/// the checks that fail. `standing` says how many operations the log had accepted, acknowledged and
+/// the checks that fail. `promises` says how many operations the log had accepted, acknowledged and
 /// promised to keep at the time of the crash.
 pub fn judge(
     disk: Disk,
     options: &Options,
     history: &History,
-    standing: &Standing,
-) -> Result<OpNumber, Vec<Wrong>> {
-    let recovered = recover(disk, options).map_err(|wrong| with_consequences(wrong, standing))?;
-    recovered.judge(history, standing)
+    promises: &Promises,
+) -> Result<OpNumber, Vec<FailedCheck>> {
+    let recovered =
+        recover(disk, options).map_err(|failed_check| with_consequences(failed_check, promises))?;
+    recovered.judge(history, promises)
 }
 
-/// Returns `wrong`, a failed check from [`recover`], together with the other failures it implies.
-pub fn with_consequences(wrong: Wrong, standing: &Standing) -> Vec<Wrong> {
-    let promised = standing.promised();
+/// Returns `failed_check`, a failed check from [`recover`], together with the other failures it
+/// implies.
+pub fn with_consequences(failed_check: FailedCheck, promises: &Promises) -> Vec<FailedCheck> {
+    let promised = promises.promised();
     let mut failed_checks = Vec::new();
-    if promised > OpNumber(0) && matches!(wrong.check, Check::S01 | Check::S17) {
+    if promised > OpNumber(0) && matches!(failed_check.check, Check::S01 | Check::S17) {
         let message = format!("promised operations that cannot be read: {}", promised.0);
-        failed_checks.push(Wrong::new(Check::S02, message));
+        failed_checks.push(FailedCheck::new(Check::S02, message));
     }
-    if wrong.check == Check::S17 {
+    if failed_check.check == Check::S17 {
         // S17 means that the log does not open, and S01 demands that it opens after every crash.
-        failed_checks.push(Wrong { check: Check::S01, ..wrong.clone() });
+        failed_checks.push(FailedCheck { check: Check::S01, ..failed_check.clone() });
     }
-    failed_checks.push(wrong);
+    failed_checks.push(failed_check);
     failed_checks
 }
 
 impl RecoveredLog {
     /// Returns how many operations of `history` the log holds, or the checks that fail.
-    pub fn judge(&self, history: &History, standing: &Standing) -> Result<OpNumber, Vec<Wrong>> {
-        oracle::judge(history, standing, (&self.state, self.digest))
+    pub fn judge(
+        &self,
+        history: &History,
+        promises: &Promises,
+    ) -> Result<OpNumber, Vec<FailedCheck>> {
+        oracle::judge(history, promises, (&self.state, self.digest))
     }
 
     /// Check S11: recovery may overwrite an incomplete write at the end of the log with zeros, but
     /// it must report the range. `image` is the disk before the recovery. Returns the failed check,
     /// or `None` if everything is reported.
-    pub fn check_cut_is_reported(&self, image: &Disk) -> Option<Wrong> {
+    pub fn check_cut_is_reported(&self, image: &Disk) -> Option<FailedCheck> {
         let reported = self.log.recovery().torn.as_ref().map(|torn| &torn.place);
         let fs_before = SimFs::on(image.clone());
         for path in fs_before.list(dir()).ok()? {
@@ -202,7 +212,7 @@ impl RecoveredLog {
                 let name = path.file_name().unwrap_or_default().to_string_lossy();
                 let message =
                     format!("{name} was cut at byte {}, and recovery did not report it", cut.start);
-                return Some(Wrong::new(Check::S11, message));
+                return Some(FailedCheck::new(Check::S11, message));
             }
         }
         None
@@ -210,19 +220,19 @@ impl RecoveredLog {
 
     /// Check S13: recovering the same disk again yields the same log and writes nothing. Returns
     /// the failed check, or `None`.
-    pub fn check_second_recovery(self, options: &Options) -> Option<Wrong> {
+    pub fn check_second_recovery(self, options: &Options) -> Option<FailedCheck> {
         let RecoveredLog { log, fs, digest, .. } = self;
         drop(log);
         let calls = fs.calls();
         let message = match recover_on(fs.clone(), options) {
-            Err(wrong) => format!("second recovery: {}", wrong.message),
+            Err(failed_check) => format!("second recovery: {}", failed_check.message),
             Ok(again) if again.digest != digest => {
                 "a second recovery gives a different result".to_owned()
             }
             Ok(_) if fs.calls() != calls => "a second recovery writes to the disk".to_owned(),
             Ok(_) => return None,
         };
-        Some(Wrong::new(Check::S13, message))
+        Some(FailedCheck::new(Check::S13, message))
     }
 }
 

@@ -10,20 +10,20 @@ use std::ops::ControlFlow;
 
 use crate::case::Case;
 use crate::check::Check;
-use crate::cluster::Clusters;
+use crate::cluster::ClusterLossCounter;
 use crate::options::{Engine, Options};
 use crate::oracle::OpNumber;
 use crate::raft_fastlog::LoaderTrial;
 use crate::recording::{Point, Record};
 use crate::tally::Tally;
 use crate::trial::FastlogTrial;
-use raftlog_vfs::sim::{Choice, Disk, Image, ImageNo, Profile, Seed, Tries};
+use raftlog_vfs::sim::{Choice, Disk, Image, ImageNo, ImageSampling, Profile, Seed};
 
 /// How much is tried, and when to stop.
 #[derive(Clone, Debug, Default)]
 pub struct Budget {
     /// How many images of each point are tried, and which.
-    pub tries: Tries,
+    pub tries: ImageSampling,
     /// How many points are tried, spread evenly; `None` means all.
     pub points: Option<usize>,
     /// Stop after the point at which this many distinct images have been tried; `None` means no
@@ -66,15 +66,15 @@ pub fn explore(options: &Options, record: &Record, budget: Budget, watch: &mut W
 
 /// The image with everything that was written, durable or not.
 pub fn complete_image(disk: &Disk) -> Image {
-    let mut images = disk.clone().with_profile(Profile::Kill).images(Tries::default());
+    let mut images = disk.clone().with_profile(Profile::Kill).images(ImageSampling::default());
     let (no, mut choice) = (ImageNo(0), Choice::default());
     images.choose(no, &mut choice);
     Image { no, digest: images.digest(&choice), disk: images.build(&choice) }
 }
 
 /// Reseeds `tries` for point `number`, so that each point gets its own random sample.
-pub fn tries_at(tries: Tries, seed: Seed, number: usize) -> Tries {
-    Tries { seed: seed.part(number as u64), ..tries }
+pub fn tries_at(tries: ImageSampling, seed: Seed, number: usize) -> ImageSampling {
+    ImageSampling { seed: seed.part(number as u64), ..tries }
 }
 
 /// Tries the images of one run.
@@ -97,10 +97,10 @@ impl<'a> Explorer<'a> {
         trial: Box<dyn Trial + 'a>,
     ) -> Explorer<'a> {
         let mut tally = Tally::default();
-        tally.clusters = budget.cluster.map(Clusters::of);
+        tally.clusters = budget.cluster.map(ClusterLossCounter::of);
         tally.counts.points_covered = record.points_covered;
-        for wrong in &record.failed_checks {
-            tally.add_failure(wrong.clone(), &record.end_case(seed), None);
+        for failed_check in &record.failed_checks {
+            tally.add_failure(failed_check.clone(), &record.end_case(seed), None);
         }
         tally.finish_image(None);
         Explorer { record, seed, budget, known: HashMap::new(), tally, trial }
@@ -134,7 +134,8 @@ impl<'a> Explorer<'a> {
     fn try_point(&mut self, number: usize) {
         let (record, tally) = (self.record, &mut self.tally);
         let point = &record.points[number];
-        let (standing, losses) = (&point.power, record.history.losses(&point.power));
+        let (promises, losses) =
+            (&point.power_cut_promises, record.history.losses(&point.power_cut_promises));
         let mut images = point.disk.images(tries_at(self.budget.tries, self.seed, number));
         tally.counts.points_enumerated += 1;
         tally.counts.points_exhaustive += u64::from(images.is_exhaustive());
@@ -144,7 +145,7 @@ impl<'a> Explorer<'a> {
             images.choose(no, &mut choice);
             tally.counts.images += 1;
             let image_digest = images.digest(&choice);
-            let key = (standing.promised(), standing.accepted, image_digest);
+            let key = (promises.promised(), promises.accepted, image_digest);
             let kept = *self.known.entry(key).or_insert_with(|| {
                 let case = record.case(self.seed, number, Some(no));
                 tally.counts.images_distinct += 1;

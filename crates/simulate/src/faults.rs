@@ -17,7 +17,7 @@ use crate::engine::{self, read_file, recover};
 use crate::explore::{Budget, Watch, explore};
 use crate::mode::Order;
 use crate::options::Options;
-use crate::oracle::{Action, Wrong};
+use crate::oracle::{Action, FailedCheck};
 use crate::outcome::FaultResult;
 use crate::recording::{Record, RunConfig, record_run};
 use crate::replay::image_of;
@@ -40,7 +40,7 @@ const POINTS: usize = 6;
 
 /// The file system profile used when damaging a closed log. [`Profile::Drop`] keeps only what was
 /// synced, and closing a log syncs everything.
-pub const AT_REST: Profile = Profile::Drop;
+pub const CLOSED_LOG_PROFILE: Profile = Profile::Drop;
 const PAGE_BYTES: usize = 4096;
 /// Distance in bytes between the bit flips that are tried, one at a time, in a file.
 const BYTE_STRIDE: usize = 211;
@@ -218,7 +218,7 @@ pub struct TriedFaults {
 
 impl TriedFaults {
     /// Merges the results of other faults into these.
-    pub fn with(mut self, other: TriedFaults) -> TriedFaults {
+    pub fn merged_with(mut self, other: TriedFaults) -> TriedFaults {
         add_rows(&mut self.rows, other.rows);
         self.tally.merge_violations(other.tally);
         self
@@ -318,7 +318,7 @@ pub fn try_faults_after_run(
     let config = RunConfig { fault: Some(DeviceFault { kind, number: 0 }), ..config };
     let record = record_run(options, config, &options.steps_of(config));
     // Failing reads use a disk with everything that was written, as after a process kill. Damage is
-    // applied to what was synced, which is the only image under the profile `AT_REST`.
+    // applied to what was synced, which is the only image under the profile `CLOSED_LOG_PROFILE`.
     let image = (kind != FaultKind::ReadEio).then_some(ImageNo(0));
     let case = Case { image, ..record.end_case(options.seed) };
     let Some(end) = record.points.last() else { return tried };
@@ -328,9 +328,9 @@ pub fn try_faults_after_run(
     for fault in (0..).map(|number| DeviceFault { kind, number }) {
         let Some(result) = try_after_run(fault, &disk, &damages, &record) else { break };
         tried.count(result.name, *result.effect.as_ref().unwrap_or(&Effect::Silent));
-        if let Err(wrong) = result.effect {
+        if let Err(failed_check) = result.effect {
             let case = Case { fault: Some(fault), ..case.clone() };
-            tried.tally.add_failure(wrong, &case, None);
+            tried.tally.add_failure(failed_check, &case, None);
         }
         tried.tally.finish_image(None);
         if watch(1, NO_SHARE).is_break() {
@@ -349,7 +349,7 @@ pub struct TriedFault {
     /// The disk with the fault.
     pub image: Disk,
     /// What the fault did to the log, or the check that failed as a result.
-    pub effect: Result<Effect, Wrong>,
+    pub effect: Result<Effect, FailedCheck>,
 }
 
 /// Tries a fault on the log that a run left on `disk`; `None` if there is no fault with this
@@ -373,7 +373,11 @@ pub fn try_after_run(
 
 /// Injects a read error into the recovery of the log on `disk`; `None` if recovery ends before that
 /// read. The engine must not mistake the unreadable part for the end of the log.
-fn try_failing_read(disk: &Disk, read: ReadNo, log: &LogOptions) -> Option<Result<Effect, Wrong>> {
+fn try_failing_read(
+    disk: &Disk,
+    read: ReadNo,
+    log: &LogOptions,
+) -> Option<Result<Effect, FailedCheck>> {
     let fs = SimFs::on(disk.clone());
     fs.set_faults(FaultPlan::new().at_read(read));
     let opened = engine::open(&fs, &SimClock::new(), log);
@@ -384,22 +388,26 @@ fn try_failing_read(disk: &Disk, read: ReadNo, log: &LogOptions) -> Option<Resul
     drop(opened);
     let digest_on = |disk| recover(disk, log).map(|log| log.digest);
     Some(match (digest_on(disk.clone()), digest_on(fs.disk())) {
-        (Err(wrong), _) => Err(wrong),
+        (Err(failed_check), _) => Err(failed_check),
         (Ok(before), Ok(after)) if before == after && is_refused => Ok(Effect::Refused),
         (Ok(before), Ok(after)) if before == after => Ok(Effect::Masked),
         _ => {
             let message = "an unreadable part is mistaken for the end of the log";
-            Err(Wrong::new(Check::S12, message))
+            Err(FailedCheck::new(Check::S12, message))
         }
     })
 }
 
 /// The effect of `damage` on a closed log, or the failed check if the log loses something silently.
 /// `damaged` is the disk with the damaged log.
-pub fn effect_of(damage: &FileDamage, damaged: Disk, record: &Record) -> Result<Effect, Wrong> {
+pub fn effect_of(
+    damage: &FileDamage,
+    damaged: Disk,
+    record: &Record,
+) -> Result<Effect, FailedCheck> {
     let view = LogView::open(Arc::new(SimFs::on(damaged.clone())), engine::dir());
     let faults_shown = view.map(|view| view.faults().len()).unwrap_or_default();
-    let wrong = match recover(damaged, &record.log) {
+    let message = match recover(damaged, &record.log) {
         Ok(recovered) if recovered.digest == record.history.model().digest() => {
             return Ok(Effect::Masked);
         }
@@ -411,10 +419,12 @@ pub fn effect_of(damage: &FileDamage, damaged: Disk, record: &Record) -> Result<
             "damage to synced data is mistaken for the end of the log".to_owned()
         }
         // An operator must be able to find out why the log is refused.
-        Err(wrong) if wrong.check == Check::S17 && faults_shown > 0 => return Ok(Effect::Refused),
-        Err(wrong) => wrong.message,
+        Err(failed_check) if failed_check.check == Check::S17 && faults_shown > 0 => {
+            return Ok(Effect::Refused);
+        }
+        Err(failed_check) => failed_check.message,
     };
-    Err(Wrong::new(Check::S12, format!("{damage}: {wrong}")))
+    Err(FailedCheck::new(Check::S12, format!("{damage}: {message}")))
 }
 
 /// Damage to a file.

@@ -19,11 +19,11 @@ use crate::engine::{self, read_file};
 use crate::explore::{complete_image, tries_at};
 use crate::mode::Mode;
 use crate::options::Options;
-use crate::oracle::{Action, Wrong};
+use crate::oracle::{Action, FailedCheck};
 use crate::outcome::Finding;
 use crate::replay::{Error, Found, Replayed, image_of, no_such_case};
 use raftlog_model::{Entry, GroupId, HardState, IoError, LogIndex, Term};
-use raftlog_vfs::sim::{Choice, Disk, ImageNo, Operation, Profile, SimClock, SimFs, Tries};
+use raftlog_vfs::sim::{Choice, Disk, ImageNo, ImageSampling, Operation, Profile, SimClock, SimFs};
 use raftlog_vfs::{FileKind, Fs, OpenMode, Vfs};
 
 /// The directory that holds all job output.
@@ -80,10 +80,10 @@ pub struct JobResult {
 
 /// A copy of a directory tree, by relative path: the bytes of each file, and `None` for
 /// directories.
-pub type Picture = BTreeMap<PathBuf, Option<Vec<u8>>>;
+pub type FileTree = BTreeMap<PathBuf, Option<Vec<u8>>>;
 
 /// Copies the file or directory tree at `root`; `None` if it does not exist.
-pub fn picture(disk: &Disk, root: &Path) -> Option<Picture> {
+pub fn copy_file_tree(disk: &Disk, root: &Path) -> Option<FileTree> {
     let fs = SimFs::on(disk.clone());
     let found = fs.symlink_metadata(root).ok()?;
     if found.kind == FileKind::File {
@@ -101,11 +101,11 @@ pub fn picture(disk: &Disk, root: &Path) -> Option<Picture> {
 ///
 /// # Errors
 /// When `dir` exists, or something cannot be written.
-pub fn keep(image: &Disk, root: &Path, into: &dyn Vfs, dir: &Path) -> Result<u64, IoError> {
+pub fn save_image(image: &Disk, root: &Path, into: &dyn Vfs, dir: &Path) -> Result<u64, IoError> {
     into.create_dir(dir).map_err(|error| IoError::new("create", dir, error))?;
     let mut files = 0;
     // A crash may have left no directory at all.
-    for (path, bytes) in picture(image, root).unwrap_or_default() {
+    for (path, bytes) in copy_file_tree(image, root).unwrap_or_default() {
         let target = dir.join(path);
         let written = match bytes {
             None => into.create_dir(&target),
@@ -184,15 +184,15 @@ pub struct Cuts {
     /// The first image that fails check S18, as (moment number, image number, problem).
     pub broken: Option<(usize, ImageNo, String)>,
     /// The complete target; `None` if the job made nothing.
-    pub made: Option<Picture>,
+    pub made: Option<FileTree>,
 }
 
 /// Cuts the power at every moment of a job, and judges what is left on the disk. `tries` maps a
 /// moment's number to the disk images to try. `watch` is called after each moment and can cancel.
-pub fn cut_everywhere(
+pub fn cut_power_at_every_moment(
     moments: &[JobMoment],
     paths: &JobPaths<'_>,
-    tries: &dyn Fn(usize) -> Tries,
+    tries: &dyn Fn(usize) -> ImageSampling,
     watch: &mut dyn FnMut() -> ControlFlow<()>,
 ) -> Cuts {
     let Some(judge) = Judge::of(moments, paths) else { return Cuts::default() };
@@ -235,20 +235,24 @@ pub fn cut_everywhere(
 struct Judge<'a> {
     paths: JobPaths<'a>,
     /// The source before the job.
-    source: Option<Picture>,
+    source: Option<FileTree>,
     /// The target after the job.
-    made: Option<Picture>,
+    made: Option<FileTree>,
 }
 
 impl<'a> Judge<'a> {
     /// Takes source and target from the first and the last moment. `None` if there are no moments.
     fn of(moments: &[JobMoment], paths: &JobPaths<'a>) -> Option<Judge<'a>> {
-        let source = picture(&moments.first()?.disk, paths.source);
-        Some(Judge { paths: *paths, source, made: picture(&moments.last()?.disk, paths.target) })
+        let source = copy_file_tree(&moments.first()?.disk, paths.source);
+        Some(Judge {
+            paths: *paths,
+            source,
+            made: copy_file_tree(&moments.last()?.disk, paths.target),
+        })
     }
 
     fn check_source(&self, disk: &Disk) -> Result<(), String> {
-        match picture(disk, self.paths.source) == self.source {
+        match copy_file_tree(disk, self.paths.source) == self.source {
             true => Ok(()),
             false => Err(format!("{} has changed", self.paths.source.display())),
         }
@@ -258,7 +262,7 @@ impl<'a> Judge<'a> {
     /// it is missing although the job is done.
     fn has_target(&self, disk: &Disk, is_done: bool) -> Result<bool, String> {
         let name = self.paths.target.display();
-        match picture(disk, self.paths.target) {
+        match copy_file_tree(disk, self.paths.target) {
             None if is_done => Err(format!("the job was done, but {name} is missing")),
             None => Ok(false),
             found if found == self.made => Ok(true),
@@ -266,7 +270,7 @@ impl<'a> Judge<'a> {
                 let expected = self.made.iter().flatten();
                 let same =
                     expected.filter(|(path, bytes)| found.get(*path) == Some(*bytes)).count();
-                let all = self.made.as_ref().map_or(0, Picture::len);
+                let all = self.made.as_ref().map_or(0, FileTree::len);
                 Err(format!("{name} is incomplete: {same} of {all} parts are intact"))
             }
         }
@@ -333,7 +337,7 @@ pub(crate) fn cut_power(
         }
     };
     let tries = |number| tries_at(options.reduced_sampling(), options.seed, number);
-    let cuts = cut_everywhere(&moments, &job.paths(), &tries, watch);
+    let cuts = cut_power_at_every_moment(&moments, &job.paths(), &tries, watch);
     let broken = cuts.broken.map(|(point, image, problem)| {
         let (seed, image) = (options.seed, Some(image));
         let case = Case { seed, fault: None, point, image, then: Vec::new() };
@@ -347,10 +351,10 @@ pub(crate) fn cut_power(
 fn finding(options: &Options, job: &TargetJob, message: String, case: Option<&Case>) -> Finding {
     let mode = format!("--jobs {}", job.name);
     let flags = options.flags(job_profile(options));
-    let wrong = Wrong::new(Check::S18, format!("{}: {message}", job.name));
+    let failed_check = FailedCheck::new(Check::S18, format!("{}: {message}", job.name));
     match case {
-        Some(case) => Finding::of_case(&wrong, options.severity(), mode, &flags, case),
-        None => Finding::new(&wrong, options.severity(), mode),
+        Some(case) => Finding::of_case(&failed_check, options.severity(), mode, &flags, case),
+        None => Finding::new(&failed_check, options.severity(), mode),
     }
 }
 

@@ -101,7 +101,7 @@ impl FromStr for DiskModel {
 ///
 /// # Errors
 /// When the file cannot be made, written, synced or removed.
-pub fn measured(fs: &dyn Vfs, clock: &dyn Clock, dir: &Path) -> Result<DiskModel, IoError> {
+pub fn measure_disk(fs: &dyn Vfs, clock: &dyn Clock, dir: &Path) -> Result<DiskModel, IoError> {
     let path = dir.join(format!("raftlog-simulate.{}.tmp", std::process::id()));
     let error = |action: &'static str| {
         let path = path.clone();
@@ -174,9 +174,9 @@ mod tests {
             let micros = if moment.operation.is_sync() { 700 } else { 9 };
             disk_clock.advance(Duration::from_micros(micros));
         });
-        let found = measured(&fs, &clock, Path::new("/")).expect("measured");
+        let found = measure_disk(&fs, &clock, Path::new("/")).expect("measured");
         assert_eq!(found, DiskModel::Measured { write_us: 9, sync_us: 700 });
         assert!(fs.list(Path::new("/")).expect("listed").is_empty());
-        measured(&fs, &clock, Path::new("/nowhere")).expect_err("there is no such directory");
+        measure_disk(&fs, &clock, Path::new("/nowhere")).expect_err("there is no such directory");
     }
 }

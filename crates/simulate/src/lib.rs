@@ -13,6 +13,7 @@
 mod case;
 mod check;
 mod cluster;
+mod deprecated;
 mod describe;
 mod driver;
 mod engine;
@@ -47,10 +48,10 @@ pub use cluster::ClusterResult;
 #[doc(hidden)]
 pub use jobs::JobPaths as About;
 pub use jobs::{
-    Cuts, JobMoment, JobPaths, JobResult, Picture, TargetJob, cut_everywhere, keep, moments_of_job,
-    picture, replay_job,
+    Cuts, FileTree, JobMoment, JobPaths, JobResult, TargetJob, copy_file_tree,
+    cut_power_at_every_moment, moments_of_job, replay_job, save_image,
 };
-pub use latency::{DiskModel, DiskTimes, measured};
+pub use latency::{DiskModel, DiskTimes, measure_disk};
 pub use mode::{Flushing, Mode, Order};
 pub use options::{Engine, IMAGES, Options, Stop};
 pub use outcome::{
@@ -61,3 +62,10 @@ pub use replay::{Error, FirstBad, Found, Replayed, replay};
 pub use run::simulate;
 pub use shape::{Shape, ShapeText, StepList, busiest_second, shape_of};
 pub use throughput::CALLERS;
+
+// Earlier releases exported these names.
+#[doc(hidden)]
+pub use self::{
+    FileTree as Picture, copy_file_tree as picture, cut_power_at_every_moment as cut_everywhere,
+    measure_disk as measured, save_image as keep,
+};

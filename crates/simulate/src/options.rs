@@ -17,7 +17,7 @@ use crate::recording::RunConfig;
 use crate::shape::{Shape, ShapeText};
 use crate::workload::{Step, plan, reduced};
 use raftlog_model::{GroupId, Severity};
-use raftlog_vfs::sim::{Profile, Seed, Torn, Tries};
+use raftlog_vfs::sim::{ImageSampling, Profile, Seed, Torn};
 
 /// How many random images are tried for each moment by default.
 pub const IMAGES: u64 = 48;
@@ -57,13 +57,13 @@ impl Stop {
     }
 
     /// Whether the simulation was asked to stop.
-    pub fn is_asked(&self) -> bool {
+    pub fn is_requested(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
 
     /// `Break` if the simulation was asked to stop. Callbacks return this value to end a loop.
     pub fn flow(&self) -> ControlFlow<()> {
-        if self.is_asked() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        if self.is_requested() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     }
 }
 
@@ -224,8 +224,8 @@ impl Options {
     }
 
     /// How many images of a moment are tried, and which.
-    pub(crate) fn tries(&self) -> Tries {
-        Tries {
+    pub(crate) fn tries(&self) -> ImageSampling {
+        ImageSampling {
             torn: self.torn,
             // In a torn image, a page is a mixture of two versions. Only such images can show a
             // write changing bytes outside its range, so try more of them when `psow` is off.
@@ -238,13 +238,13 @@ impl Options {
     }
 
     /// A sixth of the samples of [`Options::tries`], for faults and jobs, which need many runs.
-    pub(crate) fn reduced_sampling(&self) -> Tries {
+    pub(crate) fn reduced_sampling(&self) -> ImageSampling {
         let samples = self.images.div_ceil(6).max(2);
-        Tries { samples, exhaustive_max: samples * 8, ..self.tries() }
+        ImageSampling { samples, exhaustive_max: samples * 8, ..self.tries() }
     }
 
     /// The image sampling for a run, which is reduced if the run has a `fault`.
-    pub(crate) fn tries_of(&self, fault: Option<DeviceFault>) -> Tries {
+    pub(crate) fn tries_of(&self, fault: Option<DeviceFault>) -> ImageSampling {
         if fault.is_some() { self.reduced_sampling() } else { self.tries() }
     }
 }

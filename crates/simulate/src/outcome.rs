@@ -13,7 +13,7 @@ use crate::check::Check;
 use crate::cluster::ClusterResult;
 use crate::jobs::JobResult;
 use crate::options::Options;
-use crate::oracle::{Waits, Wrong};
+use crate::oracle::{AckStage, FailedCheck};
 use crate::process::ProcessResult;
 use crate::replay::Replayed;
 use raftlog_model::{GroupId, LogIndex, Severity, Term};
@@ -348,7 +348,7 @@ impl Simulated {
 
 impl Finding {
     /// A finding about a failed check that was seen once.
-    pub(crate) fn new(wrong: &Wrong, severity: Severity, mode: String) -> Finding {
+    pub(crate) fn new(wrong: &FailedCheck, severity: Severity, mode: String) -> Finding {
         Finding {
             code: wrong.check,
             severity,
@@ -367,7 +367,7 @@ impl Finding {
     /// Like [`Finding::new`], but adds the failing case and the command that replays it. `flags`
     /// are the flags that the command needs besides `mode`.
     pub(crate) fn of_case(
-        wrong: &Wrong,
+        wrong: &FailedCheck,
         severity: Severity,
         mode: String,
         flags: &str,
@@ -397,7 +397,7 @@ impl ModeResult {
     /// Images that lost an acknowledged vote or term in a mode that does not promise to keep them.
     /// Such a node may vote twice in one term.
     pub fn hazards(&self) -> u64 {
-        if self.promise.vote != Waits::Durable.as_str() { self.lost_votes_or_terms } else { 0 }
+        if self.promise.vote != AckStage::Durable.as_str() { self.lost_votes_or_terms } else { 0 }
     }
 }
 

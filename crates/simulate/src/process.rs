@@ -14,14 +14,18 @@ use serde::Serialize;
 use crate::check::Check;
 use crate::engine::{self, QUEUE_ENTRIES, open_and_read};
 use crate::mode::Mode;
-use crate::oracle::{self, Action, Actions, History, Model, OpNumber, Wrong, row};
+use crate::oracle::{self, Action, Actions, FailedCheck, History, Model, OpNumber, promise_of};
 use crate::outcome::Finding;
 use crate::shape::Shape;
-use crate::workload::{Step, endless};
+use crate::workload::{Step, endless_steps};
 use raftlog_fastlog::{Error, FastLog, Fill, Options as LogOptions, Stepping, Ticket};
 use raftlog_model::Severity;
 use raftlog_vfs::sim::{Dice, Seed};
 use raftlog_vfs::{Clock, Vfs};
+
+// Earlier releases exported this name.
+#[doc(hidden)]
+pub use self::ChildMessage as Told;
 
 /// The longest a child runs before it is killed, in milliseconds.
 const LIFE_MS_MAX: u64 = 70;
@@ -54,7 +58,7 @@ pub struct Task {
 
 /// A report that a child sends through a pipe. Operations are numbered from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Told {
+pub enum ChildMessage {
     /// This operation is about to be submitted.
     Submitting(usize),
     /// This operation was acknowledged.
@@ -64,12 +68,12 @@ pub enum Told {
 /// Length of an encoded report.
 pub const TOLD_BYTES: usize = 9;
 
-impl Told {
+impl ChildMessage {
     /// Encodes a report for the pipe.
     pub fn encode(self) -> [u8; TOLD_BYTES] {
         let (tag, number) = match self {
-            Told::Submitting(number) => (0, number),
-            Told::Acknowledged(number) => (1, number),
+            ChildMessage::Submitting(number) => (0, number),
+            ChildMessage::Acknowledged(number) => (1, number),
         };
         let mut bytes = [tag; TOLD_BYTES];
         bytes[1..].copy_from_slice(&(number as u64).to_le_bytes());
@@ -77,12 +81,16 @@ impl Told {
     }
 
     /// Decodes all complete reports. A killed child may leave an incomplete one at the end.
-    pub fn decode_all(bytes: &[u8]) -> Vec<Told> {
+    pub fn decode_all(bytes: &[u8]) -> Vec<ChildMessage> {
         let decode = |piece: &[u8]| {
             let (tag, number) = piece.split_first()?;
             let number = u64::from_le_bytes(number.try_into().ok()?);
             let number = usize::try_from(number).ok()?;
-            Some(if *tag == 0 { Told::Submitting(number) } else { Told::Acknowledged(number) })
+            Some(if *tag == 0 {
+                ChildMessage::Submitting(number)
+            } else {
+                ChildMessage::Acknowledged(number)
+            })
         };
         bytes.chunks_exact(TOLD_BYTES).filter_map(decode).collect()
     }
@@ -112,13 +120,13 @@ pub fn work(
     clock: Arc<dyn Clock>,
     dir: &Path,
     task: &Task,
-    report: &mut dyn FnMut(Told) -> io::Result<()>,
+    report: &mut dyn FnMut(ChildMessage) -> io::Result<()>,
 ) -> Result<(), Error> {
     let shape = shape();
     let log = FastLog::open_or_create(vfs, clock, dir, &options(&task.mode, &shape))?;
     let mut done = 0;
     let failed = |error| raftlog_model::IoError::new("report on", dir, error);
-    for step in endless(task.seed, &shape) {
+    for step in endless_steps(task.seed, &shape) {
         match step {
             Step::Purge if done >= task.from => drop(log.purge()?),
             Step::Sync if done >= task.from => drop(log.sync()?),
@@ -130,17 +138,17 @@ pub fn work(
             if done <= task.from {
                 continue;
             }
-            report(Told::Submitting(done)).map_err(failed)?;
+            report(ChildMessage::Submitting(done)).map_err(failed)?;
             if let [(id, Action::Create)] = actions.as_slice() {
                 log.create_group(id)?;
-                report(Told::Acknowledged(done)).map_err(failed)?;
+                report(ChildMessage::Acknowledged(done)).map_err(failed)?;
             } else {
                 tickets.push((done, log.submit(engine::encode(&log, actions)?)?));
             }
         }
         for (number, ticket) in tickets {
             ticket.wait()?;
-            report(Told::Acknowledged(number)).map_err(failed)?;
+            report(ChildMessage::Acknowledged(number)).map_err(failed)?;
         }
     }
     Ok(())
@@ -177,7 +185,7 @@ impl Rounds {
     /// Begins with an empty directory. Each child uses the next of `modes`.
     pub fn new(modes: Vec<Mode>, seed: Seed) -> Rounds {
         let shape = shape();
-        let operations = endless(seed, &shape).flat_map(|step| step.operations().to_vec());
+        let operations = endless_steps(seed, &shape).flat_map(|step| step.operations().to_vec());
         Rounds {
             modes,
             seed,
@@ -207,7 +215,7 @@ impl Rounds {
     pub fn judge(
         &mut self,
         round: &Round,
-        reports: &[Told],
+        reports: &[ChildMessage],
         vfs: Arc<dyn Vfs>,
         clock: Arc<dyn Clock>,
         dir: &Path,
@@ -215,17 +223,18 @@ impl Rounds {
         self.result.rounds += 1;
         let now = Duration::ZERO;
         let mode = round.task.mode;
-        let mut history = History::from_here(row(&mode, QUEUE_ENTRIES), self.held.clone());
+        let mut history =
+            History::starting_with(promise_of(&mode, QUEUE_ENTRIES), self.held.clone());
         for report in reports {
             match report {
-                Told::Submitting(number) => {
+                ChildMessage::Submitting(number) => {
                     let at = number.saturating_sub(round.task.from + 1);
                     while self.submitted.len() <= at {
                         self.submitted.extend(self.operations.next());
                     }
                     history.accept(self.submitted.get(at).cloned().unwrap_or_default());
                 }
-                Told::Acknowledged(number) => {
+                ChildMessage::Acknowledged(number) => {
                     history.acknowledge(OpNumber(number.saturating_sub(round.task.from)), now);
                     self.result.acknowledged += 1;
                 }
@@ -233,11 +242,11 @@ impl Rounds {
         }
         // The duration of the child's flushes is not known here, so it is recorded as zero.
         history.disk_took(now);
-        let (_power_cut, standing) = history.standing(now);
+        let (_power_cut, promises) = history.promises(now);
         let options = options(&mode, &self.shape);
         let opened = open_and_read(|| FastLog::open_or_create(vfs, clock, dir, &options));
-        let kept = opened.map_err(|wrong| vec![wrong]).and_then(|(_, state)| {
-            oracle::judge(&history, &standing, (&state, oracle::digest_of(&state)))
+        let kept = opened.map_err(|failed_check| vec![failed_check]).and_then(|(_, state)| {
+            oracle::judge(&history, &promises, (&state, oracle::digest_of(&state)))
         });
         let kept = match kept {
             Ok(kept) => kept,
@@ -247,7 +256,7 @@ impl Rounds {
             }
         };
         self.result.recovered += kept.0 as u64;
-        self.result.lost += standing.acknowledged.0.saturating_sub(kept.0) as u64;
+        self.result.lost += promises.acknowledged.0.saturating_sub(kept.0) as u64;
         self.held = history.model_after(kept);
         self.submitted.drain(..kept.0.min(self.submitted.len()));
         true
@@ -257,14 +266,14 @@ impl Rounds {
     pub fn ended_early(&mut self, round: &Round, how: &str) {
         self.result.rounds += 1;
         let message = format!("a process exited before it was killed: {how}");
-        self.add_findings(&round.task.mode, vec![Wrong::new(Check::S14, message)]);
+        self.add_findings(&round.task.mode, vec![FailedCheck::new(Check::S14, message)]);
     }
 
-    fn add_findings(&mut self, mode: &Mode, failed_checks: Vec<Wrong>) {
+    fn add_findings(&mut self, mode: &Mode, failed_checks: Vec<FailedCheck>) {
         self.result.violations += 1;
-        for wrong in failed_checks {
-            let message = format!("{}; after a kill", wrong.message);
-            let finding = Finding::new(&wrong, Severity::Error, mode.flags());
+        for failed_check in failed_checks {
+            let message = format!("{}; after a kill", failed_check.message);
+            let finding = Finding::new(&failed_check, Severity::Error, mode.flags());
             self.findings.push(Finding { message, ..finding });
         }
     }
@@ -282,11 +291,15 @@ mod tests {
 
     #[test]
     fn complete_reports_can_be_read_from_a_pipe() {
-        let all = [Told::Submitting(0), Told::Acknowledged(7), Told::Submitting(1 << 40)];
+        let all = [
+            ChildMessage::Submitting(0),
+            ChildMessage::Acknowledged(7),
+            ChildMessage::Submitting(1 << 40),
+        ];
         let mut bytes: Vec<u8> = all.iter().flat_map(|report| report.encode()).collect();
-        assert_eq!(Told::decode_all(&bytes), all);
+        assert_eq!(ChildMessage::decode_all(&bytes), all);
         bytes.pop();
-        assert_eq!(Told::decode_all(&bytes), all[..2]);
+        assert_eq!(ChildMessage::decode_all(&bytes), all[..2]);
     }
 
     /// The children are function calls here. Instead of being killed, they drop the log.
@@ -313,7 +326,7 @@ mod tests {
         // An operation that was reported as acknowledged but never written is noticed.
         let round = rounds.next_round();
         let next = round.task.from + 1;
-        let reports = [Told::Submitting(next), Told::Acknowledged(next)];
+        let reports = [ChildMessage::Submitting(next), ChildMessage::Acknowledged(next)];
         assert!(!rounds.judge(&round, &reports, Arc::new(OsFs), clock(), dir.path()));
         assert_eq!(rounds.result.violations, 1);
     }

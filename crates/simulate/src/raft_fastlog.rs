@@ -16,8 +16,8 @@ use crate::engine::{self, with_consequences};
 use crate::explore::Trial;
 use crate::options::Options;
 use crate::oracle::{
-    Action, Actions, Held, History, Model, OpNumber, SYNC_INTERVAL, Standing, State, TERM_KEY,
-    VOTE_KEYS, Wrong, digest_of, judge, raft_fastlog_row,
+    Action, Actions, FailedCheck, GroupContents, History, Model, OpNumber, Promises, SYNC_INTERVAL,
+    State, TERM_KEY, VOTE_KEYS, digest_of, judge, raft_fastlog_row,
 };
 use crate::recording::{Point, Record, Recorder, RunConfig};
 use crate::shape::Shape;
@@ -100,7 +100,7 @@ impl Planner<'_> {
         keys
     }
 
-    fn entries(&mut self, held: &Held, first: LogIndex) -> Vec<Entry> {
+    fn entries(&mut self, held: &GroupContents, first: LogIndex) -> Vec<Entry> {
         let count = if self.dice.below(3) == 0 { 2 + self.dice.below(4) } else { 1 };
         let term = next_entry(held).term.max(Term(self.term));
         (first.0..first.0 + count)
@@ -116,16 +116,16 @@ impl Planner<'_> {
 pub fn run(options: &Options, config: RunConfig, steps: &[Step], fs: &SimFs) -> Record {
     let level = config.mode.durability;
     let writer = Writer::create(fs, level, options.shape.segment_bytes);
-    let history = History::from_here(raft_fastlog_row(level), empty_log());
+    let history = History::starting_with(raft_fastlog_row(level), empty_log());
     let recorder = Recorder::start(fs, history, options.disk.times());
     let mut pace = Pace::default();
-    let steps = steps.iter().take_while(|_| !options.stop.is_asked());
+    let steps = steps.iter().take_while(|_| !options.stop.is_requested());
     let ended = writer.and_then(|writer| run_steps(writer, &recorder, &mut pace, steps));
-    let wrong = ended.err().map(|error| {
-        Wrong::new(Check::S14, format!("the log fails even without a crash: {error}"))
+    let failed_check = ended.err().map(|error| {
+        FailedCheck::new(Check::S14, format!("the log fails even without a crash: {error}"))
     });
     pace.waits.sort_unstable();
-    let record = recorder.finish(wrong.into_iter().collect());
+    let record = recorder.finish(failed_check.into_iter().collect());
     Record { pace: Some(pace), ..record }
 }
 
@@ -242,7 +242,7 @@ impl Writer {
 
     /// Replaces the file with a smaller one that contains only the live data. Like raft-fastlog,
     /// this syncs neither the new file nor its directory entry.
-    fn rewrite(&mut self, held: &Held) -> io::Result<()> {
+    fn rewrite(&mut self, held: &GroupContents) -> io::Result<()> {
         let shrunk = self.path.with_extension("fastlog.shrink");
         let keys = held.state.stable.iter().map(|(key, value)| set_record(key, &value.bytes));
         // raft-fastlog writes the entries in random order. Reverse order is one possibility.
@@ -290,24 +290,25 @@ pub struct Content {
 
 /// Reads the file on `disk`. If raft-fastlog would refuse to load the file, this fails check S01
 /// ("the log opens after every crash").
-pub fn read(disk: Disk) -> Result<Content, Wrong> {
+pub fn read(disk: Disk) -> Result<Content, FailedCheck> {
     let fs = SimFs::on(disk);
     let path = engine::dir().join(FILE);
     let size = fs.open(&path, OpenMode::Read).and_then(|file| file.size());
     if size.unwrap_or_default() == 0 {
         // Without a file, or with an empty one, raft-fastlog begins a new log.
-        let state = State::from([(GroupId::Unnamed, Held::default())]);
+        let state = State::from([(GroupId::Unnamed, GroupContents::default())]);
         return Ok(Content { state, ghosts: Vec::new() });
     }
     let open = |reading| RaftFastlogStore::open(&fs, &path, reading, &Writers::Unknown);
-    let failed = |error: StoreError| Wrong::new(Check::S01, format!("does not open: {error}"));
+    let failed =
+        |error: StoreError| FailedCheck::new(Check::S01, format!("does not open: {error}"));
     let store = open(Reading::Meant).map_err(failed)?;
     // R114: incomplete write. R115: damage. R116: missing files.
     let refuses = |code: Code| matches!(code, Code::R114 | Code::R115 | Code::R116);
     if let Some(fault) = store.opening_faults().iter().find(|fault| refuses(fault.code)) {
         let place = fault.place.as_ref().map(|place| format!(", {place}")).unwrap_or_default();
         let message = format!("does not load: {fault}{place}");
-        return Err(Wrong::new(Check::S01, message));
+        return Err(FailedCheck::new(Check::S01, message));
     }
     // R104 reports ghosts. `Reading::Loader` includes them, and `Reading::Meant` does not.
     let has_ghosts = store.opening_faults().iter().any(|fault| fault.code == Code::R104);
@@ -325,7 +326,7 @@ pub fn read(disk: Disk) -> Result<Content, Wrong> {
 
 /// The content of a store in the form that the oracle compares. Fields that the workload never sets
 /// are empty.
-fn held_of(store: &RaftFastlogStore) -> Result<Held, StoreError> {
+fn held_of(store: &RaftFastlogStore) -> Result<GroupContents, StoreError> {
     let state = store.state(&GroupId::Unnamed)?;
     let mut entries = Vec::new();
     for located in store.entries(&GroupId::Unnamed, IndexRange::ALL)? {
@@ -333,20 +334,27 @@ fn held_of(store: &RaftFastlogStore) -> Result<Held, StoreError> {
     }
     let plain = |value: StableValue| StableValue { integer: None, ..value };
     let stable = state.stable.into_iter().map(|(key, value)| (key, plain(value))).collect();
-    Ok(Held { state: LogState { stable, bounds: state.bounds, ..LogState::default() }, entries })
+    Ok(GroupContents {
+        state: LogState { stable, bounds: state.bounds, ..LogState::default() },
+        entries,
+    })
 }
 
 impl Content {
     /// How many operations of `history` the file holds, and the checks that fail. The count is
     /// `None` if the content matches no allowed prefix of `history`.
-    pub fn judge(&self, history: &History, standing: &Standing) -> (Option<OpNumber>, Vec<Wrong>) {
-        let mut failed_checks: Vec<Wrong> = self.check_ghosts().into_iter().collect();
-        let kept = judge(history, standing, (&self.state, digest_of(&self.state)));
+    pub fn judge(
+        &self,
+        history: &History,
+        promises: &Promises,
+    ) -> (Option<OpNumber>, Vec<FailedCheck>) {
+        let mut failed_checks: Vec<FailedCheck> = self.check_ghosts().into_iter().collect();
+        let kept = judge(history, promises, (&self.state, digest_of(&self.state)));
         (kept.map_err(|more| failed_checks.extend(more)).ok(), failed_checks)
     }
 
     /// The check that fails if there are ghosts: S07 after a compaction, S06 after a truncation.
-    fn check_ghosts(&self) -> Option<Wrong> {
+    fn check_ghosts(&self) -> Option<FailedCheck> {
         let ghost = self.ghosts.first()?;
         let held = self.state.get(&GroupId::Unnamed)?;
         let first = held.entries.first().map(|entry| entry.index);
@@ -355,7 +363,7 @@ impl Content {
             false => (Check::S06, "a truncation"),
         };
         let message = format!("raft-fastlog brings back entry {}, which {by} removed", ghost.index);
-        Some(Wrong::new(check, message).at(ghost.index, Some(ghost.term)))
+        Some(FailedCheck::new(check, message).at(ghost.index, Some(ghost.term)))
     }
 
     pub fn verdict(&self) -> String {
@@ -379,27 +387,27 @@ impl Trial for LoaderTrial<'_> {
         _image_digest: u128,
         build: &dyn Fn() -> Disk,
     ) -> Option<OpNumber> {
-        let standing = &point.power;
+        let promises = &point.power_cut_promises;
         let read = match read(build()) {
             Ok(read) => read,
-            Err(wrong) => {
+            Err(failed_check) => {
                 tally.counts.refused += 1;
-                tally.add_failures(with_consequences(wrong, standing), case, point);
+                tally.add_failures(with_consequences(failed_check, promises), case, point);
                 return None;
             }
         };
-        let (kept, failed_checks) = read.judge(self.history, standing);
+        let (kept, failed_checks) = read.judge(self.history, promises);
         tally.counts.resurrected += u64::from(!read.ghosts.is_empty());
         tally.counts.recovered_ok += u64::from(kept.is_some() && read.ghosts.is_empty());
         tally.add_failures(failed_checks, case, point);
         // raft-fastlog loads the file anyway, and the node continues without the missing entries.
-        Some(kept.unwrap_or_else(|| self.history.intact(standing, &read.state)))
+        Some(kept.unwrap_or_else(|| self.history.intact_prefix(promises, &read.state)))
     }
 
     fn try_killed(&mut self, tally: &mut Tally, case: &Case, point: &Point) {
         let failed_checks = match read(point.disk.clone()) {
             Ok(read) => read.judge(self.history, &point.kill).1,
-            Err(wrong) => with_consequences(wrong, &point.kill),
+            Err(failed_check) => with_consequences(failed_check, &point.kill),
         };
         tally.add_failures(failed_checks, case, point);
     }
@@ -408,7 +416,7 @@ impl Trial for LoaderTrial<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::workload::possible;
+    use crate::workload::without_invalid_operations;
 
     #[test]
     fn plans_are_deterministic_and_contain_only_valid_steps() {
@@ -418,7 +426,10 @@ mod tests {
             assert_eq!(steps.len(), 80);
             let text = format!("{steps:?}");
             assert!(text == format!("{:?}", plan(Seed(seed), &shape)), "seed {seed}");
-            assert!(text == format!("{:?}", possible(empty_log(), steps)), "seed {seed}");
+            assert!(
+                text == format!("{:?}", without_invalid_operations(empty_log(), steps)),
+                "seed {seed}"
+            );
         }
     }
 }

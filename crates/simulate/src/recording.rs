@@ -13,7 +13,7 @@ use crate::faults::DeviceFault;
 use crate::latency::DiskTimes;
 use crate::mode::Mode;
 use crate::options::{Engine, Options};
-use crate::oracle::{Actions, History, OpNumber, Standing, Wrong};
+use crate::oracle::{Actions, FailedCheck, History, OpNumber, Promises};
 use crate::raft_fastlog;
 use crate::throughput::Pace;
 use crate::workload::Step;
@@ -47,7 +47,7 @@ pub struct Record {
     /// [`throughput`](crate::throughput) measures it in a separate run.
     pub pace: Option<Pace>,
     /// What went wrong without any crash.
-    pub failed_checks: Vec<Wrong>,
+    pub failed_checks: Vec<FailedCheck>,
     /// The injected fault, if the run reached it.
     pub failure: Option<Failure>,
 }
@@ -57,9 +57,9 @@ pub struct Point {
     /// The disk, including what is not durable yet.
     pub disk: Disk,
     /// What must survive a power cut.
-    pub power: Standing,
+    pub power_cut_promises: Promises,
     /// What must survive a process kill.
-    pub kill: Standing,
+    pub kill: Promises,
     /// What was about to happen: `before sync_data(00000001.seg)`.
     pub before: String,
 }
@@ -76,8 +76,8 @@ pub struct Failure {
 
 impl Point {
     /// What must survive the crash that `case` describes.
-    pub fn standing(&self, case: &Case) -> &Standing {
-        if case.image.is_some() { &self.power } else { &self.kill }
+    pub fn must_survive(&self, case: &Case) -> &Promises {
+        if case.image.is_some() { &self.power_cut_promises } else { &self.kill }
     }
 }
 
@@ -90,7 +90,7 @@ impl Record {
             // Normally all writes survive a process kill. After a failed sync the operating system
             // has already lost pages, so only the power-cut promises hold.
             for point in self.points.iter_mut().skip(first_point) {
-                point.kill = point.power;
+                point.kill = point.power_cut_promises;
             }
         }
         self.failure = Some(Failure { fault, is_reported, first_point });
@@ -133,8 +133,8 @@ pub struct Notes {
 
 impl Notes {
     fn add_point(&mut self, disk: Disk, now: Duration, before: String) {
-        let (power, kill) = self.history.standing(now);
-        self.points.push(Point { disk, power, kill, before });
+        let (power, kill) = self.history.promises(now);
+        self.points.push(Point { disk, power_cut_promises: power, kill, before });
     }
 }
 
@@ -196,7 +196,7 @@ impl Recorder {
     }
 
     /// Stops watching, and returns the record.
-    pub fn finish(self, failed_checks: Vec<Wrong>) -> Record {
+    pub fn finish(self, failed_checks: Vec<FailedCheck>) -> Record {
         let (disk, now) = (self.fs.disk(), self.clock.monotonic());
         self.fs.unwatch();
         let mut notes = self.notes();
@@ -221,7 +221,7 @@ pub fn record_run(options: &Options, config: RunConfig, steps: &[Step]) -> Recor
         Engine::Fastlog => run_fastlog(options, config, steps, &fs),
         Engine::RaftFastlog => raft_fastlog::run(options, config, steps, &fs),
     };
-    if options.stop.is_asked() {
+    if options.stop.is_requested() {
         // The run ended early, so a replay with the same seed would have different points.
         record.points.clear();
         record.failed_checks.clear();
@@ -246,7 +246,7 @@ fn run_fastlog(options: &Options, config: RunConfig, steps: &[Step], fs: &SimFs)
         (Some(fault), error) => record = record.with_failure(fault, error.is_some()),
         (None, Some(error)) => {
             let message = format!("the log fails even without a crash: {error}");
-            record.failed_checks.push(Wrong::new(Check::S14, message));
+            record.failed_checks.push(FailedCheck::new(Check::S14, message));
         }
         (None, None) => {}
     }

@@ -13,7 +13,7 @@ use crate::engine::{self, recover, with_consequences};
 use crate::explore::tries_at;
 use crate::faults::{DeviceFault, Effect, FaultKind, TriedFault, list_damage, try_after_run};
 use crate::options::{Engine, Options};
-use crate::oracle::{OpNumber, Standing, Wrong};
+use crate::oracle::{FailedCheck, OpNumber, Promises};
 use crate::outcome::Finding;
 use crate::raft_fastlog;
 use crate::recording::{Record, RunConfig, record_run};
@@ -24,7 +24,7 @@ use crate::trial::{
 };
 use crate::workload::Step;
 use raftlog_fastlog::{FastLog, Options as LogOptions};
-use raftlog_vfs::sim::{Choice, Decision, Disk, ImageNo, SimFs, Tries};
+use raftlog_vfs::sim::{Choice, Decision, Disk, ImageNo, ImageSampling, SimFs};
 use raftlog_vfs::{OpenMode, Vfs};
 
 /// How many calls before the crash to show at most.
@@ -106,17 +106,21 @@ pub struct Verdict {
     /// How many operations the recovered log holds; `None` if its content is wrong.
     kept: Option<OpNumber>,
     text: String,
-    pub failed_checks: Vec<Wrong>,
+    pub failed_checks: Vec<FailedCheck>,
 }
 
 impl Verdict {
-    fn failed(image: Disk, text: impl Into<String>, failed_checks: Vec<Wrong>) -> Verdict {
+    fn failed(image: Disk, text: impl Into<String>, failed_checks: Vec<FailedCheck>) -> Verdict {
         Verdict { image, kept: None, text: text.into(), failed_checks }
     }
 
     /// The log does not open.
-    fn refused(image: Disk, wrong: Wrong, standing: &Standing) -> Verdict {
-        Verdict::failed(image, wrong.message.clone(), with_consequences(wrong, standing))
+    fn refused(image: Disk, failed_check: FailedCheck, promises: &Promises) -> Verdict {
+        Verdict::failed(
+            image,
+            failed_check.message.clone(),
+            with_consequences(failed_check, promises),
+        )
     }
 }
 
@@ -147,7 +151,7 @@ pub fn replay_of(options: &Options, steps: &[Step], case: &Case) -> Result<Found
     let record = record_run(options, config, steps);
     let (verdict, decisions) = judge_case(options, &record, case)?;
     let point = &record.points[case.point];
-    let standing = point.standing(case);
+    let promises = point.must_survive(case);
     let is_fastlog = options.engine == Engine::Fastlog;
     let replayed = Replayed {
         case: case.to_string(),
@@ -156,8 +160,8 @@ pub fn replay_of(options: &Options, steps: &[Step], case: &Case) -> Result<Found
         fault: case.fault.map(DeviceFault::description),
         profile: config.profile.as_str(),
         before: point.before.clone(),
-        accepted: standing.accepted.0 as u64,
-        promised: standing.promised().0 as u64,
+        accepted: promises.accepted.0 as u64,
+        promised: promises.promised().0 as u64,
         recovered: verdict.kept.map(|kept| kept.0 as u64),
         calls: calls_before(&point.disk, &record.trace, CALLS_SHOWN),
         decisions: decisions_text(case, &decisions, &record.trace),
@@ -168,13 +172,19 @@ pub fn replay_of(options: &Options, steps: &[Step], case: &Case) -> Result<Found
     let mut tally = Tally::default();
     if *case == record.end_case(case.seed) {
         // Failures that need no crash are reported under the run's end case.
-        record.failed_checks.iter().for_each(|wrong| tally.add_failure(wrong.clone(), case, None));
+        record
+            .failed_checks
+            .iter()
+            .for_each(|failed_check| tally.add_failure(failed_check.clone(), case, None));
     }
     let is_during_run = case.fault.is_none_or(|fault| fault.kind.is_during_run());
     let before = is_during_run.then_some(&point.before);
-    verdict.failed_checks.into_iter().for_each(|wrong| tally.add_failure(wrong, case, before));
+    verdict
+        .failed_checks
+        .into_iter()
+        .for_each(|failed_check| tally.add_failure(failed_check, case, before));
     if let Some(kept) = verdict.kept {
-        tally.count_loss(&record.history.loss(kept, standing), case, &point.before);
+        tally.count_loss(&record.history.loss(kept, promises), case, &point.before);
     }
     tally.finish_image(None);
     let findings = findings_of(options, config, &tally);
@@ -196,17 +206,21 @@ pub fn judge_case(
     let point = record.points.get(case.point);
     let point = point.ok_or_else(|| no_such_case(format!("the run has {moments} moments")))?;
     let (disk, decisions) = image_of(&point.disk, case, options.tries_of(case.fault))?;
-    let standing = point.standing(case);
+    let promises = point.must_survive(case);
     let verdict = match options.engine {
-        Engine::Fastlog => judge_fastlog(record, case, standing, disk)?,
-        Engine::RaftFastlog => judge_raft_fastlog(record, standing, disk),
+        Engine::Fastlog => judge_fastlog(record, case, promises, disk)?,
+        Engine::RaftFastlog => judge_raft_fastlog(record, promises, disk),
     };
     Ok((verdict, decisions))
 }
 
 /// Builds the disk image for `case`, and reports what became of each pending change. `tries`
 /// determines which images each moment has.
-pub fn image_of(disk: &Disk, case: &Case, tries: Tries) -> Result<(Disk, Vec<Decision>), Error> {
+pub fn image_of(
+    disk: &Disk,
+    case: &Case,
+    tries: ImageSampling,
+) -> Result<(Disk, Vec<Decision>), Error> {
     match case.image {
         Some(no) => build_image(disk, tries_at(tries, case.seed, case.point), no),
         None => Ok((disk.clone(), Vec::new())),
@@ -214,7 +228,11 @@ pub fn image_of(disk: &Disk, case: &Case, tries: Tries) -> Result<(Disk, Vec<Dec
 }
 
 /// Image `no` of `disk`, and what became of each pending change.
-fn build_image(disk: &Disk, tries: Tries, no: ImageNo) -> Result<(Disk, Vec<Decision>), Error> {
+fn build_image(
+    disk: &Disk,
+    tries: ImageSampling,
+    no: ImageNo,
+) -> Result<(Disk, Vec<Decision>), Error> {
     let mut images = disk.images(tries);
     if no.0 >= images.len() {
         return Err(no_such_case("this moment has no such image"));
@@ -236,12 +254,12 @@ fn first_bad(image: &Disk, log: &LogOptions) -> Option<FirstBad> {
 }
 
 /// Judges what raft-fastlog loads from an image.
-fn judge_raft_fastlog(record: &Record, standing: &Standing, image: Disk) -> Verdict {
+fn judge_raft_fastlog(record: &Record, promises: &Promises, image: Disk) -> Verdict {
     let read = match raft_fastlog::read(image.clone()) {
         Ok(read) => read,
-        Err(wrong) => return Verdict::refused(image, wrong, standing),
+        Err(failed_check) => return Verdict::refused(image, failed_check, promises),
     };
-    let (kept, failed_checks) = read.judge(&record.history, standing);
+    let (kept, failed_checks) = read.judge(&record.history, promises);
     Verdict { image, kept, text: read.verdict(), failed_checks }
 }
 
@@ -249,7 +267,7 @@ fn judge_raft_fastlog(record: &Record, standing: &Standing, image: Disk) -> Verd
 fn judge_fastlog(
     record: &Record,
     case: &Case,
-    standing: &Standing,
+    promises: &Promises,
     disk: Disk,
 ) -> Result<Verdict, Error> {
     let log = &record.log;
@@ -264,7 +282,7 @@ fn judge_fastlog(
         return Ok(Verdict::failed(image, text, effect.err().into_iter().collect()));
     }
     let Some((moment, no)) = case.then.first().copied() else {
-        return Ok(judge_recovery(record, standing, disk));
+        return Ok(judge_recovery(record, promises, disk));
     };
     let tries = second_tries(case.seed, moment);
     // `moment` says when the second crash happens. The reserved values `AFTER_APPENDING` and
@@ -275,7 +293,7 @@ fn judge_fastlog(
         let crash = moments.get(moment);
         let crash = crash.ok_or_else(|| no_such_case("the recovery has no such moment"))?;
         let (image, _) = build_image(&crash.disk, tries, no)?;
-        let verdict = judge_recovery(record, standing, image);
+        let verdict = judge_recovery(record, promises, image);
         return Ok(Verdict {
             failed_checks: during_recovery(verdict.failed_checks, crash),
             ..verdict
@@ -283,9 +301,9 @@ fn judge_fastlog(
     }
     let recovered = match recover(disk.clone(), log) {
         Ok(recovered) => recovered,
-        Err(wrong) => return Ok(Verdict::refused(disk, wrong, standing)),
+        Err(failed_check) => return Ok(Verdict::refused(disk, failed_check, promises)),
     };
-    let kept = match recovered.judge(&record.history, standing) {
+    let kept = match recovered.judge(&record.history, promises) {
         Ok(kept) => kept,
         Err(failed_checks) => {
             return Ok(Verdict::failed(disk, "a promise is broken", failed_checks));
@@ -295,26 +313,30 @@ fn judge_fastlog(
         .ok_or_else(|| no_such_case("nothing was lost that could be replaced"))?;
     let (image, _) = match next.run(recovered) {
         Ok(written) => build_image(&written, tries, no)?,
-        Err(wrong) => return Ok(Verdict::failed(disk, wrong.message.clone(), vec![wrong])),
+        Err(failed_check) => {
+            return Ok(Verdict::failed(disk, failed_check.message.clone(), vec![failed_check]));
+        }
     };
     Ok(match next.judge(image.clone(), log) {
         Ok(log) => {
             Verdict { image, kept: Some(kept), text: report_of(&log), failed_checks: Vec::new() }
         }
-        Err(wrong) => Verdict::failed(image, wrong.message.clone(), vec![wrong]),
+        Err(failed_check) => {
+            Verdict::failed(image, failed_check.message.clone(), vec![failed_check])
+        }
     })
 }
 
 /// Judges how the engine recovers an image, and whether a second recovery gives the same result.
-fn judge_recovery(record: &Record, standing: &Standing, image: Disk) -> Verdict {
+fn judge_recovery(record: &Record, promises: &Promises, image: Disk) -> Verdict {
     let recovered = match recover(image.clone(), &record.log) {
         Ok(recovered) => recovered,
-        Err(wrong) => return Verdict::refused(image, wrong, standing),
+        Err(failed_check) => return Verdict::refused(image, failed_check, promises),
     };
     let text = report_of(&recovered.log);
-    let mut failed_checks: Vec<Wrong> =
+    let mut failed_checks: Vec<FailedCheck> =
         recovered.check_cut_is_reported(&image).into_iter().collect();
-    let kept = recovered.judge(&record.history, standing);
+    let kept = recovered.judge(&record.history, promises);
     let kept = kept.map_err(|more| failed_checks.extend(more)).ok();
     if kept.is_some() {
         failed_checks.extend(recovered.check_second_recovery(&record.log));

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use crate::explore::{Budget, Watch, explore};
 use crate::faults::{
-    AT_REST, FaultKind, TriedFaults, add_rows, try_failing_calls, try_faults_after_run,
+    CLOSED_LOG_PROFILE, FaultKind, TriedFaults, add_rows, try_failing_calls, try_faults_after_run,
     with_short_run,
 };
 use crate::jobs::{self, TargetJob};
@@ -17,7 +17,7 @@ use crate::mode::Mode;
 use crate::options::{Options, Stop};
 use crate::outcome::{ModeResult, Outcome, Simulated};
 use crate::recording::{RunConfig, record_run};
-use crate::shrink::explain;
+use crate::shrink::shrink_and_describe;
 use crate::tally::{findings_of, result_of, workload_of};
 use crate::workload::Step;
 use raftlog_model::event::{Event, Observer, Phase};
@@ -161,21 +161,21 @@ impl Work<'_> {
     }
 
     fn stop_if_asked(&self, flow: ControlFlow<()>) {
-        if flow.is_break() || self.callers_stop.is_asked() {
+        if flow.is_break() || self.callers_stop.is_requested() {
             self.options.stop.ask();
         }
     }
 
     /// Runs one part after another until none is left.
     fn do_parts(&self, sender: &Sender<(usize, Outcome)>) {
-        while !self.options.stop.is_asked() {
+        while !self.options.stop.is_requested() {
             let number = self.next.fetch_add(1, Ordering::Relaxed);
             let Some(part) = self.parts.get(number) else { return };
             let mut done = self.do_part(*part);
             if !matches!(part, Part::Mode(_)) {
                 self.progress.fetch_add(PROGRESS_PER_PART, Ordering::Relaxed);
             }
-            done.result.complete = !self.options.stop.is_asked();
+            done.result.complete = !self.options.stop.is_requested();
             if sender.send((number, done)).is_err() {
                 return;
             }
@@ -197,13 +197,14 @@ impl Work<'_> {
                 let config = RunConfig { mode, profile: Profile::StrictPosix, fault: None };
                 let calls = try_failing_calls(options, config, &mut watch);
                 let reads = try_faults_after_run(options, config, FaultKind::ReadEio, &mut watch);
-                fault_outcome(options, config, calls.with(reads))
+                fault_outcome(options, config, calls.merged_with(reads))
             }
             Part::DamageAtRest => {
-                let config = RunConfig { mode: Mode::default(), profile: AT_REST, fault: None };
+                let config =
+                    RunConfig { mode: Mode::default(), profile: CLOSED_LOG_PROFILE, fault: None };
                 let [damage, block] = [FaultKind::Damage, FaultKind::Block]
                     .map(|kind| try_faults_after_run(options, config, kind, &mut watch));
-                fault_outcome(options, config, damage.with(block))
+                fault_outcome(options, config, damage.merged_with(block))
             }
             Part::Job(job) => {
                 let (job, findings) = jobs::cut_power(options, &job, &mut || options.stop.flow());
@@ -222,7 +223,7 @@ impl Work<'_> {
             ..Budget::default()
         };
         let mut tally = explore(options, &record, budget, watch);
-        explain(options, config, &mut tally);
+        shrink_and_describe(options, config, &mut tally);
         let result = Simulated {
             workload: workload_of(&record.history, &options.shape),
             modes: vec![result_of(config, &record, &tally, options)],
@@ -234,7 +235,7 @@ impl Work<'_> {
 
 /// The outcome of a part that tried faults.
 fn fault_outcome(options: &Options, config: RunConfig, mut tried: TriedFaults) -> Outcome {
-    explain(options, config, &mut tried.tally);
+    shrink_and_describe(options, config, &mut tried.tally);
     let findings = findings_of(options, config, &tried.tally);
     Outcome { result: Simulated { faults: tried.rows, ..Simulated::default() }, findings }
 }

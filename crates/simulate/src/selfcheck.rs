@@ -11,11 +11,12 @@ use std::ops::ControlFlow;
 use crate::check::Check;
 use crate::explore::{Budget, explore};
 use crate::faults::{
-    AT_REST, FaultKind, TriedFaults, try_failing_calls, try_faults_after_run, with_short_run,
+    CLOSED_LOG_PROFILE, FaultKind, TriedFaults, try_failing_calls, try_faults_after_run,
+    with_short_run,
 };
 use crate::mode::{Flushing, Mode, Order};
 use crate::options::Options;
-use crate::oracle::{Action, Held};
+use crate::oracle::{Action, GroupContents};
 use crate::recording::{RunConfig, record_run};
 use crate::shape::Shape;
 use crate::tally::Tally;
@@ -68,7 +69,7 @@ fn steps_that_recycle_segments() -> Vec<Step> {
     let mut steps = vec![submit(Action::Create)];
     for term in 1..=16 {
         for index in 1..=9 {
-            let mut entry = next_entry(&Held::default());
+            let mut entry = next_entry(&GroupContents::default());
             (entry.index, entry.term) = (LogIndex(index), Term(term));
             entry.payload = Some(SharedBytes::from(vec![0x5a; 700]));
             steps.push(submit(Action::Append(vec![entry])));
@@ -93,7 +94,7 @@ fn options(seed: u64, profile: Profile) -> Options {
 fn options_of(search: Search, seed: u64, profile: Profile) -> Options {
     match search {
         Search::FailingCalls | Search::FailingReads => with_short_run(&options(seed, profile)),
-        Search::Damage => options(seed, AT_REST),
+        Search::Damage => options(seed, CLOSED_LOG_PROFILE),
         Search::Crashes | Search::RecycledSegments => options(seed, profile),
     }
 }
@@ -128,7 +129,7 @@ fn try_seed(
         Search::Damage => {
             let [damage, block] = [FaultKind::Damage, FaultKind::Block]
                 .map(|kind| checked(try_faults_after_run(&options, config, kind, &mut go_on)));
-            return damage.with(block).tally;
+            return damage.merged_with(block).tally;
         }
         Search::RecycledSegments => steps_that_recycle_segments(),
         Search::Crashes => plan(options.seed, &options.shape),

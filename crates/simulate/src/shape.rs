@@ -161,7 +161,7 @@ impl ShapeText {
     }
 
     /// Replaces the part of `shape` that comes from a store with this one.
-    pub fn over(self, shape: Shape) -> Shape {
+    pub fn applied_to(self, shape: Shape) -> Shape {
         let Shape { steps, left_out, payload_max_bytes, .. } = shape;
         Shape { steps, left_out, payload_max_bytes, ..self.0 }
     }
@@ -320,7 +320,8 @@ mod tests {
         let text = ShapeText::of(&shape).to_string();
         assert!(text.starts_with("-.616e79.") && !text.contains(' '), "{text}");
         let read: ShapeText = text.parse().expect("a printed shape");
-        let again = read.over(Shape { groups: Vec::new(), keys: Vec::new(), ..Shape::usual(9) });
+        let again =
+            read.applied_to(Shape { groups: Vec::new(), keys: Vec::new(), ..Shape::usual(9) });
         assert_eq!(again, shape);
         let highest_term = format!("-:1:16384:{}:6b", u64::MAX);
         assert!(highest_term.parse::<ShapeText>().is_err(), "elections need higher terms");

@@ -26,13 +26,13 @@ const OTHER_IMAGES_MAX: usize = 40;
 const PAYLOAD_LIMITS_BYTES: [usize; 4] = [0, 10, 100, 700];
 
 /// Shrinks and describes the cases of failed checks. Does nothing once the simulation is stopped.
-pub fn explain(options: &Options, config: RunConfig, tally: &mut Tally) {
+pub fn shrink_and_describe(options: &Options, config: RunConfig, tally: &mut Tally) {
     let cases_max = match options.engine {
         Engine::Fastlog => usize::MAX,
         Engine::RaftFastlog => RAFT_FASTLOG_CASES_MAX,
     };
     for (number, (check, violation)) in tally.violations.iter_mut().enumerate() {
-        if options.stop.is_asked() {
+        if options.stop.is_requested() {
             return;
         }
         let config = RunConfig { fault: violation.case.fault, ..config };
@@ -102,7 +102,7 @@ impl Search<'_> {
 
     /// Tries the workload with this shape, and keeps it as the smallest so far if the check fails.
     fn fails_with(&mut self, shape: Shape) -> bool {
-        if self.options.stop.is_asked() || self.workloads_left == 0 {
+        if self.options.stop.is_requested() || self.workloads_left == 0 {
             return false;
         }
         self.workloads_left -= 1;
@@ -185,14 +185,16 @@ impl Search<'_> {
         others.truncate(OTHER_IMAGES_MAX);
         let cases =
             others.into_iter().map(|(_, other)| Case { image: Some(other), ..small.case.clone() });
-        let found = cases.take_while(|_| !self.options.stop.is_asked()).find_map(|case| {
+        let found = cases.take_while(|_| !self.options.stop.is_requested()).find_map(|case| {
             let (verdict, _) = judge_case(&options, &record, &case).ok()?;
-            let wrong =
-                verdict.failed_checks.into_iter().find(|wrong| wrong.check == self.check)?;
-            Some((wrong, case))
+            let failed_check = verdict
+                .failed_checks
+                .into_iter()
+                .find(|failed_check| failed_check.check == self.check)?;
+            Some((failed_check, case))
         });
         match found {
-            Some((wrong, case)) => Violation { wrong, case, ..small },
+            Some((failed_check, case)) => Violation { failed_check, case, ..small },
             None => small,
         }
     }

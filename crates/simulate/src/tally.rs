@@ -6,11 +6,14 @@ use std::time::Duration;
 
 use crate::case::Case;
 use crate::check::Check;
-use crate::cluster::Clusters;
+use crate::cluster::ClusterLossCounter;
 use crate::engine::QUEUE_ENTRIES;
 use crate::mode::{Flushing, Mode};
 use crate::options::{Engine, Options};
-use crate::oracle::{Action, History, Loss, MayLose, Row, Waits, Wrong, raft_fastlog_row, row};
+use crate::oracle::{
+    AckStage, Action, FailedCheck, History, Loss, MayLose, ModePromise, promise_of,
+    raft_fastlog_row,
+};
 use crate::outcome::{
     AckTimes, Bound, Finding, Flush, ModeResult, Promise, Quantiles, Windows, WorkloadShape,
 };
@@ -63,7 +66,7 @@ impl Histogram {
 /// A check that failed, with the first case in which it did.
 #[derive(Clone, Debug)]
 pub struct Violation {
-    pub wrong: Wrong,
+    pub failed_check: FailedCheck,
     /// The number of images in which the check failed.
     pub count: u64,
     pub case: Case,
@@ -91,7 +94,7 @@ pub struct Tally {
     /// The first case that lost an acknowledged change of vote or term, and what was about to
     /// happen in it.
     pub first_lost_vote: Option<(Case, String)>,
-    pub clusters: Option<Clusters>,
+    pub clusters: Option<ClusterLossCounter>,
     pub violations: BTreeMap<Check, Violation>,
     /// Digests of all images in which a check failed.
     failed_images: HashSet<u128>,
@@ -123,20 +126,20 @@ impl Tally {
     /// Records the checks that failed after a crash at `point`.
     pub fn add_failures(
         &mut self,
-        failed_checks: impl IntoIterator<Item = Wrong>,
+        failed_checks: impl IntoIterator<Item = FailedCheck>,
         case: &Case,
         point: &Point,
     ) {
-        for wrong in failed_checks {
-            self.add_failure(wrong, case, Some(&point.before));
+        for failed_check in failed_checks {
+            self.add_failure(failed_check, case, Some(&point.before));
         }
     }
 
     /// Records a failed check in an image or in the run itself. [`Tally::finish_image`] counts it.
-    pub fn add_failure(&mut self, wrong: Wrong, case: &Case, before: Option<&String>) {
-        self.current_failures.insert(wrong.check);
-        self.violations.entry(wrong.check).or_insert_with(|| Violation {
-            wrong,
+    pub fn add_failure(&mut self, failed_check: FailedCheck, case: &Case, before: Option<&String>) {
+        self.current_failures.insert(failed_check.check);
+        self.violations.entry(failed_check.check).or_insert_with(|| Violation {
+            failed_check,
             count: 0,
             case: case.clone(),
             before: before.cloned(),
@@ -215,7 +218,7 @@ pub fn result_of(
         strategy: mode.order.as_str(),
         flush: flush_of(mode.flushing),
         profile: profile.as_str(),
-        promise: promise_of(&mode, options, record.history.longest_flush()),
+        promise: reported_promise(&mode, options, record.history.longest_flush()),
         lost: tally.lost.quantiles(),
         window_ms: Windows {
             p50: tally.window_ms.quantile(500),
@@ -225,7 +228,7 @@ pub fn result_of(
         groups_hit: tally.groups_hit.len() as u64,
         entries_per_s: pace.entries_per_s(),
         ack_us: AckTimes { p50: pace.wait_us(50), p99: pace.wait_us(99) },
-        cluster: tally.clusters.as_ref().map(Clusters::result),
+        cluster: tally.clusters.as_ref().map(ClusterLossCounter::result),
         ..tally.counts.clone()
     }
 }
@@ -242,17 +245,17 @@ fn flush_of(flushing: Flushing) -> Flush {
 }
 
 /// What the engine promises in this mode.
-fn row_of(mode: &Mode, options: &Options) -> Row {
+fn mode_promise(mode: &Mode, options: &Options) -> ModePromise {
     match options.engine {
-        Engine::Fastlog => row(mode, QUEUE_ENTRIES),
+        Engine::Fastlog => promise_of(mode, QUEUE_ENTRIES),
         Engine::RaftFastlog => raft_fastlog_row(mode.durability),
     }
 }
 
 /// The mode's promise in its printed form, assuming that a flush or a sync takes `flush`. The
 /// images were judged by the same limits.
-fn promise_of(mode: &Mode, options: &Options, flush: Duration) -> Promise {
-    let row = row_of(mode, options);
+fn reported_promise(mode: &Mode, options: &Options, flush: Duration) -> Promise {
+    let row = mode_promise(mode, options);
     let bound = |loss: MayLose| match loss {
         MayLose::Nothing => Bound { entries: Some(0), ms: Some(0) },
         MayLose::SinceSyncPoint => Bound { entries: None, ms: None },
@@ -279,24 +282,24 @@ pub fn findings_of(options: &Options, config: RunConfig, tally: &Tally) -> Vec<F
         .map(|violation| violation_finding(options, config, violation))
         .collect();
     if let Some((case, before)) = &tally.first_lost_vote
-        && row_of(&config.mode, options).vote != Waits::Durable
+        && mode_promise(&config.mode, options).vote != AckStage::Durable
     {
         let message = format!(
             "an acknowledged vote or term is lost: the node may vote twice in a term; \
              crash {before}"
         );
-        let wrong = Wrong::new(Check::S08, message);
+        let failed_check = FailedCheck::new(Check::S08, message);
         let count = tally.counts.lost_votes_or_terms;
-        let finding = Finding::of_case(&wrong, Severity::Warning, mode, &flags, case);
+        let finding = Finding::of_case(&failed_check, Severity::Warning, mode, &flags, case);
         findings.push(Finding { count, ..finding });
     }
     findings
 }
 
 fn violation_finding(options: &Options, config: RunConfig, violation: &Violation) -> Finding {
-    let Violation { wrong, case, before, smallest, .. } = violation;
+    let Violation { failed_check, case, before, smallest, .. } = violation;
     let mut options = options.clone();
-    let mut message = wrong.message.clone();
+    let mut message = failed_check.message.clone();
     if let Some(fault) = case.fault {
         message.push_str(&format!("; {}", fault.description()));
     }
@@ -313,7 +316,7 @@ fn violation_finding(options: &Options, config: RunConfig, violation: &Violation
         message,
         count: violation.count,
         details: violation.details.clone(),
-        ..Finding::of_case(wrong, options.severity(), mode, &flags, case)
+        ..Finding::of_case(failed_check, options.severity(), mode, &flags, case)
     }
 }
 
@@ -332,9 +335,11 @@ mod tests {
         let mut tally = Tally::default();
         let case = "7f3a:1:2".parse().expect("a case");
         let failed_checks =
-            [Check::S02, Check::S02, Check::S16].map(|check| Wrong::new(check, "wrong"));
+            [Check::S02, Check::S02, Check::S16].map(|check| FailedCheck::new(check, "wrong"));
         for image_digest in [1, 1, 2] {
-            failed_checks.iter().for_each(|wrong| tally.add_failure(wrong.clone(), &case, None));
+            failed_checks
+                .iter()
+                .for_each(|failed_check| tally.add_failure(failed_check.clone(), &case, None));
             tally.finish_image(Some(image_digest));
         }
         tally.finish_image(Some(3));

@@ -10,13 +10,13 @@ use crate::check::Check;
 use crate::engine::{self, RecoveredLog, judge, recover, recover_on, with_consequences};
 use crate::explore::{Trial, complete_image};
 use crate::jobs::{JobMoment, moments};
-use crate::oracle::{Action, Actions, History, OpNumber, Standing, Wrong};
+use crate::oracle::{Action, Actions, FailedCheck, History, OpNumber, Promises};
 use crate::recording::{Point, Record};
 use crate::tally::Tally;
 use crate::workload::next_entry;
 use raftlog_fastlog::{FastLog, Options};
 use raftlog_model::{Entry, GroupId, SharedBytes};
-use raftlog_vfs::sim::{Disk, Image, Operation, Seed, SimFs, Tries};
+use raftlog_vfs::sim::{Disk, Image, ImageSampling, Operation, Seed, SimFs};
 
 /// For one in this many distinct images, the power is cut again during the recovery.
 const CRASH_AGAIN_EVERY: u64 = 8;
@@ -64,14 +64,15 @@ impl<'a> FastlogTrial<'a> {
 
     /// Looks up an image in the cache. Returns the number of operations that survived, and whether
     /// the torn tail could be damage. `None` if the image is not cached, or if its log breaks the
-    /// promises in `standing`.
+    /// promises in `promises`.
     fn known_result(
         &self,
         image_digest: u128,
-        standing: &Standing,
+        promises: &Promises,
     ) -> Option<(OpNumber, Option<bool>)> {
         let (digest, torn) = *self.known_logs.get(&image_digest)?;
-        let kept = self.history.fitting(digest, standing.promised(), standing.accepted)?;
+        let kept =
+            self.history.last_count_with_digest(digest, promises.promised(), promises.accepted)?;
         Some((kept, torn))
     }
 
@@ -80,9 +81,9 @@ impl<'a> FastlogTrial<'a> {
         for (number, moment) in moments_of_recovery(disk, self.options).iter().enumerate() {
             for Image { no, digest, disk } in second_images(&moment.disk, self.seed, number) {
                 tally.counts.nested += 1;
-                if self.known_result(digest, &point.power).is_none()
+                if self.known_result(digest, &point.power_cut_promises).is_none()
                     && let Err(failed_checks) =
-                        judge(disk, self.options, self.history, &point.power)
+                        judge(disk, self.options, self.history, &point.power_cut_promises)
                 {
                     let case = Case { then: vec![(number, no)], ..case.clone() };
                     tally.add_failures(during_recovery(failed_checks, moment), &case, point);
@@ -106,13 +107,13 @@ impl<'a> FastlogTrial<'a> {
         let Some(next) = replacing.or_else(|| self.continuation(kept, moment)) else { return };
         let disk = match next.run(recovered) {
             Ok(disk) => disk,
-            Err(wrong) => return tally.add_failures([wrong], case, point),
+            Err(failed_check) => return tally.add_failures([failed_check], case, point),
         };
         for Image { no, disk, .. } in second_images(&disk, self.seed, moment) {
             tally.counts.nested += 1;
-            if let Err(wrong) = next.judge(disk, self.options) {
+            if let Err(failed_check) = next.judge(disk, self.options) {
                 let case = Case { then: vec![(moment, no)], ..case.clone() };
-                tally.add_failures([wrong], &case, point);
+                tally.add_failures([failed_check], &case, point);
             }
         }
     }
@@ -132,8 +133,8 @@ impl Trial for FastlogTrial<'_> {
         image_digest: u128,
         build: &dyn Fn() -> Disk,
     ) -> Option<OpNumber> {
-        let (history, standing) = (self.history, &point.power);
-        if let Some((kept, torn)) = self.known_result(image_digest, standing) {
+        let (history, promises) = (self.history, &point.power_cut_promises);
+        if let Some((kept, torn)) = self.known_result(image_digest, promises) {
             tally.count_torn_tail(torn);
             tally.counts.recovered_ok += 1;
             return Some(kept);
@@ -143,9 +144,9 @@ impl Trial for FastlogTrial<'_> {
         let disk = build();
         let recovered = match recover(disk.clone(), self.options) {
             Ok(recovered) => recovered,
-            Err(wrong) => {
+            Err(failed_check) => {
                 tally.counts.refused += 1;
-                tally.add_failures(with_consequences(wrong, standing), case, point);
+                tally.add_failures(with_consequences(failed_check, promises), case, point);
                 return None;
             }
         };
@@ -155,12 +156,12 @@ impl Trial for FastlogTrial<'_> {
             tally.add_failures(recovered.check_cut_is_reported(&disk), case, point);
         }
         self.known_logs.insert(image_digest, (recovered.digest, torn));
-        let kept = match recovered.judge(history, standing) {
+        let kept = match recovered.judge(history, promises) {
             Ok(kept) => {
                 tally.counts.recovered_ok += 1;
                 // If the log also holds a failed operation, the history cannot predict what the log
                 // must hold after more writes.
-                let is_known = history.is_after(kept, recovered.digest);
+                let is_known = history.has_digest_after(kept, recovered.digest);
                 if self.recovered.is_multiple_of(CONTINUE_EVERY) && is_known {
                     self.write_and_crash(tally, (case, point), recovered, kept);
                 } else if self.recovered % CRASH_AGAIN_EVERY == 2 {
@@ -174,7 +175,7 @@ impl Trial for FastlogTrial<'_> {
                 tally.add_failures(failed_checks, case, point);
                 // A node would continue with this log, so count the operations before the first
                 // missing one.
-                history.intact(standing, &recovered.state)
+                history.intact_prefix(promises, &recovered.state)
             }
         };
         if crashes_again {
@@ -201,11 +202,14 @@ pub fn moments_of_recovery(disk: Disk, options: &Options) -> Vec<JobMoment> {
 
 /// Adds check S13 to the checks that failed after a crash at this moment of a recovery. S13
 /// requires that such a crash loses nothing, so S13 fails whenever another check does.
-pub fn during_recovery(mut failed_checks: Vec<Wrong>, moment: &JobMoment) -> Vec<Wrong> {
+pub fn during_recovery(
+    mut failed_checks: Vec<FailedCheck>,
+    moment: &JobMoment,
+) -> Vec<FailedCheck> {
     if let Some(first) = failed_checks.first() {
         let before = &moment.before;
         let message = format!("after a crash during recovery, before {before}: {}", first.message);
-        failed_checks.insert(0, Wrong::new(Check::S13, message));
+        failed_checks.insert(0, FailedCheck::new(Check::S13, message));
     }
     failed_checks
 }
@@ -216,10 +220,10 @@ fn second_images(disk: &Disk, seed: Seed, number: usize) -> Vec<Image> {
 }
 
 /// Which images to try for a second crash at moment `number`.
-pub fn second_tries(seed: Seed, number: usize) -> Tries {
+pub fn second_tries(seed: Seed, number: usize) -> ImageSampling {
     let (samples, exhaustive_max) = (SECOND_IMAGES * 2, SECOND_IMAGES * 2);
     let seed = seed.part(u64::MAX - number as u64);
-    Tries { samples, exhaustive_max, seed, ..Tries::default() }
+    ImageSampling { samples, exhaustive_max, seed, ..ImageSampling::default() }
 }
 
 /// The operations to write to a recovered log, and the digest that the log must have afterwards.
@@ -276,7 +280,7 @@ impl Continuation {
 
     /// Writes the operations, makes them durable, and returns the disk. Fails check S14 (a
     /// recovered log must be writable) if the log refuses the writes.
-    pub fn run(&self, recovered: RecoveredLog) -> Result<Disk, Wrong> {
+    pub fn run(&self, recovered: RecoveredLog) -> Result<Disk, FailedCheck> {
         let RecoveredLog { log, fs, .. } = recovered;
         let write = |actions: &Actions| match actions.as_slice() {
             [(id, Action::Create)] => log.create_group(id).map(drop),
@@ -284,20 +288,22 @@ impl Continuation {
         };
         let written = self.operations.iter().try_for_each(write).and_then(|()| log.sync());
         written.map(|_| fs.disk()).map_err(|error| {
-            Wrong::new(Check::S14, format!("cannot be written after recovery: {error}"))
+            FailedCheck::new(Check::S14, format!("cannot be written after recovery: {error}"))
         })
     }
 
     /// Recovers the disk after a second crash. Fails check S14 if anything that was written is
     /// missing.
-    pub fn judge(&self, disk: Disk, options: &Options) -> Result<FastLog, Wrong> {
+    pub fn judge(&self, disk: Disk, options: &Options) -> Result<FastLog, FailedCheck> {
         match recover(disk, options) {
             Ok(again) if again.digest == self.digest => Ok(again.log),
-            Ok(_) => Err(Wrong::lost_after_recovery()),
-            Err(wrong) => {
-                let message =
-                    format!("after recovery, new writes and another crash: {}", wrong.message);
-                Err(Wrong::new(Check::S14, message))
+            Ok(_) => Err(FailedCheck::lost_after_recovery()),
+            Err(failed_check) => {
+                let message = format!(
+                    "after recovery, new writes and another crash: {}",
+                    failed_check.message
+                );
+                Err(FailedCheck::new(Check::S14, message))
             }
         }
     }

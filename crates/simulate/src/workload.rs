@@ -4,7 +4,7 @@
 //! Every step leaves a log that passes `raftlog verify`, so any finding after a crash was caused by
 //! the crash. A [`Shape`] holds the parameters of the workload.
 
-use crate::oracle::{Action, Actions, Held, Model};
+use crate::oracle::{Action, Actions, GroupContents, Model};
 use crate::shape::Shape;
 use raftlog_model::{
     AppendInstant, AppendTime, Candidate, Entry, EntryKind, GroupId, HardState, LogId, LogIndex,
@@ -47,7 +47,7 @@ const ONE_SERVER: &[u8] =
 
 /// An endless sequence of steps, determined by the seed and the shape. The first steps create up to
 /// two groups.
-pub fn endless(seed: Seed, shape: &Shape) -> impl Iterator<Item = Step> + use<> {
+pub fn endless_steps(seed: Seed, shape: &Shape) -> impl Iterator<Item = Step> + use<> {
     let (term, shape) = (shape.first_term, shape.clone());
     let first_groups: Vec<GroupId> = shape.groups.iter().take(2).cloned().collect();
     let mut first_groups = first_groups.into_iter();
@@ -61,7 +61,7 @@ pub fn endless(seed: Seed, shape: &Shape) -> impl Iterator<Item = Step> + use<> 
 /// The steps of a run. The same seed and shape always produce the same steps.
 pub fn plan(seed: Seed, shape: &Shape) -> Vec<Step> {
     let count = shape.steps.max(shape.groups.len().min(2));
-    reduced(Model::default(), endless(seed, shape).take(count).collect(), shape)
+    reduced(Model::default(), endless_steps(seed, shape).take(count).collect(), shape)
 }
 
 /// Truncates payloads to `shape.payload_max_bytes`, and removes the steps in `shape.left_out` along
@@ -74,7 +74,7 @@ pub fn reduced(log: Model, mut steps: Vec<Step>, shape: &Shape) -> Vec<Step> {
         return steps;
     }
     let kept = steps.into_iter().enumerate().filter(|(at, _)| !shape.left_out.contains(*at));
-    possible(log, kept.map(|(_, step)| step))
+    without_invalid_operations(log, kept.map(|(_, step)| step))
 }
 
 fn truncate_payloads(step: &mut Step, payload_max: usize) {
@@ -95,7 +95,10 @@ fn truncate_payloads(step: &mut Step, payload_max: usize) {
 }
 
 /// Filters out the operations that are invalid when `steps` are applied to `log` in order.
-pub fn possible(mut log: Model, steps: impl IntoIterator<Item = Step>) -> Vec<Step> {
+pub fn without_invalid_operations(
+    mut log: Model,
+    steps: impl IntoIterator<Item = Step>,
+) -> Vec<Step> {
     let mut fits = |actions: &Actions| {
         let fits = !actions.is_empty() && log.admits(actions);
         if fits {
@@ -117,7 +120,7 @@ pub fn possible(mut log: Model, steps: impl IntoIterator<Item = Step>) -> Vec<St
 }
 
 /// An entry that can be appended to a group whose contents are `held`.
-pub fn next_entry(held: &Held) -> Entry {
+pub fn next_entry(held: &GroupContents) -> Entry {
     let last = held.entries.last().map_or(Term(1), |entry| entry.term);
     let term = held.state.hard.term.unwrap_or_default().max(last);
     Entry::command(held.next(), term, &[0xee; 40])
@@ -200,7 +203,7 @@ impl Planner {
         nodes.get(self.dice.index(nodes.len())).cloned()
     }
 
-    fn held(&self, id: &GroupId) -> Held {
+    fn held(&self, id: &GroupId) -> GroupContents {
         self.model.group(id).cloned().unwrap_or_default()
     }
 
@@ -221,7 +224,7 @@ impl Planner {
 
     /// Removes the entries up to and including `through`. If the recorded snapshot does not cover
     /// them, a newer snapshot is recorded first.
-    fn compaction(&mut self, held: &Held, through: LogId) -> Vec<Action> {
+    fn compaction(&mut self, held: &GroupContents, through: LogId) -> Vec<Action> {
         let known = held.state.snapshot.as_ref();
         let is_behind = known.is_some_and(|snapshot| snapshot.index < through.index);
         let note = is_behind.then(|| Action::Note(self.snapshot(through.index, through.term)));
@@ -274,7 +277,7 @@ impl Planner {
     fn change(&mut self, id: &GroupId) -> Vec<Action> {
         let held = self.held(id);
         let next = held.next();
-        let Some(term) = held.state.hard.term else { return vec![self.hard(&held)] };
+        let Some(term) = held.state.hard.term else { return vec![self.next_hard_state(&held)] };
         let first = held.entries.first().map_or(next.0, |entry| entry.index.0);
         let mut random_entry_from = |lowest: u64| {
             let index = (lowest < next.0).then(|| lowest + self.dice.below(next.0 - lowest));
@@ -295,7 +298,7 @@ impl Planner {
             }
             (9, Some(at), _) => Action::Marker(self.snapshot(at.index, at.term)),
             (10, Some(at), _) => Action::Note(self.snapshot(at.index, at.term)),
-            (11 | 12, ..) => self.hard(&held),
+            (11 | 12, ..) => self.next_hard_state(&held),
             (13, ..) => {
                 let number = self.dice.next_u64().to_be_bytes();
                 Action::Put(self.key(), StableValue::bytes(&number))
@@ -357,7 +360,7 @@ impl Planner {
     }
 
     /// A new term, perhaps a vote, and a commit index that is not lower than before.
-    fn hard(&mut self, held: &Held) -> Action {
+    fn next_hard_state(&mut self, held: &GroupContents) -> Action {
         self.term = self.term.max(held.state.hard.term.unwrap_or_default().0) + 1;
         let term = Some(Term(self.term));
         let vote = Vote { term, candidate: None };
@@ -383,7 +386,7 @@ mod tests {
             let steps = plan(Seed(seed), &shape);
             let text = format!("{steps:?}");
             assert_eq!(text, format!("{:?}", plan(Seed(seed), &shape)));
-            let possible = possible(Model::default(), steps);
+            let possible = without_invalid_operations(Model::default(), steps);
             assert_eq!(text, format!("{possible:?}"), "seed {seed}");
         }
     }
@@ -447,7 +450,7 @@ mod tests {
         let shape = Shape::usual(60);
         let steps = plan(Seed(3), &shape);
         let odd = steps.iter().enumerate().filter(|(at, _)| *at == 0 || at % 2 == 1);
-        let kept = possible(Model::default(), odd.map(|(_, step)| step.clone()));
+        let kept = without_invalid_operations(Model::default(), odd.map(|(_, step)| step.clone()));
         assert!(kept.len() > 5 && kept.len() < steps.len());
     }
 }

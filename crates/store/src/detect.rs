@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 use crate::detect::directory::detect_directory;
 use crate::detect::missing::{compressed_part_faults, missing_log_fault};
-use crate::detect::neighbours::{leftover_fault, other_logs_beside, run_leftover_faults};
+use crate::detect::neighbours::{faults_for_interrupted_runs, leftover_fault, other_logs_beside};
 use crate::detect::redb_files::is_in_copied_folder;
 use crate::detect::walk::{Candidate, directory_store, file_candidate};
 use crate::dgraph;
@@ -108,7 +108,7 @@ pub struct Layout {
 
 impl Layout {
     /// A phrase that describes who opens the store and when; `None` if that is not known.
-    pub fn opened(&self, store: &Path, format: Format) -> Option<&'static str> {
+    pub fn used_by(&self, store: &Path, format: Format) -> Option<&'static str> {
         let server = self.product.server();
         let has_usual_name = format.driver().has_usual_name(store);
         // `otherwise` is the phrase for a log in a format that this server does not support.
@@ -167,7 +167,7 @@ impl Description {
     /// If the paths suggest that `other` belongs to the same node, returns the reason: either its
     /// directory is named like a copy, or the two logs share a data directory (a server uses only
     /// one log).
-    pub fn is_doubled_by(&self, other: &Description) -> Option<&'static str> {
+    pub fn why_same_node_as(&self, other: &Description) -> Option<&'static str> {
         let (own, path) = (&self.store, &other.store);
         if own.parent() == path.parent() && self.data_dir.is_some() {
             return Some("both are in the same data directory");
@@ -339,7 +339,7 @@ fn detect_file(
         },
         (None, None) => return other_file(fs, path, found),
     };
-    let faults = if options.alone { Vec::new() } else { run_leftover_faults(fs, path)? };
+    let faults = if options.alone { Vec::new() } else { faults_for_interrupted_runs(fs, path)? };
     let store = describe(fs, path, candidate, faults, options)?;
     Ok(Detected::Store(Box::new(store)))
 }

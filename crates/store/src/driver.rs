@@ -14,8 +14,8 @@ use crate::lock::{lock_if_there, lock_shared};
 use crate::salvage::Salvage;
 use crate::target::Target;
 use crate::{
-    Description, Layout, LogSink, NO_LOG_LEFT, OpenOptions, OpeningWatch, Product, Profile, Room,
-    SinkOptions, Store, StoreError,
+    Description, Layout, LogSink, NO_LOG_LEFT, OpenOptions, OpeningWatch, Product, Profile,
+    SinkOptions, SpaceEstimator, Store, StoreError,
 };
 use raftlog_model::rules::PurgeMark;
 use raftlog_model::{Code, GroupId, LogState, Memberships, SharedBytes};
@@ -80,7 +80,7 @@ impl Format {
     }
 
     /// Whether a log can be read while its server appends to it.
-    pub fn is_followed(self) -> bool {
+    pub fn can_be_followed(self) -> bool {
         self.driver().can_follow()
     }
 
@@ -96,8 +96,8 @@ impl Format {
 
     /// Whether `raftlog repair` may recover more than a plain read from a store that has a fault
     /// with this code.
-    pub fn is_repaired_after(self, code: Code) -> bool {
-        self.driver().can_salvage() && self.driver().is_repaired_after(code)
+    pub fn repair_may_help_with(self, code: Code) -> bool {
+        self.driver().can_salvage() && self.driver().repair_may_help_with(code)
     }
 
     /// Whether copying the log into a new store of the same format removes a fault of this code.
@@ -176,7 +176,7 @@ pub(crate) struct LogRules {
     /// Whether the stored id of the last purged entry lets the program start without a snapshot.
     pub(crate) purge_mark: PurgeMark,
     /// Whether the first entries of the log contain the initial members.
-    pub(crate) names_first_members: bool,
+    pub(crate) log_has_initial_members: bool,
 }
 
 /// The operations on stores of one format. The default methods describe a format that cannot be
@@ -284,7 +284,7 @@ pub(crate) trait Driver: Sync {
     }
 
     /// Whether a check of the store also covers `path`, a file outside the store.
-    fn owns(&self, _store: &Path, _path: &Path) -> bool {
+    fn check_also_covers(&self, _store: &Path, _path: &Path) -> bool {
         false
     }
 
@@ -305,8 +305,8 @@ pub(crate) trait Driver: Sync {
         false
     }
 
-    /// See [`Format::is_repaired_after`]. Only called if [`Driver::can_salvage`] is true.
-    fn is_repaired_after(&self, code: Code) -> bool {
+    /// See [`Format::repair_may_help_with`]. Only called if [`Driver::can_salvage`] is true.
+    fn repair_may_help_with(&self, code: Code) -> bool {
         matches!(code, Code::R115 | Code::R116 | Code::R119 | Code::R120 | Code::R122)
     }
 
@@ -333,8 +333,8 @@ pub(crate) trait Driver: Sync {
     }
 
     /// Estimates the disk space that a target needs.
-    fn target_room(&self, _options: &SinkOptions) -> Room {
-        Room::of_records()
+    fn target_room(&self, _options: &SinkOptions) -> SpaceEstimator {
+        SpaceEstimator::of_records()
     }
 
     /// Notes for the operator about a target, one line each.
@@ -346,7 +346,7 @@ pub(crate) trait Driver: Sync {
     /// log that comes from a redb file has a note that describes that file. By default, such a note
     /// is dropped unless it names the log's tables, and any other note is kept.
     fn note_in_target(&self, _options: &SinkOptions, state: &LogState) -> SharedBytes {
-        crate::redb::note_elsewhere(state)
+        crate::redb::note_for_other_format(state)
     }
 
     /// Refuses a group that a target cannot hold, before anything is created.

@@ -16,12 +16,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::detect::{SEGMENTS_PROBED, has_bytes_at};
-use crate::follow::{Follow, FollowVisit, Looked};
-use crate::target::{Partial, Sealed, Target};
+use crate::follow::{Follow, FollowVisit, PollOutcome};
+use crate::target::{PartialTarget, Sealed, Target};
 use crate::{
     Checked, Entries, Format, HASHICORP_MEMBERSHIPS, HeadPiece, HeadRuns, Heads, Holds, Level,
     Located, LocatedHead, LogSink, LogSource, OpeningStep, OpeningWatch, Profile, Record,
-    RecordChecksum, RecordSays, RecordScan, RecordStatus, Space, Store, StoreError, StoreFile,
+    RecordChecksum, RecordRaftState, RecordScan, RecordStatus, Space, Store, StoreError, StoreFile,
     VoteForm, io_error, unwatched,
 };
 pub(crate) use driver::FastLogDriver;
@@ -345,13 +345,13 @@ struct FastLogFollow {
 }
 
 impl Follow for FastLogFollow {
-    fn look(&mut self, visit: &mut FollowVisit<'_>) -> Result<Looked, StoreError> {
+    fn look(&mut self, visit: &mut FollowVisit<'_>) -> Result<PollOutcome, StoreError> {
         let looked = self.follower.look(&mut |group, placed| visit(group, Ok(located(placed))));
         Ok(match looked.map_err(|error| store_error(&self.dir, error))? {
-            Followed::Nothing => Looked::Nothing,
-            Followed::New => Looked::New,
-            Followed::Lost => Looked::Lost,
-            Followed::Ended => Looked::Ended,
+            Followed::Nothing => PollOutcome::Nothing,
+            Followed::New => PollOutcome::New,
+            Followed::Lost => PollOutcome::Lost,
+            Followed::Ended => PollOutcome::Ended,
         })
     }
 
@@ -377,7 +377,7 @@ fn record_of(record: RecordView) -> Record {
         entries: record.entries,
         checksum,
         status,
-        says: RecordSays::default(),
+        says: RecordRaftState::default(),
     }
 }
 
@@ -434,7 +434,7 @@ pub struct FastLogSink {
     writer: BulkWriter,
     /// The group that was begun most recently.
     group: Option<GroupId>,
-    partial: Partial,
+    partial: PartialTarget,
 }
 
 impl FastLogSink {
@@ -447,7 +447,7 @@ impl FastLogSink {
         target: Target,
         durability: Option<Durability>,
     ) -> Result<FastLogSink, StoreError> {
-        let partial = Partial::directory(target)?;
+        let partial = PartialTarget::directory(target)?;
         let (fs, path) = (partial.target().fs(), partial.path());
         // The modification time of the new directory serves as the current time, so the sink needs
         // no clock.

@@ -6,16 +6,20 @@
 use std::ops::ControlFlow;
 use std::path::Path;
 
-use crate::{Format, Located, StoreError, note};
+use crate::{Format, Located, StoreError, fault_with_message};
 use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, Place, Severity};
+
+// Earlier releases exported this name.
+#[doc(hidden)]
+pub use self::PollOutcome as Looked;
 
 /// Unreadable bytes are reported as damage once this many calls of [`Follow::look`] have found
 /// them. Until then, they may be a write in progress.
-pub(crate) const LOOKS_BEFORE_DAMAGE: u32 = 25;
+pub(crate) const POLLS_BEFORE_DAMAGE: u32 = 25;
 
 /// The result of one call of [`Follow::look`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Looked {
+pub enum PollOutcome {
     /// Nothing was written since the previous call.
     Nothing,
     /// New entries were passed to the visitor.
@@ -38,7 +42,7 @@ pub trait Follow {
     /// # Errors
     /// When the files cannot be read. A later call may succeed, because the writer may be replacing
     /// a file.
-    fn look(&mut self, visit: &mut FollowVisit<'_>) -> Result<Looked, StoreError>;
+    fn look(&mut self, visit: &mut FollowVisit<'_>) -> Result<PollOutcome, StoreError>;
 
     /// The bytes that the previous call of [`Follow::look`] found after the last readable entry: a
     /// write in progress, or an interrupted one. `None` if there were no such bytes.
@@ -51,13 +55,13 @@ pub fn skipped(group: &GroupId, first: LogIndex, last: LogIndex) -> Fault {
     let found = format!(
         "skipped {entries}: they were compacted before raftlog read them, or never written"
     );
-    let fault = note(Code::R101, found).in_group(group);
+    let fault = fault_with_message(Code::R101, found).in_group(group);
     fault.at_index(first).as_severity(Severity::Info)
 }
 
 /// The error for the store at `path`, whose `format` cannot be followed.
 pub fn not_followable(format: Format, path: &Path) -> StoreError {
-    let followed = Format::ALL.into_iter().filter(|format| format.is_followed());
+    let followed = Format::ALL.into_iter().filter(|format| format.can_be_followed());
     let mut followed: Vec<&str> = followed.map(Format::as_str).collect();
     let last_format = followed.pop().unwrap_or_default();
     let followed = followed.join(", ");

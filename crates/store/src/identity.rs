@@ -9,16 +9,16 @@ use raftlog_model::LogState;
 /// The member id and cluster id in a log. Clusters that were created with the same names and
 /// addresses have the same ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Whose {
+pub struct MemberAndCluster {
     /// The id of the member.
     pub member: u64,
     /// The id of its cluster.
     pub cluster: u64,
 }
 
-impl Whose {
+impl MemberAndCluster {
     /// Reads the ids from a log's state; `None` if either is missing.
-    pub fn of(state: &LogState) -> Option<Whose> {
+    pub fn of(state: &LogState) -> Option<MemberAndCluster> {
         let number = |key| state.stable.get(key)?.as_u64();
         let nonzero = |key| number(key).filter(|number| *number != 0);
         let etcd_ids = nonzero(NODE_ID_KEY).zip(nonzero(CLUSTER_ID_KEY));
@@ -26,6 +26,6 @@ impl Whose {
         // Zero nodes.
         let dgraph_ids = || nonzero(dgraph::NODE_ID_KEY).zip(number(dgraph::GROUP_ID_KEY));
         let (member, cluster) = etcd_ids.or_else(dgraph_ids)?;
-        Some(Whose { member, cluster })
+        Some(MemberAndCluster { member, cluster })
     }
 }

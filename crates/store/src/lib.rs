@@ -75,7 +75,7 @@ pub use self::redb::{RedbFormat, RedbOrigin, RedbSchema};
 pub use detect::{Description, Detected, Layout, Product};
 pub use driver::Format;
 pub use grouped::GroupedStore;
-pub use identity::Whose;
+pub use identity::MemberAndCluster;
 pub use open::{Damaged, OpenOptions, Opened, SinkOptions};
 pub use opening::{OpeningStep, OpeningWatch, unwatched};
 pub use profile::{HASHICORP_MEMBERSHIPS, Holds, Profile, VoteForm};
@@ -84,7 +84,11 @@ pub use rejoin::{NO_LOG_LEFT, rejoin};
 #[doc(hidden)]
 pub use shell::{quoted, quoted_path, unused_name, with_suffix};
 pub use snapshots::{Snapshot, Snapshots};
-pub use space_estimate::Room;
+pub use space_estimate::SpaceEstimator;
+
+// Earlier releases exported these names.
+#[doc(hidden)]
+pub use self::{MemberAndCluster as Whose, RecordRaftState as RecordSays, SpaceEstimator as Room};
 
 /// Why a store could not be read or written.
 #[derive(Debug, thiserror::Error)]
@@ -171,7 +175,7 @@ pub enum Choice {
 
 impl StoreError {
     /// Turns `Hidden` into a plain `Fault`, for callers that cannot choose among its candidates.
-    pub fn plain(self) -> StoreError {
+    pub fn without_candidates(self) -> StoreError {
         match self {
             StoreError::Hidden { fault, .. } => StoreError::Fault(fault),
             other => other,
@@ -370,7 +374,7 @@ pub struct Record {
     /// The record's state in the log.
     pub status: RecordStatus,
     /// The term, vote and commit index stored in the record.
-    pub says: RecordSays,
+    pub says: RecordRaftState,
 }
 
 impl Record {
@@ -384,14 +388,14 @@ impl Record {
             entries: 0,
             checksum: RecordChecksum::None,
             status: RecordStatus::Live,
-            says: RecordSays::default(),
+            says: RecordRaftState::default(),
         }
     }
 }
 
 /// The term, vote and commit index in a record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct RecordSays {
+pub struct RecordRaftState {
     /// The term of an entry, snapshot or hard state.
     pub term: Option<Term>,
     /// The member voted for.
@@ -587,12 +591,12 @@ pub(crate) fn indexes(first: u64, last: u64) -> Option<IndexRange> {
 }
 
 /// A fault described in one line.
-pub(crate) fn note(code: Code, found: impl Into<String>) -> Fault {
+pub(crate) fn fault_with_message(code: Code, found: impl Into<String>) -> Fault {
     Fault::new(code, FaultKind::Note { found: found.into() })
 }
 
 /// A fault described in one line, with the expected value.
-pub(crate) fn broken(
+pub(crate) fn fault_with_expected(
     code: Code,
     message: impl Into<String>,
     expected: impl Into<String>,
@@ -603,7 +607,7 @@ pub(crate) fn broken(
 }
 
 /// Rejects any named group with `NotFound`. Used by stores that only have the unnamed group.
-pub(crate) fn only_unnamed(path: &Path, group: &GroupId) -> Result<(), StoreError> {
+pub(crate) fn reject_named_group(path: &Path, group: &GroupId) -> Result<(), StoreError> {
     let GroupId::Named(name) = group else { return Ok(()) };
     Err(StoreError::NotFound {
         path: path.to_owned(),

@@ -42,7 +42,7 @@ pub static EVERYTHING: Profile = Profile {
 };
 
 /// An entry, or the fault for a damaged one.
-pub type Piece = Result<Located, Box<Fault>>;
+pub type EntryOrFault = Result<Located, Box<Fault>>;
 
 /// A store in memory.
 #[derive(Clone)]
@@ -50,15 +50,15 @@ pub struct MemoryStore {
     /// The result of [`LogSource::profile`].
     pub profile: &'static Profile,
     /// State and entries of each log.
-    pub groups: BTreeMap<GroupId, (LogState, Vec<Piece>)>,
+    pub groups: BTreeMap<GroupId, (LogState, Vec<EntryOrFault>)>,
     /// Faults that are found while opening the store.
-    pub opening: Vec<Fault>,
+    pub opening_faults: Vec<Fault>,
     /// The result of [`Store::check`].
     pub checked: Checked,
     /// The records that [`RecordScan::scan`] visits.
     pub records: Vec<Record>,
     /// Names and row counts of tables that are not part of the log.
-    pub other: Vec<(String, u64)>,
+    pub other_contents: Vec<(String, u64)>,
     /// The result of [`Store::files`].
     pub files: Vec<StoreFile>,
     /// The index at which a read returns a disk error.
@@ -70,10 +70,10 @@ impl Default for MemoryStore {
         MemoryStore {
             profile: &EVERYTHING,
             groups: BTreeMap::new(),
-            opening: Vec::new(),
+            opening_faults: Vec::new(),
             checked: Checked::default(),
             records: Vec::new(),
-            other: Vec::new(),
+            other_contents: Vec::new(),
             files: vec![StoreFile { path: PathBuf::from("memory"), size_bytes: 4_096 }],
             fails_at: None,
         }
@@ -94,7 +94,7 @@ impl MemoryStore {
     }
 
     /// State and entries of an existing group.
-    pub fn group(&mut self, group: &GroupId) -> &mut (LogState, Vec<Piece>) {
+    pub fn group(&mut self, group: &GroupId) -> &mut (LogState, Vec<EntryOrFault>) {
         self.groups.get_mut(group).expect("a group of the test")
     }
 
@@ -195,7 +195,7 @@ impl Store for MemoryStore {
     }
 
     fn opening_faults(&self) -> &[Fault] {
-        &self.opening
+        &self.opening_faults
     }
 
     fn check(
@@ -205,7 +205,7 @@ impl Store for MemoryStore {
     ) -> Result<Checked, StoreError> {
         let _flow = progress(self.checked.checked_bytes);
         let mut checked = self.checked.clone();
-        checked.faults.splice(0..0, self.opening.iter().cloned());
+        checked.faults.splice(0..0, self.opening_faults.iter().cloned());
         Ok(checked)
     }
 
@@ -215,6 +215,6 @@ impl Store for MemoryStore {
     }
 
     fn other_contents(&self) -> Vec<(String, u64)> {
-        self.other.clone()
+        self.other_contents.clone()
     }
 }

@@ -15,8 +15,8 @@ use crate::redb::Names;
 use crate::salvage::Salvage;
 use crate::target::Target;
 use crate::{
-    Format, LogSink, OpeningWatch, Profile, RedbFormat, RedbSchema, Room, Snapshots, Store,
-    StoreError, unwatched,
+    Format, LogSink, OpeningWatch, Profile, RedbFormat, RedbSchema, Snapshots, SpaceEstimator,
+    Store, StoreError, unwatched,
 };
 use raftlog_model::rules::PurgeMark;
 use raftlog_model::{
@@ -25,6 +25,10 @@ use raftlog_model::{
 use raftlog_vfs::{Clock, FileKind, Fs};
 
 pub use crate::lock::lock_shared;
+
+// Earlier releases exported these names.
+#[doc(hidden)]
+pub use self::{can_salvage as salvages, records_initial_members as names_first_members};
 
 /// How a source is opened.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -256,7 +260,7 @@ pub fn reads(format: Format) -> bool {
 }
 
 /// Whether [`open_damaged`] reads damaged stores of `format`.
-pub fn salvages(format: Format) -> bool {
+pub fn can_salvage(format: Format) -> bool {
     format.driver().can_salvage()
 }
 
@@ -267,7 +271,7 @@ pub fn recognised_by(format: Format) -> &'static str {
 
 /// Refuses [`OpenOptions::live`] for formats that cannot be read while a server is writing.
 fn refuse_live_reading(description: &Description, options: &OpenOptions) -> Result<(), StoreError> {
-    if description.format.is_followed() || !options.live {
+    if description.format.can_be_followed() || !options.live {
         return Ok(());
     }
     Err(not_followable(description.format, &description.store))
@@ -293,8 +297,8 @@ pub fn purge_mark(state: &LogState, profile: &Profile) -> PurgeMark {
 }
 
 /// Whether a log's first entries contain the cluster's initial membership.
-pub fn names_first_members(state: &LogState) -> bool {
-    log_rules(state).is_none_or(|rules| rules.names_first_members)
+pub fn records_initial_members(state: &LogState) -> bool {
+    log_rules(state).is_none_or(|rules| rules.log_has_initial_members)
 }
 
 /// How the program that wrote a log encodes memberships. If the program is unknown, the usual
@@ -363,8 +367,8 @@ pub fn refuse_group(
 }
 
 /// Estimates the disk space that a target of `format` needs.
-pub fn target_room(format: Format, options: &SinkOptions) -> Room {
-    Room::of(format, options)
+pub fn target_room(format: Format, options: &SinkOptions) -> SpaceEstimator {
+    SpaceEstimator::of(format, options)
 }
 
 /// Notes for the operator about a target of `format`, one line each.

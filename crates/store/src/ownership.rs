@@ -66,7 +66,7 @@ impl Ownership {
 
     /// Sets the owner and mode of `path` and everything below it. The topmost directory comes last,
     /// so that other users have no access until the rest is done. If this process is not allowed to
-    /// change owners, the files stay owned by its user; see [`left_to_give`].
+    /// change owners, the files stay owned by its user; see [`missing_owner`].
     ///
     /// # Errors
     /// When the metadata of a file cannot be read, or the file cannot be synced.
@@ -114,7 +114,7 @@ fn set_owner_and_mode(
 ///
 /// # Errors
 /// When the metadata of either path cannot be read.
-pub fn left_to_give(
+pub fn missing_owner(
     fs: &dyn Fs,
     source: &Path,
     target: &Path,

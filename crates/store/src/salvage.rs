@@ -22,6 +22,10 @@ use raftlog_model::{
     Code, Durability, Fault, GroupId, IndexRange, LogIndex, LogState, Place, Server,
 };
 
+// Earlier releases exported these names.
+#[doc(hidden)]
+pub use self::{DatabaseAheadOfLog as Outrun, StateOrigin as StateTaken};
+
 /// Maximum number of faults that [`Salvaged::dropped`] lists.
 pub const DROPPED_MAX: usize = 1_000;
 
@@ -51,12 +55,12 @@ pub struct Salvaged {
     /// Number of entries that were used although their page checksum is lost.
     pub unchecked: u64,
     /// Where the stable keys (the term, the vote and other non-entry values) came from.
-    pub state: StateTaken,
+    pub state: StateOrigin,
 }
 
 /// Where the stable keys came from, ordered from best to worst.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum StateTaken {
+pub enum StateOrigin {
     /// From the newest commit.
     #[default]
     Newest,
@@ -88,7 +92,7 @@ impl Salvaged {
 /// A state machine database that is ahead of its log: it has applied more entries than the log
 /// holds. No server works with such a pair.
 #[derive(Clone, Debug)]
-pub struct Outrun {
+pub struct DatabaseAheadOfLog {
     /// The database.
     pub database: PathBuf,
     /// The members recorded in the database; empty if they cannot be read.
@@ -144,7 +148,7 @@ pub trait Salvage {
         &[]
     }
     /// A database next to the source that has applied more entries than the result holds.
-    fn outrun(&self) -> Option<&Outrun> {
+    fn outrun(&self) -> Option<&DatabaseAheadOfLog> {
         None
     }
     /// The groups in ascending order.

@@ -19,7 +19,7 @@ const RECORD_OVERHEAD_BYTES: u64 = 96;
 /// Estimates the disk space for a target in one format, erring on the high side. The estimate
 /// includes the format's overhead and the steps in which its files grow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Room {
+pub struct SpaceEstimator {
     kind: Kind,
     page_bytes: u64,
 }
@@ -35,32 +35,32 @@ enum Kind {
     Redb { format: RedbFormat, file_per_group: bool },
 }
 
-impl Room {
+impl SpaceEstimator {
     /// The estimate for a target of `format` with these `options`.
-    pub fn of(format: Format, options: &SinkOptions) -> Room {
+    pub fn of(format: Format, options: &SinkOptions) -> SpaceEstimator {
         format.driver().target_room(options)
     }
 
     /// The estimate for a format that appends records one after another.
-    pub(crate) fn of_records() -> Room {
-        Room { kind: Kind::Records, page_bytes: PAGE_BYTES }
+    pub(crate) fn of_records() -> SpaceEstimator {
+        SpaceEstimator { kind: Kind::Records, page_bytes: PAGE_BYTES }
     }
 
     /// The estimate for a BoltDB file.
-    pub(crate) fn of_boltdb(page_bytes: Option<u64>) -> Room {
+    pub(crate) fn of_boltdb(page_bytes: Option<u64>) -> SpaceEstimator {
         let page_bytes = page_bytes.unwrap_or(PAGE_BYTES).max(PAGE_BYTES);
-        Room { kind: Kind::Bolt, page_bytes }
+        SpaceEstimator { kind: Kind::Bolt, page_bytes }
     }
 
     /// The estimate for a single redb file, or one per group.
-    pub(crate) fn of_redb(requested: Option<RedbFormat>, file_per_group: bool) -> Room {
+    pub(crate) fn of_redb(requested: Option<RedbFormat>, file_per_group: bool) -> SpaceEstimator {
         // With one file per group, the files may have different formats. Assume format 2, which
         // needs more space.
         let format = match (requested, file_per_group) {
             (None, true) => RedbFormat::V2,
             (requested, _) => requested.unwrap_or_default(),
         };
-        Room { kind: Kind::Redb { format, file_per_group }, page_bytes: PAGE_BYTES }
+        SpaceEstimator { kind: Kind::Redb { format, file_per_group }, page_bytes: PAGE_BYTES }
     }
 
     /// The space for an entry whose payload and extensions total `contents_bytes`.
@@ -86,7 +86,7 @@ impl Room {
     }
 
     /// Total size of the target's files. `groups_bytes` yields one item per group: its
-    /// [`Room::group_bytes`] plus the [`Room::entry_bytes`] of its entries.
+    /// [`SpaceEstimator::group_bytes`] plus the [`SpaceEstimator::entry_bytes`] of its entries.
     pub fn target_bytes(&self, groups_bytes: impl Iterator<Item = u64>) -> u64 {
         match self.kind {
             // Each file grows in its own steps.
@@ -97,8 +97,8 @@ impl Room {
         }
     }
 
-    /// Size of a single-file target. `used_bytes` is the sum of [`Room::group_bytes`] and
-    /// [`Room::entry_bytes`] for all groups and entries.
+    /// Size of a single-file target. `used_bytes` is the sum of [`SpaceEstimator::group_bytes`] and
+    /// [`SpaceEstimator::entry_bytes`] for all groups and entries.
     pub fn file_bytes(&self, used_bytes: u64) -> u64 {
         // Add 10% for branch pages and similar overhead.
         let used_bytes = used_bytes.saturating_add(used_bytes / 10);
@@ -148,7 +148,7 @@ impl Room {
 }
 
 /// Returns at least half the size of an empty redb file. An empty file has 1 MiB in format 3, and
-/// 3.5 MiB in format 2. Half is enough because [`Room::file_bytes`] doubles the result.
+/// 3.5 MiB in format 2. Half is enough because [`SpaceEstimator::file_bytes`] doubles the result.
 fn half_of_empty_file(format: RedbFormat) -> u64 {
     match format {
         RedbFormat::V2 => 2 << 20,
@@ -165,7 +165,7 @@ mod tests {
     fn each_file_of_a_target_may_grow_by_a_whole_step() {
         const GROUP_BYTES: u64 = 6 << 30;
         let needed = |file_per_group| {
-            let room = Room::of_redb(None, file_per_group);
+            let room = SpaceEstimator::of_redb(None, file_per_group);
             room.target_bytes([GROUP_BYTES; 4].into_iter())
         };
         assert!(needed(true) >= 8 * GROUP_BYTES);

@@ -14,7 +14,11 @@ use crate::ownership::Ownership;
 use crate::{StoreError, io_error};
 use raftlog_vfs::{FileKind, Fs, Metadata, OpenMode, VfsFile, parent_of};
 
-pub use crate::ownership::left_to_give;
+pub use crate::ownership::missing_owner;
+
+// Earlier releases exported this name.
+#[doc(hidden)]
+pub use self::missing_owner as left_to_give;
 
 /// [`remove_tree`] refuses a directory with more files than this. raftlog never writes that many,
 /// so the directory must belong to another program.
@@ -75,7 +79,7 @@ impl Target {
     ///
     /// # Errors
     /// When the metadata of the source cannot be read.
-    pub fn in_place_of(mut self, source: &Path) -> Result<Target, StoreError> {
+    pub fn with_permissions_of(mut self, source: &Path) -> Result<Target, StoreError> {
         self.ownership = Some(Ownership::of(self.fs.as_ref(), source)?);
         Ok(self)
     }
@@ -230,7 +234,7 @@ impl Target {
 
 /// A target that is being written under its temporary name. Dropping it before it is sealed removes
 /// its files.
-pub(crate) struct Partial {
+pub(crate) struct PartialTarget {
     target: Target,
     path: PathBuf,
     is_directory: bool,
@@ -238,27 +242,27 @@ pub(crate) struct Partial {
     keeps_files: bool,
 }
 
-impl Partial {
+impl PartialTarget {
     /// Creates an empty directory.
-    pub(crate) fn directory(target: Target) -> Result<Partial, StoreError> {
+    pub(crate) fn directory(target: Target) -> Result<PartialTarget, StoreError> {
         let path = target.begin()?;
         target.fs.create_dir(&path).map_err(io_error("create", &path))?;
-        Ok(Partial { target, path, is_directory: true, keeps_files: false })
+        Ok(PartialTarget { target, path, is_directory: true, keeps_files: false })
     }
 
     /// Creates an empty file.
-    pub(crate) fn file(target: Target) -> Result<(Partial, Box<dyn VfsFile>), StoreError> {
+    pub(crate) fn file(target: Target) -> Result<(PartialTarget, Box<dyn VfsFile>), StoreError> {
         let path = target.begin()?;
-        Partial::file_at(target, path)
+        PartialTarget::file_at(target, path)
     }
 
     /// Creates an empty file at `path`, which is the target's temporary path or a path below it.
     pub(crate) fn file_at(
         target: Target,
         path: PathBuf,
-    ) -> Result<(Partial, Box<dyn VfsFile>), StoreError> {
+    ) -> Result<(PartialTarget, Box<dyn VfsFile>), StoreError> {
         let file = target.fs.open(&path, OpenMode::CreateNew).map_err(io_error("create", &path))?;
-        Ok((Partial { target, path, is_directory: false, keeps_files: false }, file))
+        Ok((PartialTarget { target, path, is_directory: false, keeps_files: false }, file))
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -296,7 +300,7 @@ impl Partial {
     }
 }
 
-impl Drop for Partial {
+impl Drop for PartialTarget {
     fn drop(&mut self) {
         if !self.keeps_files {
             // `drop` cannot report errors, so a file that cannot be removed is left behind.

@@ -10,7 +10,7 @@ use proptest::prelude::*;
 use super::full::FullDisk;
 use super::os::OsFs;
 use super::overlay::Overlay;
-use super::sim::{Profile, SimFs, Tries};
+use super::sim::{ImageSampling, Profile, SimFs};
 use super::*;
 
 /// Runs `check` on every implementation, with an empty directory to work in.
@@ -395,7 +395,7 @@ proptest! {
         prop_assert_eq!(&contents(&overlay, below.path()), &expected);
         prop_assert!(OsFs.list(below.path()).expect("listed").is_empty());
         // A killed process leaves everything that it has written, and nothing else.
-        let images: Vec<_> = sim.disk().images(Tries::default()).distinct().collect();
+        let images: Vec<_> = sim.disk().images(ImageSampling::default()).distinct().collect();
         prop_assert_eq!(images.len(), 1);
         for image in images {
             prop_assert_eq!(&contents(&SimFs::on(image.disk), Path::new("/")), &expected);

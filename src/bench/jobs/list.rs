@@ -48,7 +48,7 @@ const ENTRIES: &str = "inspect --entries --format jsonl LOG";
 const TO_FASTLOG: &str = "migrate LOG OUT --to fastlog";
 
 /// A read-only job should reach 70% of its baseline's speed.
-const READ_TIMES_LIMIT: f64 = 1.0 / 0.7;
+const READ_SLOWDOWN_MAX: f64 = 1.0 / 0.7;
 
 const GO_READ: &str = "Go: read boltdb";
 const GO_FAST: &str = "Go: boltdb to raft-fastlog";
@@ -59,7 +59,7 @@ const JOBS: &[Job] = &[
     writes("migrate redb to fastlog", "log.redb", TO_FASTLOG).within(4.0),
     writes("migrate fastlog to redb", "log.fastlog", "migrate LOG OUT --to redb"),
     reads("verify redb", "log.redb", VERIFY),
-    reads("verify fastlog", "log.fastlog", VERIFY).within(READ_TIMES_LIMIT),
+    reads("verify fastlog", "log.fastlog", VERIFY).within(READ_SLOWDOWN_MAX),
     reads("reopen fastlog with its index", "log.fastlog", "inspect LOG").within(2.0),
     reads("inspect --entries redb", "log.redb", ENTRIES),
     reads("inspect --entries fastlog", "log.fastlog", ENTRIES),
@@ -89,14 +89,14 @@ const JOBS: &[Job] = &[
     // sync at the end.
     Job { is_go: true, ..reads(GO_READ, "log.boltdb", "read v2 LOG") },
     Job { is_go: true, ..writes(GO_FAST, "log.boltdb", "route v2 LOG fast-low OUT") },
-    reads("verify raft-wal", "log.wal", VERIFY).within(READ_TIMES_LIMIT),
+    reads("verify raft-wal", "log.wal", VERIFY).within(READ_SLOWDOWN_MAX),
     reads("inspect --entries raft-wal", "log.wal", ENTRIES),
     writes("migrate boltdb to raft-wal", "log.boltdb", "migrate LOG OUT --to raft-wal")
         .faster_than(GO_WAL, 1.2, 2.5),
     writes("migrate raft-wal to boltdb", "log.wal", "migrate LOG OUT --to boltdb"),
     // The migration that hashicorp/raft-wal offers. It does not compare the copy with the source.
     Job { is_go: true, ..writes(GO_WAL, "log.boltdb", "migrate LOG OUT") },
-    reads("verify etcd-wal", "log.etcd", VERIFY).within(READ_TIMES_LIMIT),
+    reads("verify etcd-wal", "log.etcd", VERIFY).within(READ_SLOWDOWN_MAX),
     reads("inspect --entries etcd-wal", "log.etcd", ENTRIES),
     reads("verify raft-engine", "log.raft-engine", VERIFY).within(1.5),
     writes("migrate raft-engine to fastlog", "log.raft-engine", TO_FASTLOG),
@@ -160,7 +160,7 @@ impl Job {
     }
 
     /// Describes the limit for the report, such as "copy and sync log.redb".
-    pub(super) fn limit_words(&self) -> String {
+    pub(super) fn describe_limit(&self) -> String {
         match self.limit {
             Limit::CopyAndSync => format!("copy and sync {}", self.log),
             Limit::ReadAndCrc => format!("read {} with CRC-32", self.log),

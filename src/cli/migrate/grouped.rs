@@ -18,7 +18,7 @@ use crate::migrate::{self, Migration, Options, Outcome, RealTargets};
 use crate::model::{Code, Fault, FaultKind, GroupId, IndexRange, LogIndex, Severity};
 use crate::report::{Source, Sources};
 use crate::store::open::with_newest_commit;
-use crate::store::{Format, GroupedStore, SinkOptions, Store, StoreError, Whose};
+use crate::store::{Format, GroupedStore, MemberAndCluster, SinkOptions, Store, StoreError};
 
 /// One `NAME=PATH` argument: the group name in the target, and the path of the source store.
 type Input = (GroupId, PathBuf);
@@ -147,7 +147,7 @@ fn open(
         let opened = session.open_and_describe((path, source), &options)?;
         let opened = with_newest_commit(&session.fs, &session.clock, opened)
             .map_err(|error| session.opening_failure(path, error))?;
-        let kept = opened.snapshots.as_ref().and_then(migrate::snapshots_kept);
+        let kept = opened.snapshots.as_ref().and_then(migrate::unmigrated_snapshots_note);
         notes.lines.extend(kept.map(|kept| format!("{}: {kept}", escaped(group))));
         paths.push(opened.description.store);
         stores.push((group.clone(), opened.store));
@@ -192,9 +192,9 @@ fn path_of_error<'m>(error: &migrate::Error, inputs: &'m [Input]) -> &'m Path {
 fn note_same_members(stores: &[(GroupId, Box<dyn Store>)], notes: &mut Notes) {
     let owner = |store: &dyn Store| {
         let group = store.groups().ok()?.into_iter().next()?;
-        Whose::of(&store.state(&group).ok()?)
+        MemberAndCluster::of(&store.state(&group).ok()?)
     };
-    let mut known: Vec<(Whose, &GroupId, &dyn Store)> = Vec::new();
+    let mut known: Vec<(MemberAndCluster, &GroupId, &dyn Store)> = Vec::new();
     for (name, store) in stores {
         let Some(owner) = owner(store.as_ref()) else { continue };
         let mut same_ids = known.iter().filter(|(known, ..)| *known == owner);

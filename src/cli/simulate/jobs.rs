@@ -14,7 +14,7 @@ use crate::fastlog::{self, AppliedAndSynced, ArchiveDir, Batch, FastLog, Steppin
 use crate::migrate::{self, ACCEPTABLE, LossName, RealTargets};
 use crate::model::{Entry, Findings, LogId};
 use crate::repair;
-use crate::simulate::{TargetJob, keep};
+use crate::simulate::{TargetJob, save_image};
 use crate::store::open::{open, open_damaged};
 use crate::store::target::Target;
 use crate::store::{Damaged, Format, Level, OpenOptions, Opened, RedbSchema, unwatched};
@@ -159,7 +159,7 @@ fn make_corrupt_redb(fs: &SimFs) -> Result<(), String> {
 
 /// Copies the log, appends to the copy until it starts a new segment, and compacts it.
 fn compact(fs: &SimFs) -> Result<(), String> {
-    keep(&fs.disk(), Path::new(LOG), fs, Path::new(PURGED)).map_err(error_text)?;
+    save_image(&fs.disk(), Path::new(LOG), fs, Path::new(PURGED)).map_err(error_text)?;
     let (log, group) = (open_purged(fs)?, GroupNo(1));
     let mut index = log.state(group).and_then(|state| state.bounds).ok_or("no entries")?.last();
     let term = log.read(group, index).map_err(error_text)?.ok_or("no entry")?.term;

@@ -14,7 +14,7 @@ use crate::cli::session::Session;
 use crate::event::{Event, Observer, Phase};
 use crate::model::IoError;
 use crate::report::{Exit, simulation};
-use crate::simulate::process::{self, Round, Rounds, Task, Told as Message};
+use crate::simulate::process::{self, ChildMessage as Message, Round, Rounds, Task};
 use crate::simulate::{Options, Outcome, Simulated};
 use crate::vfs::Clock;
 use crate::vfs::os::{OsClock, OsFs};

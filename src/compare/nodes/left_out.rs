@@ -7,7 +7,7 @@ use crate::compare::Error;
 use crate::compare::nodes::{Given, LeftOut, LeftOutKind};
 use crate::model::{LogIndex, Server, Term};
 use crate::node::{Evidence, Identity, Log, Membership, Node};
-use crate::store::{Product, Whose};
+use crate::store::{MemberAndCluster, Product};
 
 /// For each node, the reason why it is left out of the comparison; `None` if it is compared. A node
 /// is left out if it belongs to a different cluster from most nodes, or if it is a copy of another
@@ -118,7 +118,7 @@ fn same_node_evidence([(a, given_a), (b, given_b)]: [(&Node, &Given<'_>); 2]) ->
     }
     let [description_a, description_b] = [given_a, given_b].map(|one| one.opened.ok()?.description);
     let by_path = description_a.zip(description_b).filter(|_| !have_different_ids(a, b));
-    let why = by_path.and_then(|(a, b)| a.is_doubled_by(b).or(b.is_doubled_by(a)));
+    let why = by_path.and_then(|(a, b)| a.why_same_node_as(b).or(b.why_same_node_as(a)));
     why.map(ToOwned::to_owned)
 }
 
@@ -209,7 +209,7 @@ fn other_cluster_reason(node: &Node, chosen: &Node, chosen_path: &str) -> String
 /// Why two stores cannot be distinct nodes of one cluster. The first two fields of each variant are
 /// the stores' positions in the input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unfit {
+pub enum IncompatiblePair {
     /// Both are logs of the same member, whose id is the third field. A copy must not count towards
     /// a majority.
     OneMember(usize, usize, u64),
@@ -222,18 +222,22 @@ pub enum Unfit {
 ///
 /// # Errors
 /// When a store cannot be read.
-pub fn unfit(nodes: &[super::Node<'_>]) -> Result<Option<Unfit>, Error> {
+pub fn find_incompatible_pair(
+    nodes: &[super::Node<'_>],
+) -> Result<Option<IncompatiblePair>, Error> {
     let mut known = Vec::new();
     for (at, node) in nodes.iter().enumerate() {
         for group in node.store.groups()? {
-            let Some(whose) = Whose::of(&node.store.state(&group)?) else { continue };
-            let earlier = known.iter().find(|(_, of, other): &&(usize, _, Whose)| {
+            let Some(whose) = MemberAndCluster::of(&node.store.state(&group)?) else { continue };
+            let earlier = known.iter().find(|(_, of, other): &&(usize, _, MemberAndCluster)| {
                 *of == group && (*other == whose || other.cluster != whose.cluster)
             });
             if let Some((other, _, before)) = earlier {
                 return Ok(Some(match before.cluster == whose.cluster {
-                    true => Unfit::OneMember(*other, at, whose.member),
-                    false => Unfit::OtherClusters(*other, at, [before.cluster, whose.cluster]),
+                    true => IncompatiblePair::OneMember(*other, at, whose.member),
+                    false => {
+                        IncompatiblePair::OtherClusters(*other, at, [before.cluster, whose.cluster])
+                    }
                 }));
             }
             known.push((at, group, whose));

@@ -127,7 +127,7 @@ pub(super) struct LogMerge<'n> {
     pub(super) diverged: Option<Conflict>,
     /// Set at the first index where some node's entry has a higher term than the most common entry.
     /// Holds that higher term, and which nodes have the common entry.
-    pub(super) outvoted: Option<(Term, Vec<bool>)>,
+    pub(super) higher_term_in_minority: Option<(Term, Vec<bool>)>,
     pub(super) impossible: Option<Conflict>,
     /// How the payload of a membership entry is encoded.
     dialect: Dialect,
@@ -156,7 +156,7 @@ impl<'n> LogMerge<'n> {
             diverged_pairs: vec![vec![false; nodes.len()]; nodes.len()],
             has_conflict: false,
             diverged: None,
-            outvoted: None,
+            higher_term_in_minority: None,
             impossible: None,
             dialect: nodes.iter().find_map(dialect_of).unwrap_or_default(),
             previous: None,
@@ -275,7 +275,8 @@ impl<'n> LogMerge<'n> {
             let newest = row.iter().flatten().map(|entry| entry.term).max();
             let newest = newest.filter(|newest| common_term < Some(*newest));
             let holders = &self.has_common_entry;
-            self.outvoted = self.outvoted.take().or_else(|| Some((newest?, holders.clone())));
+            self.higher_term_in_minority =
+                self.higher_term_in_minority.take().or_else(|| Some((newest?, holders.clone())));
         }
         if !all_agree || self.has_conflict {
             self.compare_pairs(index, row);

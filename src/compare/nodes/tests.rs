@@ -53,7 +53,7 @@ fn nodes(cluster: &Cluster) -> Vec<(Option<u64>, Option<u64>, Option<bool>)> {
 
 /// For the only group: the last index that all nodes hold, the last one that a majority holds, and
 /// the last one that is certainly committed.
-fn through(cluster: &Cluster) -> [Option<u64>; 3] {
+fn last_agreed_indexes(cluster: &Cluster) -> [Option<u64>; 3] {
     let [group] = cluster.groups.as_slice() else { panic!("one group") };
     [group.common_through, group.majority_through, group.committed_through]
         .map(|index| index.map(|index| index.0))
@@ -70,7 +70,7 @@ fn equal_logs_agree_and_each_node_may_lead() {
     let node = log(&[(1..=9, 1), (10..=20, 3)]);
     let found = cluster(&[&node, &node, &node]);
     assert_eq!(nodes(&found), [(Some(20), None, Some(true)); 3]);
-    assert_eq!(through(&found), [Some(20), Some(20), None]);
+    assert_eq!(last_agreed_indexes(&found), [Some(20), Some(20), None]);
     assert_eq!(found.majority_through, Some(LogIndex(20)));
     assert_eq!(found.conflict, None);
     assert_eq!(found.groups[0].may_lead, ["n1", "n2", "n3"]);
@@ -83,12 +83,12 @@ fn a_node_that_is_behind_agrees_but_may_not_lead() {
     let found = cluster(&[&short, &long, &long]);
     let complete = (Some(22), None, Some(true));
     assert_eq!(nodes(&found), [(Some(18), None, Some(false)), complete, complete]);
-    assert_eq!(through(&found), [Some(18), Some(22), None]);
+    assert_eq!(last_agreed_indexes(&found), [Some(18), Some(22), None]);
     assert_eq!(found.conflict, None);
     // If only one of three nodes has the newest entries, the other two can still be elected.
     let found = cluster(&[&short, &short, &long]);
     assert_eq!(found.groups[0].may_lead, ["n1", "n2", "n3"]);
-    assert_eq!(through(&found), [Some(18), Some(18), None]);
+    assert_eq!(last_agreed_indexes(&found), [Some(18), Some(18), None]);
     assert_eq!(found.nodes[2].agrees_through, Some(LogIndex(22)));
 }
 
@@ -100,7 +100,7 @@ fn an_old_leaders_uncommitted_tail_is_reported_as_diverged() {
     let complete = (Some(22), None, Some(true));
     assert_eq!(nodes(&found), [(Some(15), Some(16), Some(false)), complete, complete]);
     assert_eq!(found.nodes[0].differs_term, Some(Term(2)));
-    assert_eq!(through(&found), [Some(15), Some(22), None]);
+    assert_eq!(last_agreed_indexes(&found), [Some(15), Some(22), None]);
     let expected = (16, ConflictKind::Diverged, "n1:2 n2:3".to_owned());
     assert_eq!(conflict(&found), Some(expected));
 }
@@ -118,7 +118,7 @@ fn the_higher_term_wins_a_tie_between_two_diverged_logs() {
             (Some(15), None, Some(false))
         ]
     );
-    assert_eq!(through(&found), [Some(15), Some(15), None]);
+    assert_eq!(last_agreed_indexes(&found), [Some(15), Some(15), None]);
 }
 
 #[test]
@@ -138,7 +138,7 @@ fn different_entries_of_one_index_and_term_cannot_come_from_raft() {
         let expected = (5, ConflictKind::Impossible, "n1:2 n2:2".to_owned());
         assert_eq!(conflict(&found), Some(expected));
         assert_eq!(found.nodes[1].differs_from, Some(LogIndex(5)));
-        assert_eq!(through(&found), [Some(4), Some(9), None]);
+        assert_eq!(last_agreed_indexes(&found), [Some(4), Some(9), None]);
     }
 }
 
@@ -156,12 +156,12 @@ fn a_compacted_log_counts_as_having_the_compacted_entries() {
     let whole = log(&[(1..=20, 1)]);
     let compacted = with_snapshot(log(&[(11..=20, 1)]), 10, 1);
     let found = cluster(&[&whole, &compacted, &with_snapshot(log(&[]), 20, 1)]);
-    assert_eq!(through(&found), [Some(20), Some(20), Some(20)]);
+    assert_eq!(last_agreed_indexes(&found), [Some(20), Some(20), Some(20)]);
     assert!(nodes(&found).iter().all(|node| *node == (Some(20), None, Some(true))));
     // Both nodes have only a snapshot.
     let (a, b) = (with_snapshot(log(&[]), 9, 1), with_snapshot(log(&[]), 7, 1));
     let found = cluster(&[&a, &b]);
-    assert_eq!(through(&found), [Some(7), Some(9), Some(9)]);
+    assert_eq!(last_agreed_indexes(&found), [Some(7), Some(9), Some(9)]);
     assert_eq!(found.groups[0].may_lead, ["n1"]);
 }
 
@@ -169,20 +169,23 @@ fn a_compacted_log_counts_as_having_the_compacted_entries() {
 fn logs_that_begin_at_index_0_are_compared_like_those_that_begin_at_index_1() {
     let (whole, compacted) = (log(&[(0..=20, 1)]), with_snapshot(log(&[(11..=20, 1)]), 10, 1));
     let found = cluster(&[&whole, &compacted]);
-    assert_eq!(through(&found), [Some(20), Some(20), Some(10)]);
+    assert_eq!(last_agreed_indexes(&found), [Some(20), Some(20), Some(10)]);
     assert_eq!(nodes(&found), [(Some(20), None, Some(true)); 2]);
     // A log that holds only entry 0 is not empty, and this entry can be committed.
     let mut one = log(&[(0..=0, 0)]);
     let found = cluster(&[&one, &one, &log(&[])]);
-    assert_eq!(through(&found), [None, Some(0), None]);
+    assert_eq!(last_agreed_indexes(&found), [None, Some(0), None]);
     let with_entry_0 = (Some(0), None, Some(true));
     assert_eq!(nodes(&found), [with_entry_0, with_entry_0, (None, None, Some(false))]);
     one.unnamed_state().hard.commit = Some(LogIndex(0));
-    assert_eq!(through(&cluster(&[&one, &one])), [Some(0); 3]);
+    assert_eq!(last_agreed_indexes(&cluster(&[&one, &one])), [Some(0); 3]);
     // In a log that begins at 1, the commit index 0 means that nothing is committed.
     let mut uncommitted = log(&[(1..=2, 1)]);
     uncommitted.unnamed_state().hard.commit = Some(LogIndex(0));
-    assert_eq!(through(&cluster(&[&uncommitted, &uncommitted])), [Some(2), Some(2), None]);
+    assert_eq!(
+        last_agreed_indexes(&cluster(&[&uncommitted, &uncommitted])),
+        [Some(2), Some(2), None]
+    );
 }
 
 #[test]
@@ -192,11 +195,11 @@ fn a_hole_ends_the_agreement_unless_a_snapshot_covers_it() {
     let found = cluster(&[&whole, &with_hole]);
     assert_eq!(found.nodes[1].agrees_through, Some(LogIndex(5)));
     let covered = with_snapshot(with_hole.clone(), 8, 1);
-    assert_eq!(through(&cluster(&[&whole, &covered])), [Some(20), Some(20), Some(8)]);
+    assert_eq!(last_agreed_indexes(&cluster(&[&whole, &covered])), [Some(20), Some(20), Some(8)]);
     // Restoring a snapshot by hand leaves the same hole in every log.
     let found = cluster(&[&covered, &covered]);
-    assert_eq!(through(&found), [Some(20), Some(20), Some(8)]);
-    assert_eq!(through(&cluster(&[&with_hole, &with_hole])), [Some(5), Some(5), None]);
+    assert_eq!(last_agreed_indexes(&found), [Some(20), Some(20), Some(8)]);
+    assert_eq!(last_agreed_indexes(&cluster(&[&with_hole, &with_hole])), [Some(5), Some(5), None]);
 }
 
 #[test]
@@ -232,11 +235,14 @@ fn a_majority_is_computed_from_all_voters_even_if_some_logs_are_not_compared() {
     node.unnamed_entry(0).payload = Some(payload.into());
     let found = cluster(&[&node, &node]);
     assert_eq!((found.groups[0].voters, found.groups[0].servers), (Some(5), 5));
-    assert_eq!(through(&found), [Some(5), None, None]);
+    assert_eq!(last_agreed_indexes(&found), [Some(5), None, None]);
     assert_eq!(found.groups[0].may_be_committed_through, Some(LogIndex(5)));
     assert!(found.groups[0].may_lead.is_empty(), "two of five elect nobody");
     let found = cluster(&[&node, &node, &node]);
-    assert_eq!((through(&found), found.groups[0].may_lead.len()), ([Some(5), Some(5), None], 3));
+    assert_eq!(
+        (last_agreed_indexes(&found), found.groups[0].may_lead.len()),
+        ([Some(5), Some(5), None], 3)
+    );
 }
 
 #[test]
@@ -250,7 +256,7 @@ fn damage_is_a_finding_and_ends_the_agreement() {
     assert!(found.unreadable);
     assert_eq!(found.findings.total(), 1);
     assert_eq!(found.cluster.nodes[1].agrees_through, Some(LogIndex(2)));
-    assert_eq!(through(&found.cluster), [Some(2), Some(5), None]);
+    assert_eq!(last_agreed_indexes(&found.cluster), [Some(2), Some(5), None]);
 }
 
 #[test]
@@ -280,7 +286,10 @@ fn entries_through_a_recorded_commit_index_are_certainly_committed() {
     let mut node = log(&[(1..=5, 1)]);
     let hard = HardState { commit: Some(LogIndex(4)), ..HardState::default() };
     node.group(&GroupId::Unnamed).0 = LogState { hard, ..LogState::default() };
-    assert_eq!(through(&cluster(&[&node, &log(&[(1..=5, 1)])])), [Some(5), Some(5), Some(4)]);
+    assert_eq!(
+        last_agreed_indexes(&cluster(&[&node, &log(&[(1..=5, 1)])])),
+        [Some(5), Some(5), Some(4)]
+    );
 }
 
 #[test]

@@ -86,7 +86,7 @@ pub(super) fn judge(
         let continued_alone = |view: &NodeView| {
             view.no_member_since.is_some() && view.last_index >= Some(conflict.index)
         };
-        let outvoted = merge.outvoted.as_ref();
+        let outvoted = merge.higher_term_in_minority.as_ref();
         if views.iter().any(continued_alone) || are_both_committed(lanes, outvoted, &cluster) {
             conflict.kind = ConflictKind::Forked;
             // Each side may have committed entries that the other side lacks. Whichever node leads,

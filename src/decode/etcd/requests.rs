@@ -12,7 +12,7 @@
 use data_encoding::BASE64;
 use serde_json::{Map, Value, json};
 
-use crate::bytes::{Field, NoMessage, fields, varint_len_bytes};
+use crate::bytes::{Field, InvalidMessage, fields, varint_len_bytes};
 use crate::decode::{RequestType, Values};
 
 /// Maximum nesting depth of transactions.
@@ -168,7 +168,7 @@ pub(in crate::decode) fn request_type(payload: &[u8]) -> Option<RequestType> {
 }
 
 /// Whether all varints of the top-level fields have their shortest encoding, as etcd writes them.
-fn has_shortest_varints(message: &[u8]) -> Result<bool, NoMessage> {
+fn has_shortest_varints(message: &[u8]) -> Result<bool, InvalidMessage> {
     let mut bytes = 0;
     for field in fields(message) {
         let (number, value) = field?;
@@ -183,7 +183,7 @@ fn has_shortest_varints(message: &[u8]) -> Result<bool, NoMessage> {
     Ok(bytes == message.len())
 }
 
-fn decode_request(payload: &[u8], values: Values) -> Result<Map<String, Value>, NoMessage> {
+fn decode_request(payload: &[u8], values: Values) -> Result<Map<String, Value>, InvalidMessage> {
     let (mut decoded, mut request) = (Map::new(), None);
     for field in fields(payload) {
         match field? {
@@ -195,10 +195,10 @@ fn decode_request(payload: &[u8], values: Values) -> Result<Map<String, Value>, 
             (number, Field::Bytes(message)) if request.is_none() => {
                 request = Some((number, message))
             }
-            _ => return Err(NoMessage),
+            _ => return Err(InvalidMessage),
         }
     }
-    let (number, message) = request.ok_or(NoMessage)?;
+    let (number, message) = request.ok_or(InvalidMessage)?;
     let name = if number == WRAPPED_V2 {
         decoded.insert("v2".to_owned(), decode_v2(message, values)?.into());
         "v2"
@@ -210,7 +210,7 @@ fn decode_request(payload: &[u8], values: Values) -> Result<Map<String, Value>, 
         name
     } else {
         let known = REQUESTS.iter().find(|(known, ..)| *known == number);
-        let (_, name, shape) = known.ok_or(NoMessage)?;
+        let (_, name, shape) = known.ok_or(InvalidMessage)?;
         let depth = 0;
         add_fields(message, shape, (depth, values), &mut decoded)?;
         name
@@ -223,7 +223,7 @@ fn is_method(bytes: &[u8]) -> bool {
     METHODS.iter().any(|method| method.as_bytes() == bytes)
 }
 
-fn read_header(header: &[u8], into: &mut Map<String, Value>) -> Result<(), NoMessage> {
+fn read_header(header: &[u8], into: &mut Map<String, Value>) -> Result<(), InvalidMessage> {
     for field in fields(header) {
         match field? {
             (1, Field::Number(id)) => into.insert("id".to_owned(), format!("{id:x}").into()),
@@ -237,37 +237,39 @@ fn read_header(header: &[u8], into: &mut Map<String, Value>) -> Result<(), NoMes
 /// Extracts the user name from a request that holds a password. If a length or a field number is
 /// corrupt, the name may contain the password, so this function fails on any sign of such damage:
 /// fields out of order, or a name that contains the tag of the next field.
-fn user_in(message: &[u8]) -> Result<Option<&str>, NoMessage> {
+fn user_in(message: &[u8]) -> Result<Option<&str>, InvalidMessage> {
     let mut name = None;
     for field in fields_in_order(message) {
         if let (1, Field::Bytes(bytes)) = field? {
-            name = Some(text_without_tag(bytes)?);
+            name = Some(text_unless_nested_message(bytes)?);
         }
     }
     Ok(name)
 }
 
 /// The fields of a message. Fails unless the field numbers are strictly increasing.
-fn fields_in_order(message: &[u8]) -> impl Iterator<Item = Result<(u64, Field<'_>), NoMessage>> {
+fn fields_in_order(
+    message: &[u8],
+) -> impl Iterator<Item = Result<(u64, Field<'_>), InvalidMessage>> {
     let mut previous = 0;
     fields(message).map(move |field| {
         let (number, value) = field?;
         let is_in_order = number > previous;
         previous = number;
-        is_in_order.then_some((number, value)).ok_or(NoMessage)
+        is_in_order.then_some((number, value)).ok_or(InvalidMessage)
     })
 }
 
 /// Returns `bytes` as text, unless they contain a control character or a quote. Such bytes may be a
 /// nested message instead: the protobuf tags of its fields 1 to 4 look like these characters.
-fn text_without_tag(bytes: &[u8]) -> Result<&str, NoMessage> {
-    let text = std::str::from_utf8(bytes).map_err(|_| NoMessage)?;
+fn text_unless_nested_message(bytes: &[u8]) -> Result<&str, InvalidMessage> {
+    let text = std::str::from_utf8(bytes).map_err(|_| InvalidMessage)?;
     let is_plain = !text.chars().any(|one| one.is_control() || one == '"');
-    is_plain.then_some(text).ok_or(NoMessage)
+    is_plain.then_some(text).ok_or(InvalidMessage)
 }
 
 /// Decodes a v2 request.
-fn decode_v2(message: &[u8], values: Values) -> Result<Map<String, Value>, NoMessage> {
+fn decode_v2(message: &[u8], values: Values) -> Result<Map<String, Value>, InvalidMessage> {
     let (mut decoded, mut is_method_known, mut is_secret) = (Map::new(), false, false);
     for field in fields_in_order(message) {
         match field? {
@@ -276,14 +278,14 @@ fn decode_v2(message: &[u8], values: Values) -> Result<Map<String, Value>, NoMes
             }
             (2, Field::Bytes(method)) => is_method_known = is_method(method),
             (3, Field::Bytes(path)) => {
-                is_secret |= is_users_path(text_without_tag(path)?.as_bytes())
+                is_secret |= is_users_path(text_unless_nested_message(path)?.as_bytes())
             }
             (4 | 6, Field::Bytes(value)) => is_secret |= contains(value, PASSWORD),
             _ => {}
         }
     }
     if !is_method_known {
-        return Err(NoMessage);
+        return Err(InvalidMessage);
     }
     let values = if is_secret { Values::Sizes } else { values };
     let depth = 0;
@@ -311,7 +313,7 @@ fn add_fields(
     shape: Shape,
     (depth, values): (usize, Values),
     into: &mut Map<String, Value>,
-) -> Result<(), NoMessage> {
+) -> Result<(), InvalidMessage> {
     for field in fields(message) {
         let (number, value) = field?;
         let known = shape.iter().find(|(known, ..)| *known == number);
@@ -328,12 +330,12 @@ fn add_fields(
             (Kind::Flag, Field::Number(flag)) => (flag != 0).into(),
             (Kind::Key, Field::Bytes(bytes)) => decode_key(bytes, values)?,
             (Kind::Operations, Field::Bytes(bytes)) => decode_operation(bytes, (depth, values))?,
-            _ => return Err(NoMessage),
+            _ => return Err(InvalidMessage),
         };
         match kind {
             Kind::Key | Kind::Operations => match into.entry(*name).or_insert_with(|| json!([])) {
                 Value::Array(list) => list.push(shown),
-                _ => return Err(NoMessage),
+                _ => return Err(InvalidMessage),
             },
             _ => {
                 into.insert((*name).to_owned(), shown);
@@ -345,7 +347,7 @@ fn add_fields(
 
 /// Decodes the key (field 3) and the value (field 7) of a comparison, or the key (field 2) of a
 /// permission.
-fn decode_key(message: &[u8], values: Values) -> Result<Value, NoMessage> {
+fn decode_key(message: &[u8], values: Values) -> Result<Value, InvalidMessage> {
     let mut decoded = Map::new();
     for field in fields(message) {
         match field? {
@@ -362,19 +364,22 @@ fn decode_key(message: &[u8], values: Values) -> Result<Value, NoMessage> {
 }
 
 /// Decodes a request inside a transaction.
-fn decode_operation(message: &[u8], (depth, values): (usize, Values)) -> Result<Value, NoMessage> {
+fn decode_operation(
+    message: &[u8],
+    (depth, values): (usize, Values),
+) -> Result<Value, InvalidMessage> {
     /// The requests that a transaction can contain. The first one has the field number 1.
     const INSIDE: [(&str, Shape); 4] =
         [("range", RANGE), ("put", PUT), ("delete_range", DELETE), ("txn", TXN)];
     if depth >= DEPTH_MAX {
-        return Err(NoMessage);
+        return Err(InvalidMessage);
     }
     let mut decoded = Map::new();
     for field in fields(message) {
-        let (number, Field::Bytes(inside)) = field? else { return Err(NoMessage) };
+        let (number, Field::Bytes(inside)) = field? else { return Err(InvalidMessage) };
         let position = number.checked_sub(1).and_then(|number| usize::try_from(number).ok());
         let known = position.and_then(|position| INSIDE.get(position));
-        let (name, shape) = known.ok_or(NoMessage)?;
+        let (name, shape) = known.ok_or(InvalidMessage)?;
         decoded.insert("request".to_owned(), (*name).into());
         add_fields(inside, shape, (depth + 1, values), &mut decoded)?;
     }

@@ -5,7 +5,7 @@
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use crate::inspect::{Error, only_damage};
+use crate::inspect::{Error, fault_or_error};
 use crate::model::{Entry, GroupId, IndexRange, LogIndex, Term};
 use crate::store::{HeadPiece, Store};
 
@@ -72,7 +72,7 @@ impl ShownEntries {
             let entry = match located {
                 Ok(located) => located.entry,
                 Err(error) => {
-                    only_damage(error)?;
+                    fault_or_error(error)?;
                     continue;
                 }
             };
@@ -134,7 +134,7 @@ impl ShownEntries {
                     (range, one.head.term)
                 }
                 Err(error) => {
-                    only_damage(error)?;
+                    fault_or_error(error)?;
                     continue;
                 }
             };

@@ -4,7 +4,7 @@ use super::*;
 
 /// A format for one group. It cannot store holes, append times, extensions, notes, the commit
 /// index, snapshot markers, or stable keys other than term and vote.
-pub(super) static LITTLE: LazyLock<Profile> = LazyLock::new(|| Profile {
+pub(super) static MINIMAL_PROFILE: LazyLock<Profile> = LazyLock::new(|| Profile {
     schema: "little",
     holds: Holds {
         many_groups: false,
@@ -56,8 +56,8 @@ impl TargetMaker for MemoryTargets {
         Ok(self.profile)
     }
 
-    fn room(&self, _: &Options) -> Room {
-        Room::of(Format::FastLog, &SinkOptions::default())
+    fn room(&self, _: &Options) -> SpaceEstimator {
+        SpaceEstimator::of(Format::FastLog, &SinkOptions::default())
     }
 
     fn notes(&self, _: &Options) -> Vec<String> {

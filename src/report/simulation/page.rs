@@ -126,7 +126,7 @@ fn finding(finding: &Finding) -> String {
     format!(
         "{label} {}: {} ({}, {}){command}",
         finding.code,
-        escaped(&words::harmless(&finding.message)),
+        escaped(&words::escaped_except_backslashes(&finding.message)),
         words::count(finding.count, "image", "images"),
         escaped(&finding.mode),
     )

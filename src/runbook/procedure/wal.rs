@@ -12,7 +12,7 @@ of more than 64 MiB, which raft-wal does not read, stops the script with exit co
 const UNSEAL: &str = "\
 A node is ready when it is unsealed: unseal it while the script waits, and set PATIENCE to the \
 number of seconds that this takes.";
-const NOTHING_BACK: &str = "nothing else is lost either";
+const NO_ROLLBACK_LOSSES: &str = "nothing else is lost either";
 
 // The last argument of `ServerLog::boltdb` is the encoding of append times that the program can
 // read, "old" or "new". It is empty if the program reads both; the times are then left unchanged.
@@ -42,13 +42,13 @@ Consul opens `raft.db` as long as it exists, whatever `raft_logstore` says. With
 each server would have to join again and get its log from the others. This procedure converts the
 log: entries, terms, votes, membership and snapshots stay, and the cluster sees an ordinary
 restart.",
-    before: "",
+    preparations: "",
     losses: LOSSES,
-    back_losses: NOTHING_BACK,
+    rollback_losses: NO_ROLLBACK_LOSSES,
     configure: "\
 From now on the server needs `raft_logstore { backend = \"wal\" }`. Otherwise it creates an empty
 `raft.db`.",
-    unconfigure: "\
+    how_to_restart_on_old_log: "\
 `START_OLD` starts them. They open `raft.db`, whatever `raft_logstore` says.",
 };
 
@@ -59,12 +59,12 @@ pub(super) static CONSUL_BOLTDB: Procedure = Procedure {
     title: "Consul from the write-ahead log back to BoltDB",
     purpose: "\
 Undoes the switch, keeping what the servers have written since they moved to the write-ahead log.",
-    before: "",
+    preparations: "",
     losses: "nothing",
-    back_losses: NOTHING_BACK,
+    rollback_losses: NO_ROLLBACK_LOSSES,
     configure: "\
 From now on the server opens `raft.db`, whatever `raft_logstore` says.",
-    unconfigure: "`START_OLD` starts them with `raft_logstore { backend = \"wal\" }`.",
+    how_to_restart_on_old_log: "`START_OLD` starts them with `raft_logstore { backend = \"wal\" }`.",
 };
 
 pub(super) static NOMAD_WAL: Procedure = Procedure {
@@ -77,12 +77,12 @@ Nomad refuses to start with the backend `wal` while `raft.db` is there, and its 
 stops at a node that never voted and at the hole that a restored snapshot leaves. This procedure
 converts the log: entries, terms, votes, membership and snapshots stay, and the cluster sees an
 ordinary restart.",
-    before: "",
+    preparations: "",
     losses: LOSSES,
-    back_losses: NOTHING_BACK,
+    rollback_losses: NO_ROLLBACK_LOSSES,
     configure: "\
 From now on the server needs the backend `wal`. Otherwise it creates an empty `raft.db`.",
-    unconfigure: "`START_OLD` starts them without the backend `wal`.",
+    how_to_restart_on_old_log: "`START_OLD` starts them without the backend `wal`.",
 };
 
 pub(super) static NOMAD_BOLTDB: Procedure = Procedure {
@@ -92,11 +92,11 @@ pub(super) static NOMAD_BOLTDB: Procedure = Procedure {
     title: "Nomad servers from the write-ahead log back to BoltDB",
     purpose: "\
 Undoes the switch, keeping what the servers have written since they moved to the write-ahead log.",
-    before: "",
+    preparations: "",
     losses: "nothing",
-    back_losses: NOTHING_BACK,
+    rollback_losses: NO_ROLLBACK_LOSSES,
     configure: "From now on the server must not be told to use the backend `wal`.",
-    unconfigure: "`START_OLD` starts them with the backend `wal`.",
+    how_to_restart_on_old_log: "`START_OLD` starts them with the backend `wal`.",
 };
 
 pub(super) static VAULT_WAL: Procedure = Procedure {
@@ -108,12 +108,12 @@ pub(super) static VAULT_WAL: Procedure = Procedure {
 Vault opens `raft.db` as long as it exists, whatever `raft_wal` says. This procedure converts
 the log: entries, terms, votes and membership stay, `vault.db` is not touched, and the cluster sees
 an ordinary restart.",
-    before: UNSEAL,
+    preparations: UNSEAL,
     losses: LOSSES,
-    back_losses: NOTHING_BACK,
+    rollback_losses: NO_ROLLBACK_LOSSES,
     configure: "\
 From now on the server needs `raft_wal = \"true\"`. Otherwise it creates an empty `raft.db`.",
-    unconfigure: "`START_OLD` starts them. They open `raft.db`, whatever `raft_wal` says.",
+    how_to_restart_on_old_log: "`START_OLD` starts them. They open `raft.db`, whatever `raft_wal` says.",
 };
 
 pub(super) static VAULT_BOLTDB: Procedure = Procedure {
@@ -124,9 +124,9 @@ pub(super) static VAULT_BOLTDB: Procedure = Procedure {
     purpose: "\
 Undoes the switch, keeping what the servers have written since they moved to the write-ahead log.
 Append times are written in the form that Vault reads.",
-    before: UNSEAL,
+    preparations: UNSEAL,
     losses: "nothing",
-    back_losses: NOTHING_BACK,
+    rollback_losses: NO_ROLLBACK_LOSSES,
     configure: "From now on the server opens `raft.db`, whatever `raft_wal` says.",
-    unconfigure: "`START_OLD` starts them with `raft_wal = \"true\"`.",
+    how_to_restart_on_old_log: "`START_OLD` starts them with `raft_wal = \"true\"`.",
 };

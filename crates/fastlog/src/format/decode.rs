@@ -160,7 +160,7 @@ impl<'a> Records<'a> {
         let start = self.at;
         let mut header = PayloadReader::starting(self.payload, start);
         // An error contains the offset of its field, so it is created before the field is read.
-        let unknown_type = header.newer("record type");
+        let unknown_type = header.malformed_or_newer("record type");
         let record_type = header.u8("record type")?;
         let wrong_len = header.malformed("record length");
         let len = usize::try_from(header.u32("record length")?).map_err(|_| wrong_len)?;
@@ -259,7 +259,7 @@ fn take_hard_state(reader: &mut PayloadReader<'_>) -> Result<HardState, Malforme
 }
 
 fn take_stable<'a>(reader: &mut PayloadReader<'a>) -> Result<Op<'a>, Malformed> {
-    let newer = reader.newer("integer form");
+    let newer = reader.malformed_or_newer("integer form");
     let integer = match reader.u8("integer form")? {
         0 => None,
         1 => Some(ByteOrder::Big),

@@ -75,11 +75,11 @@ impl fmt::Display for TooLarge {
     }
 }
 
-/// Approximate encoded size of an entry without its contents. Used with [`RECORD_HEAD_BYTES`] to
-/// size a batch's buffer in one allocation.
+/// Approximate encoded size of an entry without its contents. Used with [`RECORD_OVERHEAD_BYTES`]
+/// to size a batch's buffer in one allocation.
 const ENTRY_HEAD_BYTES: usize = 16;
 /// Approximate size of a frame header plus one record header.
-const RECORD_HEAD_BYTES: usize = FRAME_HEADER_BYTES + 32;
+const RECORD_OVERHEAD_BYTES: usize = FRAME_HEADER_BYTES + 32;
 
 /// The header fields that chain a frame to the log before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -222,7 +222,7 @@ impl Payload {
         // A frame may need a second record, for the entry that crosses the target size.
         let frames = (content_bytes / FRAME_PAYLOAD_TARGET).saturating_mul(2) + 1;
         let head_bytes = entries.len().saturating_mul(ENTRY_HEAD_BYTES);
-        let head_bytes = head_bytes.saturating_add(frames.saturating_mul(RECORD_HEAD_BYTES));
+        let head_bytes = head_bytes.saturating_add(frames.saturating_mul(RECORD_OVERHEAD_BYTES));
         let needed = content_bytes.saturating_add(head_bytes);
         if self.bytes.capacity() == 0 {
             let reusable = REUSABLE.try_with(Cell::take).unwrap_or_default();

@@ -330,12 +330,12 @@ fn take_entry(
     previous: Option<Term>,
 ) -> Result<EntryView, Malformed> {
     let start = reader.at();
-    let newer = reader.newer("entry flags");
+    let newer = reader.malformed_or_newer("entry flags");
     let flags = reader.u8("entry flags")?;
     if flags & UNUSED != 0 || flags & TIME_MASK == TIME_MASK {
         return Err(newer);
     }
-    let newer = reader.newer("entry kind");
+    let newer = reader.malformed_or_newer("entry kind");
     let kind = *KINDS.get(usize::from(reader.u8("entry kind")?)).ok_or(newer)?;
     let term = if flags & SAME_TERM == 0 {
         Term(reader.varint("term")?)

@@ -45,7 +45,7 @@ impl<'a> PayloadReader<'a> {
     }
 
     /// Like [`PayloadReader::malformed`], for a value that a newer version may have written.
-    pub(super) fn newer(&self, what: &'static str) -> Malformed {
+    pub(super) fn malformed_or_newer(&self, what: &'static str) -> Malformed {
         Malformed { what, at: self.at, newer: true }
     }
 
@@ -95,7 +95,7 @@ impl<'a> PayloadReader<'a> {
     /// A byte of flags. Only a newer version sets flags that are not in `known`.
     #[inline(always)]
     pub(super) fn flags(&mut self, known: u8, what: &'static str) -> Result<u8, Malformed> {
-        let newer = self.newer(what);
+        let newer = self.malformed_or_newer(what);
         let flags = self.u8(what)?;
         if flags & !known == 0 { Ok(flags) } else { Err(newer) }
     }

@@ -14,7 +14,7 @@ fn at_level(level: Durability) -> Options {
 fn log_of_several_segments(options: &Options) -> (SimFs, FastLog, GroupNo) {
     let (fs, log, group) = fresh(options);
     for index in 1..=50 {
-        log.write(appended(group, &[entry(index, 1, 1000)])).expect("written");
+        log.write(append_batch(group, &[entry(index, 1, 1000)])).expect("written");
     }
     (fs, log, group)
 }
@@ -51,7 +51,7 @@ fn an_empty_copy_survives_a_power_cut() {
     let writer = BulkWriter::create(vfs, Path::new("/log"), &options(), Duration::ZERO);
     writer.expect("created").seal().expect("sealed");
     // An image is a state that the disk may have after a power cut.
-    for image in fs.disk().images(Tries::default()).distinct() {
+    for image in fs.disk().images(ImageSampling::default()).distinct() {
         let vfs = Arc::new(SimFs::on(image.disk));
         FastLog::open(vfs, Arc::new(SimClock::new()), Path::new("/log"), &options())
             .expect("is there and opens");
@@ -67,7 +67,7 @@ fn every_segment_of_a_copy_survives_a_power_cut() {
     writer.begin_group(&GroupId::Unnamed, &Default::default()).expect("begun");
     (1..=20).for_each(|index| writer.append(&[entry(index, 1, 1000)]).expect("written"));
     assert!(writer.seal().expect("sealed").files > 3);
-    for image in fs.disk().images(Tries::default()).distinct() {
+    for image in fs.disk().images(ImageSampling::default()).distinct() {
         let log = sim_log(&SimFs::on(image.disk), &options()).expect("opens");
         assert_eq!(log.entries(GroupNo(1), IndexRange::ALL).flatten().count(), 20);
     }
@@ -81,7 +81,7 @@ fn a_segment_recovered_after_a_kill_survives_a_power_cut() {
     let (fs, _killed, _) = log_of_several_segments(&options);
     let fs = SimFs::on(fs.disk());
     let _opened = sim_log(&fs, &options).expect("opens");
-    let tries = Tries { samples: 128, ..Tries::default() };
+    let tries = ImageSampling { samples: 128, ..ImageSampling::default() };
     for image in fs.disk().images(tries).distinct() {
         sim_log(&SimFs::on(image.disk), &options).expect("opens after the power cut");
     }
@@ -105,7 +105,7 @@ fn every_log_has_a_uid_of_its_own() {
 fn at_level_0_only_the_first_sync_of_a_segment_writes_the_anchor() {
     let (fs, log, group) = log_of_several_segments(&at_level(Durability::Mid));
     log.sync().expect("synced");
-    log.write(appended(group, &[entry(51, 1, 10)])).expect("written");
+    log.write(append_batch(group, &[entry(51, 1, 10)])).expect("written");
     fs.start_trace();
     log.sync().expect("synced");
     let syncs = fs.take_trace().iter().filter(|call| call.operation.is_sync()).count();
@@ -116,7 +116,7 @@ fn at_level_0_only_the_first_sync_of_a_segment_writes_the_anchor() {
 fn a_damaged_sync_slot_is_reported_with_its_location() {
     let (fs, log, group) = fresh(&options());
     for index in 1..=2 {
-        log.write(appended(group, &[entry(index, 1, 10)])).expect("written");
+        log.write(append_batch(group, &[entry(index, 1, 10)])).expect("written");
         log.sync().expect("synced");
     }
     log.close().expect("closed");

@@ -16,13 +16,13 @@ fn entry_appended_at(index: u64, nanoseconds: u32) -> Entry {
 #[test]
 fn an_invalid_append_time_is_refused_and_leaves_the_batch_unchanged() {
     let (fs, log, group) = fresh(&options());
-    let mut batch = appended(group, &[entry_appended_at(1, 999_999_999)]);
+    let mut batch = append_batch(group, &[entry_appended_at(1, 999_999_999)]);
     let refusal = batch.append(group, &[entry(2, 1, 10), entry_appended_at(3, 1_000_000_000)]);
     let Err(Refusal::TooLarge { size }) = refusal else { panic!("{refusal:?}") };
     assert_eq!((size.what, size.len), (TooLarge::NANOSECONDS, 1_000_000_000));
     assert!(size.to_string().contains("1000000000 nanoseconds"), "{size}");
     log.write(batch).expect("the batch keeps what was added before");
-    log.write(appended(group, &[entry(2, 1, 10)])).expect("the log is still usable");
+    log.write(append_batch(group, &[entry(2, 1, 10)])).expect("the log is still usable");
     drop(log);
     let log = sim_log(&fs, &options()).expect("opens");
     assert_eq!(
@@ -38,7 +38,7 @@ fn an_invalid_append_time_is_refused_and_leaves_the_batch_unchanged() {
 fn a_new_commit_index_with_entries_needs_no_sync_at_level_0() {
     let (_, log, group) = fresh(&Options { level: Some(Durability::Mid), ..options() });
     let entry_and_state = |index: u64, term: u64| {
-        let mut batch = appended(group, &[entry(index, term, 10)]);
+        let mut batch = append_batch(group, &[entry(index, term, 10)]);
         let commit = Some(LogIndex(index - 1));
         let hard = HardState { term: Some(Term(term)), vote: None, commit };
         batch.hard_state(group, &hard).expect("fits");
@@ -61,7 +61,7 @@ fn a_compaction_with_a_wrong_term_is_refused_before_and_after_its_entry_is_writt
     for level in Durability::ALL {
         let (_, log, group) = fresh(&Options { level: Some(level), ..options() });
         let entries: Vec<Entry> = (1..=9).map(|index| entry(index, 1, 10)).collect();
-        let ticket = log.submit(appended(group, &entries)).expect("accepted");
+        let ticket = log.submit(append_batch(group, &entries)).expect("accepted");
         let refusal = refused(log.submit(compacted(group, 5, 9)).map(drop));
         let expected = LogId { index: LogIndex(5), term: Term(9) };
         assert_eq!(refusal, Refusal::OtherTerm { expected, found: Term(1) }, "{level:?}");
@@ -83,7 +83,7 @@ fn the_number_of_a_removed_group_is_not_reused() {
     batch.remove_group(second);
     log.write(batch).expect("removed");
     for index in 1..=100 {
-        log.write(appended(first, &[entry(index, 1, 1000)])).expect("written");
+        log.write(append_batch(first, &[entry(index, 1, 1000)])).expect("written");
     }
     log.write(compacted(first, 90, 1)).expect("compacted");
     assert!(log.purge().expect("purged").segments > 1);
@@ -141,9 +141,9 @@ fn a_log_stores_the_durability_level_that_it_was_opened_with() {
 fn damage_to_the_last_entry_is_a_fault_if_that_entry_was_synced() {
     for level in Durability::ALL {
         let (mut fs, log, group) = fresh(&Options { level: Some(level), ..options() });
-        log.write(appended(group, &[entry(1, 1, 100)])).expect("written");
+        log.write(append_batch(group, &[entry(1, 1, 100)])).expect("written");
         if level == Durability::Low {
-            let ticket = log.submit(appended(group, &[entry(2, 1, 100)])).expect("accepted");
+            let ticket = log.submit(append_batch(group, &[entry(2, 1, 100)])).expect("accepted");
             ticket.wait_for(Ack::Durable).expect("durable");
             // Continue with a copy of the disk, in the state that killing the process would leave
             // it in.
@@ -183,9 +183,9 @@ fn a_log_at_its_group_limit_can_still_update_and_replace_groups() {
 fn a_purge_reports_which_group_needs_the_remaining_segments() {
     let (_, log, idle) = fresh(&options());
     let busy = log.create_group(&GroupId::named("busy")).expect("made");
-    log.write(appended(idle, &[entry(1, 1, 10)])).expect("written");
+    log.write(append_batch(idle, &[entry(1, 1, 10)])).expect("written");
     for index in 1..=40 {
-        log.write(appended(busy, &[entry(index, 1, 1000)])).expect("written");
+        log.write(append_batch(busy, &[entry(index, 1, 1000)])).expect("written");
     }
     log.write(compacted(busy, 39, 1)).expect("compacted");
     let purged = log.purge().expect("purged");

@@ -27,7 +27,7 @@ fn fail_reads(fs: &SimFs) {
 
 fn write(log: &FastLog, group: GroupNo, indexes: std::ops::RangeInclusive<u64>, len: usize) {
     for index in indexes {
-        log.write(appended(group, &[entry(index, 1, len)])).expect("written");
+        log.write(append_batch(group, &[entry(index, 1, len)])).expect("written");
     }
 }
 
@@ -81,7 +81,7 @@ fn written_entries_are_kept_in_memory_until_they_are_truncated_or_purged() {
             fail_reads(&fs);
             assert_entries(&log, group, 1..=100, 1000);
             let replaced = Entry { term: Term(2), ..entry(90, 1, 10) };
-            log.write(appended(group, std::slice::from_ref(&replaced))).expect("written");
+            log.write(append_batch(group, std::slice::from_ref(&replaced))).expect("written");
             assert_eq!(log.read(group, LogIndex(90)).expect("reads"), Some(replaced));
             assert_eq!(log.read(group, LogIndex(91)).expect("none"), None);
             fs.set_faults(FaultPlan::new());
@@ -172,9 +172,9 @@ fn entries_that_could_not_be_written_are_not_kept_in_memory() {
         write(&log, group, 1..=3, 100);
         let full = Fault::WriteFails { refusal: DiskRefusal::Enospc, written_bytes: 700 };
         fs.set_faults(FaultPlan::new().at(fs.calls(), full));
-        log.write(appended(group, &[entry(4, 1, 100)])).expect_err("no space");
+        log.write(append_batch(group, &[entry(4, 1, 100)])).expect_err("no space");
         let other = Entry { term: Term(7), ..entry(4, 1, 100) };
-        log.write(appended(group, std::slice::from_ref(&other))).expect("written");
+        log.write(append_batch(group, std::slice::from_ref(&other))).expect("written");
         assert_eq!(log.read(group, LogIndex(4)).expect("reads"), Some(other));
     }
 }
@@ -183,13 +183,13 @@ fn entries_that_could_not_be_written_are_not_kept_in_memory() {
 fn operations_above_a_limit_are_refused_and_the_log_stays_usable() {
     let limited = Options { entry_bytes_max: 1024, groups_max: 2, ..options() };
     let (fs, log, group) = fresh(&limited);
-    let refusal = refused(log.write(appended(group, &[entry(1, 1, 1025)])));
+    let refusal = refused(log.write(append_batch(group, &[entry(1, 1, 1025)])));
     assert!(matches!(refusal, Refusal::TooLarge { size } if size.limit == 1024), "{refusal}");
     let mut large = entry(1, 1, 1);
     large.extra.extensions = Some(SharedBytes::from(vec![0; 1025]));
-    let refusal = refused(log.write(appended(group, &[large])));
+    let refusal = refused(log.write(append_batch(group, &[large])));
     assert!(matches!(refusal, Refusal::TooLarge { size } if size.len == 1025), "{refusal}");
-    log.write(appended(group, &[entry(1, 1, 1024)])).expect("as large as allowed");
+    log.write(append_batch(group, &[entry(1, 1, 1024)])).expect("as large as allowed");
     let second = log.create_group(&GroupId::named("2")).expect("as many as allowed");
     let third = |log: &FastLog| refused(log.create_group(&GroupId::named("3")).map(|_| ()));
     assert_eq!(third(&log), Refusal::TooManyGroups { limit: 2 });
@@ -248,7 +248,7 @@ fn a_reader_fails_where_its_entries_were_replaced() {
         assert_eq!(reader.next().expect("there").expect("reads").entry, entry(index, 1, 10));
     }
     let replaced: Vec<Entry> = (150..=300).map(|index| entry(index, 2, 10)).collect();
-    log.write(appended(group, &replaced)).expect("written");
+    log.write(append_batch(group, &replaced)).expect("written");
     let rest: Vec<_> = reader.collect();
     let (last, before) = rest.split_last().expect("some");
     let terms = before.iter().map(|found| found.as_ref().expect("still reads").entry.term);

@@ -41,7 +41,7 @@ fn count_syncs(fs: &SimFs) -> usize {
 /// Opens the log after a power cut that loses everything that was not synced.
 fn after_power_cut(fs: &SimFs) -> FastLog {
     let disk = fs.disk().with_profile(Profile::Drop);
-    let image = disk.images(Tries::default()).distinct().next().expect("one image");
+    let image = disk.images(ImageSampling::default()).distinct().next().expect("one image");
     sim_log(&SimFs::on(image.disk), &options()).expect("opens")
 }
 
@@ -59,11 +59,11 @@ fn level_minus_1_syncs_only_when_asked() {
     for strategy in Strategy::ALL {
         let (fs, clock, log, group) =
             log_with_clock(&mode(Durability::Low, strategy, Flush::Immediate));
-        log.write(appended(group, &[entry(1, 1, 10)])).expect("written");
+        log.write(append_batch(group, &[entry(1, 1, 10)])).expect("written");
         finish_due_work(&log);
         fs.start_trace();
         for index in 2..=20 {
-            log.write(appended(group, &[entry(index, 1, 100)])).expect("written");
+            log.write(append_batch(group, &[entry(index, 1, 100)])).expect("written");
             log.write(vote_batch(group, index, 1)).expect("written");
             clock.advance(SYNC_INTERVAL);
             log.step().expect("stepped");
@@ -87,7 +87,7 @@ fn large_entries_are_not_synced_earlier_than_small_ones() {
         finish_due_work(&log);
         let calls = fs.calls();
         for index in 1..=3 {
-            log.submit(appended(group, &[entry(index, 1, 1 << 20)])).expect("accepted");
+            log.submit(append_batch(group, &[entry(index, 1, 1 << 20)])).expect("accepted");
         }
         log.step().expect("stepped");
         assert_eq!(fs.calls(), calls, "{strategy:?}");
@@ -102,7 +102,7 @@ fn a_segment_that_is_full_at_level_minus_1_is_synced_by_the_next_sync() {
     let (fs, _, log, group) =
         log_with_clock(&mode(Durability::Low, Strategy::DiskFirst, Flush::Immediate));
     for index in 1..=100 {
-        log.write(appended(group, &[entry(index, 1, 1000)])).expect("written");
+        log.write(append_batch(group, &[entry(index, 1, 1000)])).expect("written");
     }
     log.sync().expect("synced");
     drop(log);
@@ -132,7 +132,7 @@ fn level_0_syncs_once_a_second_and_at_once_for_a_vote() {
     clock.advance(SYNC_INTERVAL / 2);
     finish_due_work(&log);
     fs.start_trace();
-    log.write(appended(group, &[entry(1, 1, 10)])).expect("written");
+    log.write(append_batch(group, &[entry(1, 1, 10)])).expect("written");
     assert_eq!(count_syncs(&fs), 0);
     let due = log.step().expect("stepped").expect("a sync is due");
     assert_eq!(due, SYNC_INTERVAL, "the previous sync was at time 0");
@@ -200,7 +200,7 @@ fn at_level_0_dropping_a_log_syncs_it() {
     for strategy in Strategy::ALL {
         let (fs, _, log, group) =
             log_with_clock(&mode(Durability::Mid, strategy, Flush::Immediate));
-        log.write(appended(group, &[entry(1, 1, 10)])).expect("written");
+        log.write(append_batch(group, &[entry(1, 1, 10)])).expect("written");
         drop(log);
         let log = after_power_cut(&fs);
         assert_eq!(log.read(group, LogIndex(1)).expect("reads"), Some(entry(1, 1, 10)));
@@ -212,9 +212,9 @@ fn at_level_0_dropping_a_log_syncs_it() {
 fn a_log_is_synced_when_it_is_dropped_even_if_its_last_write_fails() {
     let (fs, _, log, group) =
         log_with_clock(&mode(Durability::Mid, Strategy::DiskFirst, Flush::Immediate));
-    log.write(appended(group, &[entry(1, 1, 10)])).expect("written");
+    log.write(append_batch(group, &[entry(1, 1, 10)])).expect("written");
     // This entry needs a new segment, which cannot be created.
-    let ticket = log.submit(appended(group, &[entry(2, 1, 17_000)])).expect("accepted");
+    let ticket = log.submit(append_batch(group, &[entry(2, 1, 17_000)])).expect("accepted");
     fs.set_faults(FaultPlan::new().at(fs.calls(), Fault::Fails(DiskRefusal::Enospc)));
     drop(ticket);
     drop(log);
@@ -226,7 +226,7 @@ fn a_log_is_synced_when_it_is_dropped_even_if_its_last_write_fails() {
 /// Submits the entry `index`. Its callback submits the next entry, and so on until entry 9.
 fn submit_chain(log: &Arc<FastLog>, group: GroupNo, index: u64) {
     let next = Arc::clone(log);
-    let ticket = log.submit(appended(group, &[entry(index, 1, 1)])).expect("accepted");
+    let ticket = log.submit(append_batch(group, &[entry(index, 1, 1)])).expect("accepted");
     ticket.when(Ack::Written, move |_| {
         if index < 9 {
             submit_chain(&next, group, index + 1);
@@ -259,7 +259,7 @@ fn mem_first_is_visible_when_accepted_and_written_by_the_next_step() {
         finish_due_work(&log);
         let calls = fs.calls();
         let before = log.watermarks();
-        let ticket = log.submit(appended(group, &[entry(1, 1, 300), entry(2, 1, 0)]));
+        let ticket = log.submit(append_batch(group, &[entry(1, 1, 300), entry(2, 1, 0)]));
         let ticket = ticket.expect("accepted");
         assert_eq!((ticket.ack(), ticket.outcome().is_some()), (Ack::Accepted, true));
         ticket.wait().expect("acknowledged");
@@ -293,11 +293,11 @@ fn a_reader_that_began_before_a_flush_also_reads_the_flushed_entries() {
     let (_, _, log, group) =
         log_with_clock(&mode(Durability::High, Strategy::MemFirst, Flush::Immediate));
     for index in 1..=20 {
-        log.write(appended(group, &[entry(index, 1, 50)])).expect("accepted");
+        log.write(append_batch(group, &[entry(index, 1, 50)])).expect("accepted");
     }
     log.step().expect("stepped");
     for index in 21..=40 {
-        log.write(appended(group, &[entry(index, 1, 50)])).expect("accepted");
+        log.write(append_batch(group, &[entry(index, 1, 50)])).expect("accepted");
     }
     let mut reader = log.entries(group, IndexRange::ALL);
     assert_eq!(reader.next().expect("one").expect("reads").entry, entry(1, 1, 50));
@@ -314,12 +314,12 @@ fn with_mem_first_a_batch_above_the_queue_limit_is_acknowledged_when_it_is_durab
     };
     let (_, _, log, group) = log_with_clock(&options);
     for index in 1..=30 {
-        log.write(appended(group, &[entry(index, 1, 1)])).expect("accepted");
+        log.write(append_batch(group, &[entry(index, 1, 1)])).expect("accepted");
         let marks = log.watermarks();
         assert!(marks.accepted.0 - marks.durable.0 <= 4, "{marks:?}");
     }
     let many: Vec<Entry> = (31..=40).map(|index| entry(index, 1, 1)).collect();
-    let ticket = log.submit(appended(group, &many)).expect("accepted");
+    let ticket = log.submit(append_batch(group, &many)).expect("accepted");
     assert_eq!(ticket.ack(), Ack::Durable);
     ticket.wait().expect("durable");
     assert_eq!(log.watermarks().durable, ticket.op());
@@ -331,7 +331,7 @@ fn queued_bytes_are_limited() {
         Options { queue_bytes: 10_000, ..mode(Durability::Low, Strategy::MemFirst, Flush::BATCH) };
     let (_, _, log, group) = log_with_clock(&options);
     for index in 1..=50 {
-        log.write(appended(group, &[entry(index, 1, 3000)])).expect("accepted");
+        log.write(append_batch(group, &[entry(index, 1, 3000)])).expect("accepted");
         let marks = log.watermarks();
         assert!(marks.accepted.0 - marks.written.0 <= 3, "{marks:?}");
     }
@@ -349,7 +349,7 @@ fn a_group_has_watermarks_of_its_own() {
     for number in 1..=6 {
         let group = if number % 3 == 0 { second } else { first };
         let index = log.state(group).expect("known").bounds.map_or(1, |b| b.last().0 + 1);
-        log.write(appended(group, &[entry(index, 1, 1)])).expect("accepted");
+        log.write(append_batch(group, &[entry(index, 1, 1)])).expect("accepted");
         if number == 4 {
             log.sync().expect("synced");
         }
@@ -376,7 +376,7 @@ impl Wake for WakeCounter {
 fn a_watermark_can_be_waited_for_without_a_ticket() {
     let (_, clock, log, group) =
         log_with_clock(&mode(Durability::Mid, Strategy::DiskFirst, Flush::BATCH));
-    drop(log.submit(appended(group, &[entry(1, 1, 10)])).expect("accepted"));
+    drop(log.submit(append_batch(group, &[entry(1, 1, 10)])).expect("accepted"));
     let op = log.group_watermarks(group).accepted;
     let calls = Arc::new(AtomicUsize::new(0));
     let (counter, later) = (Arc::clone(&calls), OpNo(op.0 + 1));
@@ -390,7 +390,7 @@ fn a_watermark_can_be_waited_for_without_a_ticket() {
     waited.expect("in time").expect("durable");
     assert!(log.group_watermarks(group).durable >= op);
     assert_eq!(calls.load(Ordering::SeqCst), 0);
-    drop(log.submit(appended(group, &[entry(2, 1, 10)])).expect("accepted"));
+    drop(log.submit(append_batch(group, &[entry(2, 1, 10)])).expect("accepted"));
     for _ in 0..20 {
         clock.advance(Duration::from_millis(100));
         log.step().expect("stepped");
@@ -406,7 +406,7 @@ fn waiting_for_a_watermark_fails_when_the_log_is_poisoned() {
         log_with_clock(&mode(Durability::High, Strategy::DiskFirst, Flush::Immediate));
     let at = CallNo(fs.calls().0 + 1);
     fs.set_faults(FaultPlan::new().at(at, Fault::Fails(DiskRefusal::Eio)));
-    let failed = log.write(appended(group, &[entry(1, 1, 10)]));
+    let failed = log.write(append_batch(group, &[entry(1, 1, 10)]));
     assert!(matches!(failed, Err(Error::Poisoned { .. })), "{failed:?}");
     let waited = log.wait_until(OpNo(99), Ack::Durable, log.now() + Duration::from_secs(1));
     assert!(matches!(waited, Some(Err(Error::Poisoned { .. }))), "{waited:?}");
@@ -416,7 +416,7 @@ fn waiting_for_a_watermark_fails_when_the_log_is_poisoned() {
 fn callbacks_and_futures_work_without_a_runtime() {
     let (fs, _, log, group) =
         log_with_clock(&mode(Durability::Mid, Strategy::MemFirst, Flush::Immediate));
-    let ticket = log.submit(appended(group, &[entry(1, 1, 1)])).expect("accepted");
+    let ticket = log.submit(append_batch(group, &[entry(1, 1, 1)])).expect("accepted");
     let wakes = Arc::new(WakeCounter(AtomicUsize::new(0)));
     let waker = Waker::from(Arc::clone(&wakes));
     let mut context = Context::from_waker(&waker);
@@ -433,7 +433,7 @@ fn callbacks_and_futures_work_without_a_runtime() {
     assert_eq!(receiver.try_recv(), Ok(("written", true)));
     assert_eq!(wakes.0.load(Ordering::SeqCst), 1, "the step syncs because a future is waiting");
     assert!(matches!(durable.as_mut().poll(&mut context), Poll::Ready(Ok(()))));
-    let ticket = log.submit(appended(group, &[entry(2, 1, 1)])).expect("accepted");
+    let ticket = log.submit(append_batch(group, &[entry(2, 1, 1)])).expect("accepted");
     let mut never = pin!(ticket.reaching(Ack::Durable));
     let fault = Fault::SyncFails { read_old: false };
     fs.set_faults(FaultPlan::new().at(CallNo(fs.calls().0 + 1), fault));
@@ -457,7 +457,7 @@ fn the_threads_of_a_log_do_all_the_work_that_is_due() {
         let group = log.create_group(&GroupId::Unnamed).expect("created");
         let (sender, receiver) = channel();
         for index in 1..=200 {
-            let ticket = log.submit(appended(group, &[entry(index, 1, 50)])).expect("accepted");
+            let ticket = log.submit(append_batch(group, &[entry(index, 1, 50)])).expect("accepted");
             let sender = sender.clone();
             ticket.when(Ack::Durable, move |result| sender.send(result.is_ok()).expect("sent"));
         }
@@ -472,9 +472,9 @@ fn the_threads_of_a_log_do_all_the_work_that_is_due() {
 fn a_mem_first_write_that_fails_poisons_the_log_but_its_entry_stays_readable() {
     let (fs, _, log, group) =
         log_with_clock(&mode(Durability::High, Strategy::MemFirst, Flush::Immediate));
-    log.write(appended(group, &[entry(1, 1, 10)])).expect("accepted");
+    log.write(append_batch(group, &[entry(1, 1, 10)])).expect("accepted");
     log.sync().expect("synced");
-    log.write(appended(group, &[entry(2, 1, 10)])).expect("accepted");
+    log.write(append_batch(group, &[entry(2, 1, 10)])).expect("accepted");
     let full = Fault::WriteFails { refusal: DiskRefusal::Enospc, written_bytes: 9 };
     fs.set_faults(FaultPlan::new().at(fs.calls(), full));
     assert!(matches!(log.step(), Err(Error::Poisoned { .. })));
@@ -489,7 +489,7 @@ fn a_mem_first_write_that_fails_poisons_the_log_but_its_entry_stays_readable() {
 fn dropping_a_log_writes_all_accepted_batches_and_unlocks_the_store() {
     let (fs, _, log, group) =
         log_with_clock(&mode(Durability::Low, Strategy::MemFirst, Flush::BATCH));
-    let ticket = log.submit(appended(group, &[entry(1, 1, 10)])).expect("accepted");
+    let ticket = log.submit(append_batch(group, &[entry(1, 1, 10)])).expect("accepted");
     drop(log);
     let log = sim_log(&fs, &options()).expect("opens");
     assert_eq!(log.read(group, LogIndex(1)).expect("reads"), Some(entry(1, 1, 10)));
@@ -502,15 +502,15 @@ fn dropping_a_log_writes_all_accepted_batches_and_unlocks_the_store() {
 fn a_batch_is_checked_against_all_previously_accepted_batches() {
     let (_, _, log, group) =
         log_with_clock(&mode(Durability::High, Strategy::DiskFirst, Flush::BATCH));
-    log.write(appended(group, &[entry(1, 1, 1), entry(2, 1, 1)])).expect("written");
+    log.write(append_batch(group, &[entry(1, 1, 1), entry(2, 1, 1)])).expect("written");
     let compact = |batch: &mut Batch, index, term| {
         let through = LogId { index: LogIndex(index), term: Term(term) };
         batch.compact(group, through, AppliedAndSynced::through(LogIndex(index)));
     };
-    let mut batch = appended(group, &[entry(1, 2, 1), entry(2, 2, 1)]);
+    let mut batch = append_batch(group, &[entry(1, 2, 1), entry(2, 2, 1)]);
     compact(&mut batch, 1, 2);
     log.submit(batch).expect("the term is the new one");
-    log.submit(appended(group, &[entry(2, 3, 1)])).expect("accepted");
+    log.submit(append_batch(group, &[entry(2, 3, 1)])).expect("accepted");
     let mut batch = Batch::new();
     compact(&mut batch, 2, 3);
     log.submit(batch).expect("the term is the newest one");
@@ -527,7 +527,7 @@ fn callbacks_are_called_when_a_log_is_closed_or_dropped() {
     for closing in [true, false] {
         let options = mode(Durability::Mid, Strategy::DiskFirst, Flush::BATCH);
         let (_, _, log, group) = log_with_clock(&options);
-        let ticket = log.submit(appended(group, &[entry(1, 1, 10)])).expect("accepted");
+        let ticket = log.submit(append_batch(group, &[entry(1, 1, 10)])).expect("accepted");
         let (sender, receiver) = channel();
         let other_sender = sender.clone();
         ticket.when(Ack::Durable, move |result| other_sender.send(result).expect("sent"));
@@ -552,7 +552,7 @@ fn callbacks_are_called_when_a_log_is_closed_or_dropped() {
 fn a_purge_that_flushes_calls_the_waiting_callbacks() {
     let (_, _, log, group) =
         log_with_clock(&mode(Durability::High, Strategy::DiskFirst, Flush::BATCH));
-    let ticket = log.submit(appended(group, &[entry(1, 1, 10)])).expect("accepted");
+    let ticket = log.submit(append_batch(group, &[entry(1, 1, 10)])).expect("accepted");
     let (sender, receiver) = channel();
     ticket.when(Ack::Durable, move |result| sender.send(result.is_ok()).expect("sent"));
     log.purge().expect("nothing to purge");
@@ -567,7 +567,7 @@ fn with_follow_load_a_batch_flush_does_not_delay_a_single_writer() {
         let (_fs, clock, log, group) = log_with_clock(&Options { follow_load, ..batch });
         let begun = clock.monotonic();
         for index in 1..=3 {
-            log.write(appended(group, &[entry(index, 1, 10)])).expect("written");
+            log.write(append_batch(group, &[entry(index, 1, 10)])).expect("written");
         }
         assert_eq!(clock.monotonic() - begun, waited);
     }

@@ -38,7 +38,7 @@ fn a_purge_at_level_0_syncs_everything_that_it_depends_on() {
     let disks = disks_during(&fs, || assert_eq!(log.purge().expect("purged").segments, 1));
     let after_purge = disks.len() - 1;
     for (at, disk) in disks.into_iter().enumerate() {
-        let tries = Tries { samples: 128, ..Tries::default() };
+        let tries = ImageSampling { samples: 128, ..ImageSampling::default() };
         for image in disk.images(tries).distinct() {
             let log = sim_log(&SimFs::on(image.disk), &options);
             let log = log.unwrap_or_else(|error| panic!("call {at}, {:?}: {error}", image.no));
@@ -65,7 +65,7 @@ fn a_segment_is_durable_before_the_archive_gets_it() {
                 bytes
             };
             let expected = content(&self.0);
-            let tries = Tries { samples: 32, ..Tries::default() };
+            let tries = ImageSampling { samples: 32, ..ImageSampling::default() };
             for image in self.0.disk().images(tries).distinct() {
                 assert!(content(&SimFs::on(image.disk)) == expected, "{:?}", image.no);
             }
@@ -150,7 +150,7 @@ fn a_callback_can_purge_during_a_purge() {
         }
         let log = Arc::new(log);
         let (callback_log, (sender, purged)) = (Arc::clone(&log), channel());
-        let ticket = log.submit(appended(group, &[entry(1, 1, 1)])).expect("accepted");
+        let ticket = log.submit(append_batch(group, &[entry(1, 1, 1)])).expect("accepted");
         ticket.when(Ack::Written, move |_| {
             sender.send(callback_log.purge().is_ok()).expect("received");
         });

@@ -48,7 +48,7 @@ fn fill_to_with_entries_of(
     number: u64,
 ) -> u64 {
     while header(fs, number).is_none() {
-        log.write(appended(group, &[entry(index, 1, len)])).expect("written");
+        log.write(append_batch(group, &[entry(index, 1, len)])).expect("written");
         index += 1;
     }
     index
@@ -73,7 +73,7 @@ pub(super) fn all_entries(log: &FastLog, group: GroupNo) -> Vec<Entry> {
 #[test]
 fn the_next_segment_is_preallocated_and_used_without_a_directory_sync() {
     let (fs, log, group) = fresh(&options());
-    log.write(appended(group, &[entry(1, 1, 1000)])).expect("written");
+    log.write(append_batch(group, &[entry(1, 1, 1000)])).expect("written");
     assert_eq!(file_names(&fs), ["00000001.seg", "anchor.fastlog"]);
     log.step().expect("stepped");
     assert_eq!(file_names(&fs), ["00000001.seg", "00000002.seg", "anchor.fastlog"]);
@@ -94,12 +94,12 @@ fn the_next_segment_is_preallocated_and_used_without_a_directory_sync() {
 #[test]
 fn the_write_that_begins_a_segment_waits_for_three_syncs() {
     let (fs, log, group) = fresh(&options());
-    log.write(appended(group, &[entry(1, 1, 1000)])).expect("written");
+    log.write(append_batch(group, &[entry(1, 1, 1000)])).expect("written");
     create_spare(&fs, &log, 2);
     let mut index = 2;
     let calls = loop {
         fs.start_trace();
-        log.write(appended(group, &[entry(index, 1, 1000)])).expect("written");
+        log.write(append_batch(group, &[entry(index, 1, 1000)])).expect("written");
         let calls = fs.take_trace();
         if header(&fs, 2).is_some() {
             break calls;
@@ -121,7 +121,7 @@ fn a_spare_can_be_used_before_it_is_fully_preallocated() {
         let (fs, log, group) = fresh(&Options { level: Some(level), ..large_segments() });
         let mut next = 1;
         while file_names(&fs).len() == 2 {
-            log.write(appended(group, &[entry(next, 1, 100 << 10)])).expect("written");
+            log.write(append_batch(group, &[entry(next, 1, 100 << 10)])).expect("written");
             next += 1;
             log.step().expect("stepped");
         }
@@ -149,7 +149,7 @@ fn a_purged_segment_replaces_an_incomplete_spare() {
     let (fs, log, group) = fresh(&large_segments());
     let mut next = fill_to_with_entries_of(100 << 10, &fs, &log, group, 1, 2);
     while file_names(&fs).len() == 3 {
-        log.write(appended(group, &[entry(next, 1, 100 << 10)])).expect("written");
+        log.write(append_batch(group, &[entry(next, 1, 100 << 10)])).expect("written");
         next += 1;
         log.step().expect("stepped");
     }
@@ -168,7 +168,7 @@ fn a_purged_segment_replaces_an_incomplete_spare() {
 #[test]
 fn a_spare_is_not_reported_as_damage_and_the_next_start_removes_it() {
     let (fs, log, group) = fresh(&options());
-    log.write(appended(group, &[entry(1, 1, 1000)])).expect("written");
+    log.write(append_batch(group, &[entry(1, 1, 1000)])).expect("written");
     log.step().expect("stepped");
     drop(log);
     assert_eq!(file_names(&fs).len(), 3);
@@ -194,7 +194,7 @@ fn a_spare_is_not_reported_as_damage_and_the_next_start_removes_it() {
 #[test]
 fn closing_a_log_removes_its_spare() {
     let (fs, log, group) = fresh(&options());
-    log.write(appended(group, &[entry(1, 1, 1000)])).expect("written");
+    log.write(append_batch(group, &[entry(1, 1, 1000)])).expect("written");
     log.step().expect("stepped");
     assert_eq!(file_names(&fs).len(), 3);
     log.close().expect("closed");
@@ -207,7 +207,7 @@ fn closing_a_log_removes_its_spare() {
 fn with_spares_turned_off_no_segment_is_created_in_advance() {
     let (fs, log, group) = fresh(&Options { spares: false, ..options() });
     for index in 1..=5 {
-        log.write(appended(group, &[entry(index, 1, 1000)])).expect("written");
+        log.write(append_batch(group, &[entry(index, 1, 1000)])).expect("written");
         log.step().expect("stepped");
     }
     assert_eq!(file_names(&fs), ["00000001.seg", "anchor.fastlog"]);
@@ -244,7 +244,7 @@ fn purged_segments_are_recycled_and_their_old_frames_are_ignored() {
         assert!(reused > 3, "{level:?}: {reused}");
         let begun = next;
         for index in begun..begun + 3 {
-            log.write(appended(group, &[entry(index, 1, 1000)])).expect("written");
+            log.write(append_batch(group, &[entry(index, 1, 1000)])).expect("written");
         }
         let expected: Vec<Entry> = (begun..begun + 3).map(|i| entry(i, 1, 1000)).collect();
         assert_eq!(all_entries(&log, group), expected);
@@ -261,7 +261,7 @@ fn an_incomplete_frame_in_a_recycled_segment_is_cut_off() {
     let next = fill_to(&fs, &log, group, next, 4);
     assert!(is_recycled(&fs, 4), "the file of segment 1 is recycled");
     for index in next..next + 2 {
-        log.write(appended(group, &[entry(index, 1, 100)])).expect("written");
+        log.write(append_batch(group, &[entry(index, 1, 100)])).expect("written");
     }
     // The disk as a killed process leaves it.
     let killed = SimFs::on(fs.disk());
@@ -277,7 +277,7 @@ fn an_incomplete_frame_in_a_recycled_segment_is_cut_off() {
     assert!(log.recovery().torn.is_some());
     let left = all_entries(&log, group);
     assert_eq!(left.last().map(|entry| entry.index), Some(LogIndex(next)));
-    log.write(appended(group, &[entry(next + 1, 2, 100)])).expect("written");
+    log.write(append_batch(group, &[entry(next + 1, 2, 100)])).expect("written");
     drop(log);
     let log = sim_log(&damaged, &options()).expect("opens");
     assert_eq!(all_entries(&log, group).last(), Some(&entry(next + 1, 2, 100)));
@@ -288,7 +288,7 @@ fn a_log_keeps_working_if_creating_a_spare_fails() {
     let refusals = [DiskRefusal::Enospc, DiskRefusal::Eio];
     for (refusal, call) in refusals.into_iter().flat_map(|r| (0..3).map(move |c| (r, c))) {
         let (fs, log, group) = fresh(&options());
-        log.write(appended(group, &[entry(1, 1, 1000)])).expect("written");
+        log.write(append_batch(group, &[entry(1, 1, 1000)])).expect("written");
         let at = CallNo(fs.calls().0 + call);
         fs.set_faults(FaultPlan::new().at(at, Fault::Fails(refusal)));
         log.step().expect("stepped");
@@ -325,7 +325,8 @@ fn a_reader_gets_an_error_when_its_segment_was_purged_and_recycled() {
 #[test]
 fn with_large_flushes_a_purged_segment_is_used_before_a_new_file() {
     let (fs, log, group) = fresh(&Options { segment_bytes: Some(4 << 20), ..options() });
-    let write = |index| log.write(appended(group, &[entry(index, 1, 500_000)])).expect("written");
+    let write =
+        |index| log.write(append_batch(group, &[entry(index, 1, 500_000)])).expect("written");
     // Eight entries fill the first segment, and four more fill half of the second.
     (1..=12).for_each(write);
     log.write(compacted(group, 12, 1)).expect("written");

@@ -27,13 +27,13 @@ fn recovered(fs: &SimFs, options: &Options) -> (FastLog, Vec<u64>) {
 /// cut brings the third entry back.
 fn cut_and_write_again(options: &Options) {
     let (fs, log, group) = fresh(options);
-    log.write(appended(group, &[entry(1, 1, 9_000)])).expect("written");
+    log.write(append_batch(group, &[entry(1, 1, 9_000)])).expect("written");
     log.sync().expect("synced");
     for index in [2, 3] {
-        log.write(appended(group, &[entry(index, 1, 9_000)])).expect("written");
+        log.write(append_batch(group, &[entry(index, 1, 9_000)])).expect("written");
     }
     let (mut first_only, mut rewritten) = (0, 0);
-    for image in fs.disk().images(Tries::default()).distinct() {
+    for image in fs.disk().images(ImageSampling::default()).distinct() {
         let fs = SimFs::on(image.disk);
         let (log, indexes) = recovered(&fs, options);
         if indexes != [1] {
@@ -41,8 +41,10 @@ fn cut_and_write_again(options: &Options) {
         }
         first_only += 1;
         let group = log.group(&GroupId::Unnamed).expect("there");
-        log.write(appended(group, &[entry(2, 1, 9_000)])).expect("written");
-        for image in fs.disk().images(Tries { samples: 64, ..Tries::default() }).distinct() {
+        log.write(append_batch(group, &[entry(2, 1, 9_000)])).expect("written");
+        for image in
+            fs.disk().images(ImageSampling { samples: 64, ..ImageSampling::default() }).distinct()
+        {
             let (_, indexes) = recovered(&SimFs::on(image.disk), options);
             assert!(indexes == [1] || indexes == [1, 2], "{indexes:?}");
             rewritten += usize::from(indexes.len() == 2);

@@ -104,7 +104,7 @@ pub fn crc32_likely_wrong_byte(difference: u32, len_bytes: u64) -> Option<(u64, 
 /// The four bytes that change a CRC-32 by `difference` if they replace four zeros. `later_bytes` is
 /// the number of bytes after those four.
 #[doc(hidden)]
-pub fn crc32_four_bytes(difference: u32, later_bytes: u64) -> [u8; 4] {
+pub fn crc32_forcing_bytes(difference: u32, later_bytes: u64) -> [u8; 4] {
     // Each step runs the CRC backwards by one bit. A step is linear, so `matrix` describes it as a
     // 32 x 32 bit matrix. Repeated squaring yields the matrices for 1, 2, 4, 8 ... steps, so a
     // gigabyte takes hardly longer than a byte.
@@ -246,12 +246,15 @@ mod tests {
         let mut bytes = *b"12345\0\0\0\0abc";
         let wanted = 0x1234_5678;
         let sum = crc32(&bytes);
-        bytes[5..9].copy_from_slice(&crc32_four_bytes(sum ^ wanted, 3));
+        bytes[5..9].copy_from_slice(&crc32_forcing_bytes(sum ^ wanted, 3));
         assert_eq!(crc32(&bytes), wanted);
         // The registers of a CRC-32 repeat after 2^32 - 1 steps. Going back bit by bit would take
         // hours here.
         let far = 1000 * u64::from(u32::MAX);
-        assert_eq!(crc32_four_bytes(sum ^ wanted, far + 3), crc32_four_bytes(sum ^ wanted, 3));
+        assert_eq!(
+            crc32_forcing_bytes(sum ^ wanted, far + 3),
+            crc32_forcing_bytes(sum ^ wanted, 3)
+        );
     }
 
     #[test]

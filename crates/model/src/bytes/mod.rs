@@ -21,12 +21,16 @@ mod varint;
 mod zeros;
 
 pub use crc::{
-    Crc32, Crc64, crc32, crc32_four_bytes, crc32_likely_wrong_byte, crc32_wrong_byte,
+    Crc32, Crc64, crc32, crc32_forcing_bytes, crc32_likely_wrong_byte, crc32_wrong_byte,
     crc32c_before, crc32c_resumed, crc32c_wrong_byte,
 };
 pub use cursor::Cursor;
 pub use error::BytesError;
 pub use le::{u16_at, u32_at, u64_at, u128_at};
-pub use protobuf::{Field, Fields, NoMessage, fields};
+pub use protobuf::{Field, Fields, InvalidMessage, fields};
 pub use varint::{Overlong, VARINT_LEN_MAX, put_varint, split_varint, varint_len_bytes};
 pub use zeros::first_nonzero;
+
+// Earlier releases exported these names.
+#[doc(hidden)]
+pub use self::{InvalidMessage as NoMessage, crc32_forcing_bytes as crc32_four_bytes};

@@ -18,7 +18,7 @@ pub enum Field<'b> {
 /// The error for bytes that are not a protobuf message: a field is truncated, has an unknown wire
 /// type, or has the number 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct NoMessage;
+pub struct InvalidMessage;
 
 /// Iterates over the number and value of each field of a message, until the first error. Fields of
 /// the deprecated wire type "group" are errors, because no known program writes them.
@@ -77,7 +77,7 @@ impl<'b> Fields<'b> {
 }
 
 impl<'b> Iterator for Fields<'b> {
-    type Item = Result<(u64, Field<'b>), NoMessage>;
+    type Item = Result<(u64, Field<'b>), InvalidMessage>;
 
     fn next(&mut self) -> Option<Self::Item> {
         if self.rest.is_empty() {
@@ -87,7 +87,7 @@ impl<'b> Iterator for Fields<'b> {
         if field.is_none() {
             self.rest = &[];
         }
-        Some(field.ok_or(NoMessage))
+        Some(field.ok_or(InvalidMessage))
     }
 }
 
@@ -131,7 +131,7 @@ mod tests {
         ];
         for (what, message) in invalid {
             let found: Result<Vec<_>, _> = fields(message).collect();
-            assert_eq!(found, Err(NoMessage), "{what}");
+            assert_eq!(found, Err(InvalidMessage), "{what}");
         }
     }
 }

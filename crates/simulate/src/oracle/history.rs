@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
 use crate::oracle::model::{Action, Actions, Model, State};
-use crate::oracle::promise::{MayLose, Row, Waits};
+use crate::oracle::promise::{AckStage, MayLose, ModePromise};
 use raftlog_model::{GroupId, LogIndex};
 
 /// A number of operations. `OpNumber(3)` also stands for the third operation.
@@ -52,7 +52,7 @@ impl Op {
 #[derive(Clone, Debug)]
 pub struct History {
     /// What the log promises.
-    row: Row,
+    mode_promise: ModePromise,
     ops: Vec<Op>,
     /// `digests[n]` is the digest of the log after `n` operations.
     digests: Vec<u128>,
@@ -82,7 +82,7 @@ pub struct History {
 /// The promises at one moment: how many operations there were, and how many of them each promise
 /// covers. Each number is a prefix: `OpNumber(3)` covers the first three operations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Standing {
+pub struct Promises {
     /// The time of this moment.
     pub at: Duration,
     /// All operations so far. The log cannot have more after a crash.
@@ -104,7 +104,7 @@ pub struct Standing {
     pub by_bound: OpNumber,
 }
 
-impl Standing {
+impl Promises {
     /// Operations that must survive a crash.
     pub fn promised(&self) -> OpNumber {
         let by_call = self.by_ack.max(self.by_vote).max(self.by_sync);
@@ -128,15 +128,15 @@ pub struct Loss {
 }
 
 impl History {
-    /// The history of an empty log that makes the promises of `row`.
-    pub fn new(row: Row) -> History {
-        History::from_here(row, Model::default())
+    /// The history of an empty log that makes the promises of `mode_promise`.
+    pub fn new(mode_promise: ModePromise) -> History {
+        History::starting_with(mode_promise, Model::default())
     }
 
     /// Like [`History::new`], for a log that already holds `initial`.
-    pub fn from_here(row: Row, initial: Model) -> History {
+    pub fn starting_with(mode_promise: ModePromise, initial: Model) -> History {
         History {
-            row,
+            mode_promise,
             ops: Vec::new(),
             digests: vec![initial.digest()],
             failed: HashMap::new(),
@@ -219,7 +219,7 @@ impl History {
     }
 
     /// Records that the log reported all operations through `op` as durable.
-    pub fn called_durable(&mut self, op: OpNumber) {
+    pub fn record_reported_durable(&mut self, op: OpNumber) {
         self.watermark = self.watermark.max(op);
     }
 
@@ -252,15 +252,15 @@ impl History {
     }
 
     /// What must survive a power cut at `now`, and what must survive a process kill.
-    pub fn standing(&self, now: Duration) -> (Standing, Standing) {
-        let power = self.standing_for(self.row.power, now);
-        let mut kill = self.standing_for(self.row.kill, now);
+    pub fn promises(&self, now: Duration) -> (Promises, Promises) {
+        let power = self.standing_for(self.mode_promise.power, now);
+        let mut kill = self.standing_for(self.mode_promise.kill, now);
         kill.by_bound = kill.by_bound.max(power.by_bound);
         (power, kill)
     }
 
     /// What must survive a crash at `now`, given the losses that `may_lose` allows.
-    fn standing_for(&self, may_lose: MayLose, now: Duration) -> Standing {
+    fn standing_for(&self, may_lose: MayLose, now: Duration) -> Promises {
         // The prefix through the last acknowledged operation matching `is_wanted`, which receives
         // each operation and the time since its acknowledgement.
         let through_last = |is_wanted: &dyn Fn(&Op, Duration) -> bool| {
@@ -284,8 +284,8 @@ impl History {
                 (OpNumber(0), by_age.max(by_entries).unwrap_or_default())
             }
         };
-        let keeps_votes = self.row.vote == Waits::Durable;
-        Standing {
+        let keeps_votes = self.mode_promise.vote == AckStage::Durable;
+        Promises {
             at: now,
             accepted: self.accepted(),
             acknowledged,
@@ -312,14 +312,20 @@ impl History {
     /// The largest number of operations, from `min` to `max`, after which the log has this digest;
     /// `None` if there is no such number. If the digest is that of a log in which failed operations
     /// reached the disk, the result counts only the successful operations before them.
-    pub fn fitting(&self, digest: u128, min: OpNumber, max: OpNumber) -> Option<OpNumber> {
-        let known = (min.0..=max.0).rev().map(OpNumber).find(|op| self.is_after(*op, digest));
+    pub fn last_count_with_digest(
+        &self,
+        digest: u128,
+        min: OpNumber,
+        max: OpNumber,
+    ) -> Option<OpNumber> {
+        let known =
+            (min.0..=max.0).rev().map(OpNumber).find(|op| self.has_digest_after(*op, digest));
         let is_allowed = |op: &OpNumber| (min..=max).contains(op);
         known.or_else(|| self.failed.get(&digest).copied().filter(is_allowed))
     }
 
     /// Whether the log has this digest after `op` operations.
-    pub fn is_after(&self, op: OpNumber, digest: u128) -> bool {
+    pub fn has_digest_after(&self, op: OpNumber, digest: u128) -> bool {
         self.digests.get(op.0) == Some(&digest)
     }
 
@@ -328,7 +334,7 @@ impl History {
     /// that is not below `self.seen`, or the highest if all are below.
     pub fn surely_seen(&self, digest: u128) -> Option<OpNumber> {
         let all = 0..self.digests.len();
-        let mut possible = all.map(OpNumber).filter(|op| self.is_after(*op, digest));
+        let mut possible = all.map(OpNumber).filter(|op| self.has_digest_after(*op, digest));
         possible.clone().find(|op| *op >= self.seen).or_else(|| possible.next_back())
     }
 
@@ -377,23 +383,23 @@ impl History {
         writers
     }
 
-    /// The acknowledged operations that a crash at `standing` loses, for every possible outcome:
+    /// The acknowledged operations that a crash at `promises` loses, for every possible outcome:
     /// item `n` is the loss if the first `n` operations survive.
-    pub fn losses(&self, standing: &Standing) -> Vec<Loss> {
+    pub fn losses(&self, promises: &Promises) -> Vec<Loss> {
         // For each operation, the group of each of its entries that is still in the log.
         let mut groups_of_entries = vec![Vec::new(); self.ops.len()];
-        for (group, entries) in self.writers(standing.acknowledged) {
+        for (group, entries) in self.writers(promises.acknowledged) {
             entries.into_values().for_each(|writer| groups_of_entries[writer].push(group));
         }
         // Accumulate the losses from the newest operation backwards.
         let mut losses = vec![Loss::default()];
-        let ops = self.ops.iter().enumerate().take(standing.accepted.0);
+        let ops = self.ops.iter().enumerate().take(promises.accepted.0);
         for (position, op) in ops.rev() {
             let mut loss = losses[losses.len() - 1].clone();
-            // An operation that was acknowledged after `standing.at` does not count. An operation
-            // that was acknowledged exactly then counts only if `standing` includes it.
-            let age = op.acknowledged.and_then(|time| standing.at.checked_sub(time));
-            let counts = |age: &Duration| !age.is_zero() || position < standing.acknowledged.0;
+            // An operation that was acknowledged after `promises.at` does not count. An operation
+            // that was acknowledged exactly then counts only if `promises` includes it.
+            let age = op.acknowledged.and_then(|time| promises.at.checked_sub(time));
+            let counts = |age: &Duration| !age.is_zero() || position < promises.acknowledged.0;
             if let Some(age) = age.filter(counts) {
                 let groups = &groups_of_entries[position];
                 loss.entries += groups.len() as u64;
@@ -408,10 +414,10 @@ impl History {
         losses
     }
 
-    /// The acknowledged operations that a crash at `standing` loses if only the first `kept`
+    /// The acknowledged operations that a crash at `promises` loses if only the first `kept`
     /// operations survive.
-    pub fn loss(&self, kept: OpNumber, standing: &Standing) -> Loss {
-        self.losses(standing).into_iter().nth(kept.0).unwrap_or_default()
+    pub fn loss(&self, kept: OpNumber, promises: &Promises) -> Loss {
+        self.losses(promises).into_iter().nth(kept.0).unwrap_or_default()
     }
 
     /// The groups that lost an entry.
@@ -419,17 +425,17 @@ impl History {
     pub fn groups_hit(
         &self,
         kept: OpNumber,
-        standing: &Standing,
+        promises: &Promises,
     ) -> impl Iterator<Item = &GroupId> {
-        let lost = self.loss(kept, standing).groups;
+        let lost = self.loss(kept, promises).groups;
         self.model.groups().filter(move |id| lost.contains(*id))
     }
 
     /// How many operations `found` contains before the first missing one. Used for recovered logs
     /// that fail a check.
-    pub fn intact(&self, standing: &Standing, found: &State) -> OpNumber {
-        let expected = self.state_after(standing.acknowledged);
-        let writers = self.writers(standing.acknowledged);
+    pub fn intact_prefix(&self, promises: &Promises, found: &State) -> OpNumber {
+        let expected = self.state_after(promises.acknowledged);
+        let writers = self.writers(promises.acknowledged);
         // An action is missing if its effect is visible in `expected`, but not in `found`.
         let is_missing = |position: usize, (id, action): &(GroupId, Action)| {
             let (Some(found), Some(expected)) = (found.get(id), expected.get(id)) else {
@@ -448,11 +454,11 @@ impl History {
                 _ => false,
             }
         };
-        let mut ops = self.ops.iter().take(standing.acknowledged.0).enumerate();
+        let mut ops = self.ops.iter().take(promises.acknowledged.0).enumerate();
         let first_missing = ops.position(|(position, op)| {
             op.actions.iter().any(|action| is_missing(position, action))
         });
-        first_missing.map_or(standing.acknowledged, OpNumber)
+        first_missing.map_or(promises.acknowledged, OpNumber)
     }
 }
 
@@ -460,7 +466,7 @@ impl History {
 mod tests {
     use super::*;
     use crate::mode::Mode;
-    use crate::oracle::{Held, row};
+    use crate::oracle::{GroupContents, promise_of};
     use crate::workload::next_entry;
     use raftlog_model::{Durability, Entry, HardState, LogId, StableValue, Term, Vote};
 
@@ -474,7 +480,8 @@ mod tests {
         /// A log at level -1, which promises little. The first operation creates the group.
         fn new() -> TestLog {
             let mode = Mode { durability: Durability::Low, ..Mode::default() };
-            let mut log = TestLog { history: History::new(row(&mode, 8)), id: GroupId::named("g") };
+            let mut log =
+                TestLog { history: History::new(promise_of(&mode, 8)), id: GroupId::named("g") };
             log.add_acknowledged(vec![Action::Create]);
             log
         }
@@ -499,13 +506,13 @@ mod tests {
         }
 
         /// What must survive a power cut now.
-        fn standing(&self) -> Standing {
-            self.history.standing(Duration::from_millis(5)).0
+        fn promises(&self) -> Promises {
+            self.history.promises(Duration::from_millis(5)).0
         }
 
         /// What a power cut loses if the first `kept` operations survive.
         fn loss(&self, kept: usize) -> Loss {
-            self.history.loss(OpNumber(kept), &self.standing())
+            self.history.loss(OpNumber(kept), &self.promises())
         }
     }
 
@@ -524,8 +531,8 @@ mod tests {
         assert_eq!(log.loss(1).entries, 4);
         log.add_acknowledged(vec![Action::Compact(LogId { index: LogIndex(8), term: Term(1) })]);
         assert_eq!(log.loss(1).entries, 0);
-        let standing = log.standing();
-        assert_eq!(log.history.groups_hit(OpNumber(1), &standing).count(), 0);
+        let promises = log.promises();
+        assert_eq!(log.history.groups_hit(OpNumber(1), &promises).count(), 0);
         assert!(!log.loss(1).window.is_zero(), "the operations are lost all the same");
     }
 
@@ -542,18 +549,19 @@ mod tests {
         log.append(2);
         // The log held two successful operations and the failed one. Once a third successful
         // operation is promised, the failed one must be gone.
-        let fitting =
-            |promised| log.history.fitting(failed.digest(), OpNumber(promised), OpNumber(3));
+        let fitting = |promised| {
+            log.history.last_count_with_digest(failed.digest(), OpNumber(promised), OpNumber(3))
+        };
         assert_eq!(fitting(0), Some(OpNumber(2)));
         assert_eq!(fitting(2), Some(OpNumber(2)));
         assert_eq!(fitting(3), None);
-        assert!(!log.history.is_after(OpNumber(2), failed.digest()));
+        assert!(!log.history.has_digest_after(OpNumber(2), failed.digest()));
     }
 
     #[test]
     fn entries_appended_and_removed_in_one_operation_are_not_lost() {
         let mut log = TestLog::new();
-        let entry = next_entry(&Held::default());
+        let entry = next_entry(&GroupContents::default());
         let more = Entry { index: LogIndex(2), ..entry.clone() };
         let appended = Action::Append(vec![entry.clone(), more.clone()]);
         log.add_acknowledged(vec![
@@ -586,10 +594,10 @@ mod tests {
         for _ in 0..4 {
             log.append(1);
         }
-        let (standing, mut found) = (log.standing(), log.history.state_after(OpNumber(5)));
-        assert_eq!(log.history.intact(&standing, &found), OpNumber(5));
+        let (promises, mut found) = (log.promises(), log.history.state_after(OpNumber(5)));
+        assert_eq!(log.history.intact_prefix(&promises, &found), OpNumber(5));
         found.get_mut(&log.id).expect("there").entries.remove(1);
-        assert_eq!(log.history.intact(&standing, &found), OpNumber(2));
-        assert_eq!(log.history.intact(&standing, &State::new()), OpNumber(0));
+        assert_eq!(log.history.intact_prefix(&promises, &found), OpNumber(2));
+        assert_eq!(log.history.intact_prefix(&promises, &State::new()), OpNumber(0));
     }
 }

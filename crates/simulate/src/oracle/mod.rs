@@ -11,11 +11,20 @@ mod model;
 mod promise;
 
 pub(crate) use diagnosis::judge;
-pub use diagnosis::{Wrong, diagnose};
+pub use diagnosis::{FailedCheck, diagnose};
 pub(crate) use history::Loss;
-pub use history::{History, OpNumber, Standing, TERM_KEY, VOTE_KEYS};
+pub use history::{History, OpNumber, Promises, TERM_KEY, VOTE_KEYS};
 pub(crate) use model::digest_of;
-pub use model::{Action, Actions, Held, Model, State};
+pub use model::{Action, Actions, GroupContents, Model, State};
 #[doc(hidden)]
 pub use model::{GroupTag, entry_mark, state_mark};
-pub use promise::{Age, MayLose, Row, SYNC_INTERVAL, Waits, raft_fastlog_row, row};
+pub use promise::{
+    AckStage, Age, MayLose, ModePromise, SYNC_INTERVAL, promise_of, raft_fastlog_row,
+};
+
+// Earlier releases exported these names.
+#[doc(hidden)]
+pub use self::{
+    AckStage as Waits, FailedCheck as Wrong, GroupContents as Held, ModePromise as Row,
+    Promises as Standing, promise_of as row,
+};

@@ -12,7 +12,7 @@ use raftlog_model::{
 
 /// Everything that a caller can see of a group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Held {
+pub struct GroupContents {
     /// The first and last index, and all other state except the entries themselves.
     pub state: LogState,
     /// The entries, ascending by index.
@@ -20,7 +20,7 @@ pub struct Held {
 }
 
 /// Everything that a caller can see of a log.
-pub type State = BTreeMap<GroupId, Held>;
+pub type State = BTreeMap<GroupId, GroupContents>;
 
 /// A change to one group.
 #[derive(Clone, Debug)]
@@ -105,7 +105,7 @@ impl Model {
     }
 
     /// What a group holds.
-    pub fn group(&self, id: &GroupId) -> Option<&Held> {
+    pub fn group(&self, id: &GroupId) -> Option<&GroupContents> {
         self.state.get(id)
     }
 
@@ -115,7 +115,7 @@ impl Model {
     }
 }
 
-impl Held {
+impl GroupContents {
     /// The index that the next entry gets.
     pub fn next(&self) -> LogIndex {
         let first = self.state.compacted.map_or(1, |id| id.index.0.saturating_add(1));
@@ -139,7 +139,7 @@ impl Held {
     }
 
     fn apply(&mut self, action: &Action) {
-        let Held { state, entries } = self;
+        let GroupContents { state, entries } = self;
         entries.retain(|entry| !action.removes(entry.index));
         match action {
             Action::Append(appended) => entries.extend_from_slice(appended),

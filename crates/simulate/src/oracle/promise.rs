@@ -14,7 +14,7 @@ pub const SYNC_INTERVAL: Duration = Duration::from_millis(1000);
 
 /// The stage that an operation must reach before it is acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Waits {
+pub enum AckStage {
     /// Queued in memory, with a fixed position in the log.
     Accepted,
     /// Written to the file, but perhaps not synced.
@@ -23,13 +23,13 @@ pub enum Waits {
     Durable,
 }
 
-impl Waits {
+impl AckStage {
     /// The name used in all output.
     pub fn as_str(self) -> &'static str {
         match self {
-            Waits::Accepted => "accepted",
-            Waits::Written => "written",
-            Waits::Durable => "durable",
+            AckStage::Accepted => "accepted",
+            AckStage::Written => "written",
+            AckStage::Durable => "durable",
         }
     }
 }
@@ -72,11 +72,11 @@ pub enum MayLose {
 
 /// What a mode promises: a row of the table in `docs/durability.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Row {
+pub struct ModePromise {
     /// The stage that an operation must reach before it is acknowledged.
-    pub ack: Waits,
+    pub ack: AckStage,
     /// The stage that a change of term or vote must reach before it is acknowledged.
-    pub vote: Waits,
+    pub vote: AckStage,
     /// What may be lost when the process is killed.
     pub kill: MayLose,
     /// What may be lost in a power cut.
@@ -84,7 +84,7 @@ pub struct Row {
 }
 
 /// What `mode` promises if `queue_entries` entries may wait to be flushed.
-pub fn row(mode: &Mode, queue_entries: u32) -> Row {
+pub fn promise_of(mode: &Mode, queue_entries: u32) -> ModePromise {
     use Durability::{High, Low, Mid};
     use Order::{DiskFirst, MemFirst};
     // How many entries may wait in memory, and how long they may wait before a flush is due.
@@ -102,9 +102,9 @@ pub fn row(mode: &Mode, queue_entries: u32) -> Row {
         MemFirst => Age { fixed: interval, flushes: 2, window: false },
     };
     let ack = match (mode.durability, mode.order) {
-        (_, MemFirst) => Waits::Accepted,
-        (High, DiskFirst) => Waits::Durable,
-        (Mid | Low, DiskFirst) => Waits::Written,
+        (_, MemFirst) => AckStage::Accepted,
+        (High, DiskFirst) => AckStage::Durable,
+        (Mid | Low, DiskFirst) => AckStage::Written,
     };
     let kill = match (mode.durability, mode.order) {
         (_, DiskFirst) => MayLose::Nothing,
@@ -118,16 +118,16 @@ pub fn row(mode: &Mode, queue_entries: u32) -> Row {
         Mid => MayLose::Recent { entries: None, age: Some(Age { window: true, ..written_age }) },
         Low => MayLose::SinceSyncPoint,
     };
-    let vote = if mode.durability == Low { ack } else { Waits::Durable };
-    Row { ack, vote, kill, power }
+    let vote = if mode.durability == Low { ack } else { AckStage::Durable };
+    ModePromise { ack, vote, kill, power }
 }
 
 /// What tidwall/raft-fastlog promises at a level: it syncs every change (1), or about once a second
 /// (0), or only when it is closed (-1). It treats votes like entries.
-pub fn raft_fastlog_row(durability: Durability) -> Row {
+pub fn raft_fastlog_row(durability: Durability) -> ModePromise {
     let queue_entries = 0;
-    let row = row(&Mode { durability, ..Mode::default() }, queue_entries);
-    Row { vote: row.ack, ..row }
+    let row = promise_of(&Mode { durability, ..Mode::default() }, queue_entries);
+    ModePromise { vote: row.ack, ..row }
 }
 
 #[cfg(test)]
@@ -135,11 +135,11 @@ mod tests {
     use super::*;
     use raftlog_fastlog::policy::{Ack, Flush, Loss, Promise, Strategy};
 
-    fn waits(ack: Ack) -> Waits {
+    fn waits(ack: Ack) -> AckStage {
         match ack {
-            Ack::Accepted => Waits::Accepted,
-            Ack::Written => Waits::Written,
-            Ack::Durable => Waits::Durable,
+            Ack::Accepted => AckStage::Accepted,
+            Ack::Written => AckStage::Written,
+            Ack::Durable => AckStage::Durable,
         }
     }
 
@@ -181,13 +181,13 @@ mod tests {
                     }
                 };
                 let promise = Promise::of(mode.durability, strategy, flush, queue);
-                let engine = Row {
+                let engine = ModePromise {
                     ack: waits(promise.ack),
                     vote: waits(promise.vote_ack),
                     kill: may_lose(promise.process_kill),
                     power: may_lose(promise.power_cut),
                 };
-                assert_eq!(engine, row(&mode, queue), "{mode}, queue {queue}");
+                assert_eq!(engine, promise_of(&mode, queue), "{mode}, queue {queue}");
             }
         }
     }

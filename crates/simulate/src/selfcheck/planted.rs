@@ -141,7 +141,7 @@ fn search_bug(planted: &Planted) -> Result<u64, Vec<Check>> {
 
 /// Replays a case from its printed form. The same check must fail with the same message.
 fn assert_fails_again(planted: &Planted, seed: u64, violation: &Violation) {
-    let Violation { wrong, case, .. } = violation;
+    let Violation { failed_check, case, .. } = violation;
     let case: Case = case.to_string().parse().expect("a case is read as it is printed");
     let modes = vec![planted.mode];
     let options = Options { modes, ..options_of(planted.search, seed, Profile::StrictPosix) };
@@ -151,9 +151,12 @@ fn assert_fails_again(planted: &Planted, seed: u64, violation: &Violation) {
         _ => replay(&options, &case),
     };
     let found = found.expect("the case").findings;
-    let same = found.iter().find(|finding| finding.code == wrong.check);
-    let same = same.unwrap_or_else(|| panic!("{case}: {found:?} in place of {wrong:?}"));
-    assert!(same.message.starts_with(&wrong.message), "{case}: {same:?} in place of {wrong:?}");
+    let same = found.iter().find(|finding| finding.code == failed_check.check);
+    let same = same.unwrap_or_else(|| panic!("{case}: {found:?} in place of {failed_check:?}"));
+    assert!(
+        same.message.starts_with(&failed_check.message),
+        "{case}: {same:?} in place of {failed_check:?}"
+    );
 }
 
 /// Asserts that the planted bugs selected by `which` are caught. Prints how many images each search

@@ -26,7 +26,7 @@ use crate::workload::{Step, plan};
 use raftlog_fastlog::{Error, LogView, Options as LogOptions, PastCache};
 use raftlog_model::{Durability, Entry, GroupId, LogIndex, Severity, Term};
 use raftlog_vfs::sim::{
-    CallNo, Disk, Fault, FaultPlan, Profile, Refusal, Seed, SimFs, Torn, Tries,
+    CallNo, Disk, Fault, FaultPlan, ImageSampling, Profile, Refusal, Seed, SimFs, Torn,
 };
 
 const NO_TIME: DiskTimes = DiskTimes { write: Duration::ZERO, sync: Duration::ZERO };
@@ -56,7 +56,7 @@ fn run(
 }
 
 /// Cuts the power at every point of a run, and checks that the log keeps its promises.
-fn explore(record: &Record, mode: Mode, seed: u64, tries: Tries) -> Tally {
+fn explore(record: &Record, mode: Mode, seed: u64, tries: ImageSampling) -> Tally {
     let budget = Budget { tries, ..Budget::default() };
     let trial = Box::new(FastlogTrial::new(record, Seed(seed)));
     let explorer = Explorer::new(record, Seed(seed), budget, trial);
@@ -66,8 +66,8 @@ fn explore(record: &Record, mode: Mode, seed: u64, tries: Tries) -> Tally {
 }
 
 /// Settings that try only a few images per point. `torn` determines how finely pages tear.
-fn few_images(torn: Torn) -> Tries {
-    Tries { samples: 16, exhaustive_max: 64, torn, ..Tries::default() }
+fn few_images(torn: Torn) -> ImageSampling {
+    ImageSampling { samples: 16, exhaustive_max: 64, torn, ..ImageSampling::default() }
 }
 
 #[test]
@@ -137,11 +137,12 @@ fn writes_of_a_killed_process_are_made_durable_before_the_log_continues() {
         let steps = plan(Seed(seed), &Shape::usual(24));
         let (record, _) = run(&SimFs::new(Profile::StrictPosix), mode, seed, NO_TIME, &steps);
         for point in &record.points {
-            let tries = Tries { seed: Seed(seed), ..few_images(Torn::No) };
+            let tries = ImageSampling { seed: Seed(seed), ..few_images(Torn::No) };
             for moment in moments_of_recovery(point.disk.clone(), &options) {
                 for image in moment.disk.images(tries).distinct() {
                     images += 1;
-                    let judged = judge(image.disk, &options, &record.history, &point.power);
+                    let judged =
+                        judge(image.disk, &options, &record.history, &point.power_cut_promises);
                     judged.expect("the recovery loses nothing");
                 }
             }
@@ -191,7 +192,7 @@ fn two_failed_calls_in_a_row_lose_nothing_that_was_promised() {
                 // The second failed call may be a sync, which loses pages, so apply the rules for a
                 // failed sync.
                 let pages_lost = DeviceFault { kind: FaultKind::SyncEio, ..fault };
-                let tries = Tries { samples: 8, exhaustive_max: 8, ..few_images(Torn::No) };
+                let tries = ImageSampling { samples: 8, exhaustive_max: 8, ..few_images(Torn::No) };
                 let is_reported = true;
                 explore(&record.with_failure(pages_lost, is_reported), mode, seed, tries);
             }

@@ -8,9 +8,9 @@ use proptest::prelude::*;
 
 use super::amount;
 use crate::engine;
-use crate::jobs::keep;
+use crate::jobs::save_image;
 use crate::mode::Mode;
-use crate::oracle::{Action, Held, Model, State};
+use crate::oracle::{Action, GroupContents, Model, State};
 use crate::shape::Shape;
 use crate::workload::{Step, next_entry, plan};
 use raftlog_fastlog::{FastLog, LogView, Memory, Options};
@@ -88,7 +88,7 @@ fn state_of_view(view: &LogView) -> State {
         let state = view.state(&id).expect("a known group");
         let entries = view.entries(&id, IndexRange::ALL);
         let entries = entries.map(|entry| entry.expect("reads").entry).collect();
-        (id, Held { state, entries })
+        (id, GroupContents { state, entries })
     };
     view.groups().into_iter().map(held).collect()
 }
@@ -148,7 +148,7 @@ proptest! {
         both.close();
         let real = tempfile::tempdir().expect("a directory");
         let copy = real.path().join("log");
-        keep(&both.fs.disk(), engine::dir(), &OsFs, &copy).expect("copied");
+        save_image(&both.fs.disk(), engine::dir(), &OsFs, &copy).expect("copied");
         let open = |path: &Path| {
             FastLog::open(Arc::new(OsFs), Arc::new(OsClock), path, &both.options).expect("opens")
         };

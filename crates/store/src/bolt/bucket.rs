@@ -51,7 +51,7 @@ impl Bucket {
 
     /// Like [`Bucket::read`], but for an element of the root bucket, which contains only buckets.
     #[allow(clippy::result_large_err, reason = "a file has few buckets")]
-    pub fn read_top(pages: &Pages, leaf: &Leaf, element: &Element) -> Result<Bucket, Fault> {
+    pub fn read_top_level(pages: &Pages, leaf: &Leaf, element: &Element) -> Result<Bucket, Fault> {
         if element.is_bucket {
             return Bucket::read(pages, leaf, element);
         }
@@ -88,7 +88,7 @@ pub fn buckets_including(
                     if is_full && missing.is_empty() || faults.len() >= BUCKETS_MAX {
                         return Ok((found, faults));
                     }
-                    match Bucket::read_top(pages, &leaf, &element) {
+                    match Bucket::read_top_level(pages, &leaf, &element) {
                         Ok(bucket) if is_full && !missing.contains(&&*bucket.name) => {}
                         Ok(bucket) => {
                             missing.retain(|name| *name != bucket.name);

@@ -161,12 +161,13 @@ impl Surveyor<'_> {
                 self.found.buckets += 1;
             } else {
                 self.found.elements += 1;
-                // A plain value in the root bucket is a fault, which `read_top` returns below.
+                // A plain value in the root bucket is a fault, which `read_top_level` returns
+                // below.
                 if !is_root {
                     continue;
                 }
             }
-            match Bucket::read_top(self.pages, leaf, &element) {
+            match Bucket::read_top_level(self.pages, leaf, &element) {
                 Ok(bucket) => {
                     self.found.inline_buckets += u64::from(matches!(bucket.root, Root::Inline(..)));
                     // The caller needs names only for top-level buckets.

@@ -28,7 +28,7 @@ pub use metas::{
 };
 pub use page::{Element, Leaf};
 pub use page_reader::{Damaged, Pages, Root, Visit, Walk};
-pub use write::{BucketValue, NEW_TRANSACTION, PAGE_BYTES_USUAL, Writer, key_length_error};
+pub use write::{BucketValue, NEW_FILE_TRANSACTION_ID, PAGE_BYTES_USUAL, Writer, key_length_error};
 
 #[cfg(test)]
 mod tests;

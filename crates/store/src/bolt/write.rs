@@ -22,7 +22,7 @@ const ELEMENTS_MAX: usize = COUNT_FOLLOWS as usize - 1;
 /// Minimum length of the file. bbolt always reads its first 4096 bytes to find the page size.
 const FILE_BYTES_MIN: u64 = 4096;
 /// The transaction number of a new file. Later transactions have higher numbers.
-pub const NEW_TRANSACTION: u64 = 2;
+pub const NEW_FILE_TRANSACTION_ID: u64 = 2;
 
 /// The reason why `key` is not a valid BoltDB key; `None` if it is valid.
 pub fn key_length_error(key: &[u8]) -> Option<String> {
@@ -235,7 +235,8 @@ impl Writer {
         self.pages.file.set_size(size)?;
         let end = self.pages.next;
         // The meta of transaction T is in page T mod 2.
-        for (page, transaction) in [(0, NEW_TRANSACTION), (1, NEW_TRANSACTION - 1)] {
+        for (page, transaction) in [(0, NEW_FILE_TRANSACTION_ID), (1, NEW_FILE_TRANSACTION_ID - 1)]
+        {
             let mut bytes = Vec::new();
             let id = PageId(page);
             PageHeader { id, flags: META, count: 0, overflow: 0 }.write(&mut bytes);

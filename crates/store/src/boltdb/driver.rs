@@ -15,7 +15,7 @@ use crate::driver::{Driver, FileStart, Opening};
 use crate::etcd_wal::is_etcd_database;
 use crate::salvage::Salvage;
 use crate::target::Target;
-use crate::{Format, LogSink, Profile, Room, SinkOptions, Store, StoreError, io_error};
+use crate::{Format, LogSink, Profile, SinkOptions, SpaceEstimator, Store, StoreError, io_error};
 use raftlog_model::Code;
 use raftlog_vfs::OpenMode;
 
@@ -63,7 +63,7 @@ impl Driver for BoltDbDriver {
     /// A repair can help with all codes that report damage. That includes R123, which means that
     /// the newest commit is damaged and the reader has fallen back to the previous commit. In that
     /// case a repair often still finds the pages of the newest commit.
-    fn is_repaired_after(&self, code: Code) -> bool {
+    fn repair_may_help_with(&self, code: Code) -> bool {
         use Code::{R115, R116, R119, R120, R122, R123};
         matches!(code, R115 | R116 | R119 | R120 | R122 | R123)
     }
@@ -77,8 +77,8 @@ impl Driver for BoltDbDriver {
         true
     }
 
-    fn target_room(&self, options: &SinkOptions) -> Room {
-        Room::of_boltdb(options.page_bytes)
+    fn target_room(&self, options: &SinkOptions) -> SpaceEstimator {
+        SpaceEstimator::of_boltdb(options.page_bytes)
     }
 
     fn create_sink(

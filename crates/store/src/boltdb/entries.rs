@@ -6,7 +6,7 @@ use std::ops::Range;
 use crate::bolt::{Element, Leaf, Pages, Root, Visit, Walk};
 use crate::btree::{HEAD_RUNS_MAX, add_to_runs};
 use crate::codec::{INDEX_USUAL_MIN, decode_in, entry_faults};
-use crate::{Located, StoreError, note};
+use crate::{Located, StoreError, fault_with_message};
 use raftlog_model::{Code, Fault, FaultKind, GroupId, HeadRun, IndexRange, LogIndex, Severity};
 
 /// The only Raft group in a raft-boltdb file.
@@ -139,7 +139,10 @@ pub fn zeroed_sectors(pages: &Pages, leaf: &Leaf) -> Vec<Fault> {
             zeros.len()
         );
         let place = pages.place(offset.saturating_add(zeros.start as u64), zeros.len() as u64);
-        let fault = note(Code::R119, found).as_severity(Severity::Info).at(place).in_group(&GROUP);
+        let fault = fault_with_message(Code::R119, found)
+            .as_severity(Severity::Info)
+            .at(place)
+            .in_group(&GROUP);
         Some(Fault { index: index_of(leaf.slice(&element.key)), ..fault })
     };
     leaf.elements().filter_map(entry).collect()

@@ -28,7 +28,9 @@ use crate::boltdb::source::read_stable;
 use crate::boltdb::{CONF, LOGS, PROFILE};
 use crate::btree::{self, NewestEntries, PageSet, Recovered, count_entries};
 use crate::codec::hard_state;
-use crate::salvage::{CorrectedView, DROPPED_MAX, Salvage, Salvaged, StateTaken, is_sound, merged};
+use crate::salvage::{
+    CorrectedView, DROPPED_MAX, Salvage, Salvaged, StateOrigin, is_sound, merged,
+};
 use crate::{Entries, Format, Located, StoreError, StoreFile, io_error};
 use raftlog_model::{
     ByteOrder, Code, Fault, FaultKind, GroupId, IndexRange, LogIndex, LogState, Place, Severity,
@@ -215,10 +217,10 @@ fn stable(
     may_lack_newest: bool,
     salvaged: &mut Salvaged,
 ) -> Result<StableMap, StoreError> {
-    let newest = if may_lack_newest { StateTaken::CommitBefore } else { StateTaken::Newest };
+    let newest = if may_lack_newest { StateOrigin::CommitBefore } else { StateOrigin::Newest };
     // If no commit has all keys, the readable keys of the first one are used.
     let mut partial = None;
-    for (commit, taken) in commits.iter().zip([newest, StateTaken::CommitBefore]) {
+    for (commit, taken) in commits.iter().zip([newest, StateOrigin::CommitBefore]) {
         let Some(conf) = &commit.conf else { continue };
         let (stable, faults) = read_stable(&commit.pages, conf, ByteOrder::Big)?;
         if faults.is_empty() {
@@ -230,7 +232,7 @@ fn stable(
         }
         partial.get_or_insert(stable);
     }
-    salvaged.state = StateTaken::Lost;
+    salvaged.state = StateOrigin::Lost;
     Ok(partial.unwrap_or_default())
 }
 
@@ -267,7 +269,7 @@ fn find_unreached(
         salvaged.from_commit_before = count_entries(&older);
         unreached.extend(older);
     }
-    let orphans = recovered.add_proven(found.orphans, salvaged);
+    let orphans = recovered.add_from_unused_pages(found.orphans, salvaged);
     salvaged.from_orphans += count_entries(&orphans);
     unreached.extend(orphans);
     unreached.sort_by_key(|run| run.range.first());
@@ -485,7 +487,7 @@ fn add_in_use(
     in_use: NewestEntries<LeafPlace>,
     unreadable: u64,
 ) -> Vec<LeafRun> {
-    let added = recovered.add_in_use(in_use);
+    let added = recovered.add_from_used_pages(in_use);
     // If entries were found in the range of a damaged page, the page was a branch, which has no
     // entries itself.
     let was_branch = |(from, end): &(LogIndex, Option<LogIndex>)| {

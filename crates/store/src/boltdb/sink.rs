@@ -5,7 +5,7 @@ use std::io;
 use crate::bolt::{BucketValue, PAGE_BYTES_USUAL, Writer, key_length_error};
 use crate::boltdb::{CONF, LOGS, PROFILE};
 use crate::codec::{encode, stable_to_store};
-use crate::target::{Partial, Sealed, Target};
+use crate::target::{PartialTarget, Sealed, Target};
 use crate::{LogSink, Profile, StoreError, io_error};
 use raftlog_model::{
     ByteOrder, Code, Entry, Fault, FaultKind, GroupId, IoError, LogIndex, LogState,
@@ -16,7 +16,7 @@ const MODE: u32 = 0o600;
 
 /// A BoltDB file that is being written.
 pub struct BoltDbSink {
-    partial: Partial,
+    partial: PartialTarget,
     writer: Writer,
     /// The complete bucket of stable keys (term, vote and others). `None` before the group begins.
     conf: Option<BucketValue>,
@@ -40,7 +40,7 @@ impl BoltDbSink {
     /// Creates an empty file under the target's temporary name. `page_bytes` is the page size. If
     /// it is missing or not a power of two, the default is used.
     pub fn create(target: Target, page_bytes: Option<u64>) -> Result<BoltDbSink, StoreError> {
-        let (partial, file) = Partial::file(target)?;
+        let (partial, file) = PartialTarget::file(target)?;
         let (fs, path) = (partial.target().fs(), partial.path());
         let metadata = fs.metadata(path).map_err(io_error("access", path))?;
         fs.set_attributes(path, MODE, metadata.modified_unix_ns)

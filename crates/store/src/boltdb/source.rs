@@ -9,8 +9,8 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use crate::bolt::{
-    Bucket, Leaf, Metas, NEW_TRANSACTION, Pages, Root, Survey, Visit, Walk, buckets_including,
-    mend_metas, read_metas, survey,
+    Bucket, Leaf, Metas, NEW_FILE_TRANSACTION_ID, Pages, Root, Survey, Visit, Walk,
+    buckets_including, mend_metas, read_metas, survey,
 };
 use crate::boltdb::entries::{EntryWalk, add_runs, bounds, zeroed_sectors};
 use crate::boltdb::{CONF, LOGS, PROFILE, has_similar_bucket, scan};
@@ -19,7 +19,8 @@ use crate::codec::{hard_state, integer_fault, stable_value};
 use crate::salvage::CorrectedView;
 use crate::{
     Checked, Entries, Format, HeadPiece, HeadRuns, Heads, Level, Located, LogSource, Profile,
-    Record, RecordScan, Space, Store, StoreError, StoreFile, io_error, note, only_unnamed,
+    Record, RecordScan, Space, Store, StoreError, StoreFile, fault_with_message, io_error,
+    reject_named_group,
 };
 use raftlog_model::{
     ByteOrder, Code, Fault, FaultKind, GroupId, HeadRun, IndexRange, KnownFaults, LogIndex,
@@ -130,7 +131,7 @@ impl BoltDbStore {
         store.faults.extend(mended.places().iter().map(|place| {
             let found = "one byte of a meta page is wrong. Its checksum proves the right value, so \
                          the newest entries are used; a server would use the previous commit";
-            note(Code::R123, found).at(place.clone())
+            fault_with_message(Code::R123, found).at(place.clone())
         }));
         Ok(store)
     }
@@ -236,7 +237,7 @@ impl LogSource for BoltDbStore {
     }
 
     fn state(&self, group: &GroupId) -> Result<LogState, StoreError> {
-        only_unnamed(self.pages.path(), group)?;
+        reject_named_group(self.pages.path(), group)?;
         Ok(LogState {
             hard: hard_state(&self.stable),
             stable: self.stable.clone(),
@@ -247,12 +248,12 @@ impl LogSource for BoltDbStore {
     }
 
     fn entries(&self, group: &GroupId, range: IndexRange) -> Result<Entries<'_>, StoreError> {
-        only_unnamed(self.pages.path(), group)?;
+        reject_named_group(self.pages.path(), group)?;
         Ok(Box::new(EntryWalk::new(&self.pages, &self.logs, range)))
     }
 
     fn heads(&self, group: &GroupId, range: IndexRange) -> Result<Heads<'_>, StoreError> {
-        only_unnamed(self.pages.path(), group)?;
+        reject_named_group(self.pages.path(), group)?;
         let walk = EntryWalk::new(&self.pages, &self.logs, range);
         Ok(Box::new(walk.map(|located| located.map(Located::into_head))))
     }
@@ -286,7 +287,7 @@ impl Store for BoltDbStore {
     }
 
     fn is_in_use(&self) -> bool {
-        self.metas.used.transaction > NEW_TRANSACTION
+        self.metas.used.transaction > NEW_FILE_TRANSACTION_ID
     }
 
     /// BoltDB has no page checksums, so a full check can do no more than a quick one.

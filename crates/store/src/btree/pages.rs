@@ -44,13 +44,13 @@ pub struct PageBuffer {
 
 impl Default for PageBuffer {
     fn default() -> PageBuffer {
-        PageBuffer::for_reads(READS_MAX)
+        PageBuffer::with_read_budget(READS_MAX)
     }
 }
 
 impl PageBuffer {
     /// A buffer with a read budget of `reads_max` times the file size.
-    pub fn for_reads(reads_max: u64) -> PageBuffer {
+    pub fn with_read_budget(reads_max: u64) -> PageBuffer {
         let (bytes, read_bytes) = Default::default();
         PageBuffer { bytes, offset_bytes: 0, read_bytes, reads_max }
     }

@@ -122,12 +122,15 @@ pub struct Recovered {
 impl Recovered {
     /// A log of which nothing is known.
     pub fn unknown() -> Recovered {
-        Recovered { known: KnownEntries::nothing(), ..Recovered::default() }
+        Recovered { known: KnownEntries::all_unreadable(), ..Recovered::default() }
     }
 
     /// Adds missing entries from pages that the newest commit uses, and returns them. All of them
     /// belong to the log.
-    pub fn add_in_use<Leaf: Copy>(&mut self, found: NewestEntries<Leaf>) -> Vec<LeafRun<Leaf>> {
+    pub fn add_from_used_pages<Leaf: Copy>(
+        &mut self,
+        found: NewestEntries<Leaf>,
+    ) -> Vec<LeafRun<Leaf>> {
         let fits = |run: LeafRun<Leaf>| {
             run.filter(|index| {
                 self.known.may_be_missing(index) && self.known.allows(index, run.term)
@@ -174,7 +177,7 @@ impl Recovered {
     /// known, an entry is added only if the log has a later entry of the same term. The later entry
     /// proves that the earlier one belongs to the log: the same leader wrote both, and a log that
     /// contains one of a leader's entries also contains that leader's earlier entries.
-    pub fn add_proven<Leaf: Copy>(
+    pub fn add_from_unused_pages<Leaf: Copy>(
         &mut self,
         found: NewestEntries<Leaf>,
         salvaged: &mut Salvaged,

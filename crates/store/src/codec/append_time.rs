@@ -189,7 +189,7 @@ pub fn time_in_form(time: AppendTime, form: TimeForm) -> AppendTime {
 }
 
 /// Converts the append time of `entry` to `form`, using [`time_in_form`].
-pub fn in_time_form(entry: &mut Entry, form: TimeForm) {
+pub fn convert_append_time(entry: &mut Entry, form: TimeForm) {
     let time = time_in_form(entry.extra.appended_at, form);
     if time == entry.extra.appended_at {
         return;
@@ -225,7 +225,7 @@ mod tests {
     fn converted(value: &str, form: TimeForm) -> String {
         let value = SharedBytes::from(bytes(value));
         let mut entry = codec::decode(&value, LogIndex(300)).expect("an entry").entry;
-        in_time_form(&mut entry, form);
+        convert_append_time(&mut entry, form);
         let mut out = Vec::new();
         codec::encode(&entry, &mut out).expect("encodes");
         data_encoding::HEXLOWER.encode(&out)

@@ -18,9 +18,9 @@ mod stable;
 mod value;
 mod wal_log;
 
-pub use append_time::{in_time_form, time_in_form};
+pub use append_time::{convert_append_time, time_in_form};
 pub use decoded::{DecodedHead, DecodedLog, entry_faults};
-pub use openraft::{Encoding, Leader, VoteRead};
+pub use openraft::{DecodedVote, Encoding, LeaderIdForm};
 pub use raft_log::{HASHICORP_KINDS, INDEX_USUAL_MIN, decode, decode_in, kind_of, peer_list};
 pub use raft_log_write::{encode, kind_code};
 pub use raft_protobuf::{Flavor, hard_state_of as raft_hard_state, kind_of as raft_kind_of};
@@ -31,8 +31,16 @@ pub use stable::integer_fault as odd_integer;
 pub use stable::{hard_state, integer_fault, stable_to_store, stable_value};
 pub use value::ValueCodec;
 pub use wal_log::{
-    WAL_OVERHEAD_BYTES, WalBegin, WalHead, decode_wal, encode_wal, usual_wal_head, wal_begin,
-    wal_extensions, wal_head, wal_time,
+    WAL_OVERHEAD_BYTES, WalHead, WalLeadingFields, decode_wal, encode_wal, read_wal_extensions_len,
+    read_wal_leading_fields, usual_wal_head, wal_head, wal_time,
+};
+
+// Earlier releases exported these names.
+#[doc(hidden)]
+pub use self::{
+    DecodedVote as VoteRead, LeaderIdForm as Leader, WalLeadingFields as WalBegin,
+    convert_append_time as in_time_form, read_wal_extensions_len as wal_extensions,
+    read_wal_leading_fields as wal_begin,
 };
 
 #[cfg(test)]

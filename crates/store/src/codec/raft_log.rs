@@ -48,7 +48,7 @@ pub fn kind_of(code: u8) -> EntryKind {
 const TIMESTAMP_EXTENSION: i8 = -1;
 
 /// The fields in declaration order, for values encoded as arrays.
-const DECLARED: [Fields; 6] = [
+const FIELDS_IN_DECLARATION_ORDER: [Fields; 6] = [
     Fields::INDEX,
     Fields::TERM,
     Fields::TYPE,
@@ -200,7 +200,7 @@ impl<'a> Parts<'a> {
     }
 
     fn read_array(&mut self, reader: &mut Reader<'a>, values: u64) -> Result<Fields, FaultKind> {
-        let mut declared = DECLARED.iter();
+        let mut declared = FIELDS_IN_DECLARATION_ORDER.iter();
         for _ in 0..values {
             match declared.next() {
                 Some(field) => self.read_field(reader, *field)?,

@@ -4,7 +4,7 @@
 use std::ops::Range;
 
 use crate::codec::framed::{ParsedEntry, Suffix, write_value};
-use crate::codec::openraft::{self, Encoding, Leader};
+use crate::codec::openraft::{self, Encoding, LeaderIdForm};
 use crate::codec::raft_protobuf::{self, Flavor};
 use crate::codec::{DecodedHead, DecodedLog, decode_in, encode, json, projects, sofa};
 use raftlog_model::{
@@ -18,7 +18,7 @@ pub enum ValueCodec {
     /// hashicorp/raft's Log in msgpack, as raft-boltdb stores it.
     RaftLog,
     /// openraft's Entry.
-    Openraft(Encoding, Leader),
+    Openraft(Encoding, LeaderIdForm),
     /// The protobuf Entry of etcd or raft-rs.
     Protobuf(Flavor),
     /// A JSON object with index and term.
@@ -41,22 +41,22 @@ impl ValueCodec {
     /// The encodings tried on redb files, starting with the easiest to recognise.
     pub const ALL: [ValueCodec; 18] = [
         ValueCodec::RaftLog,
-        ValueCodec::Openraft(Encoding::Json, Leader::TermAndNode),
-        ValueCodec::Openraft(Encoding::Json, Leader::Term),
+        ValueCodec::Openraft(Encoding::Json, LeaderIdForm::TermAndNode),
+        ValueCodec::Openraft(Encoding::Json, LeaderIdForm::Term),
         ValueCodec::JsonObject,
-        ValueCodec::Openraft(Encoding::Msgpack, Leader::TermAndNode),
-        ValueCodec::Openraft(Encoding::Msgpack, Leader::Term),
+        ValueCodec::Openraft(Encoding::Msgpack, LeaderIdForm::TermAndNode),
+        ValueCodec::Openraft(Encoding::Msgpack, LeaderIdForm::Term),
         ValueCodec::Nodedb,
         ValueCodec::Protobuf(Flavor::Raftpb),
         ValueCodec::Protobuf(Flavor::Eraftpb),
         ValueCodec::Sorock,
         ValueCodec::Blixard,
-        ValueCodec::Openraft(Encoding::Bincode, Leader::TermAndNode),
-        ValueCodec::Openraft(Encoding::Bincode, Leader::TermAndName),
-        ValueCodec::Openraft(Encoding::Bincode, Leader::Term),
-        ValueCodec::Openraft(Encoding::Postcard, Leader::TermAndNode),
-        ValueCodec::Openraft(Encoding::Postcard, Leader::TermAndName),
-        ValueCodec::Openraft(Encoding::Postcard, Leader::Term),
+        ValueCodec::Openraft(Encoding::Bincode, LeaderIdForm::TermAndNode),
+        ValueCodec::Openraft(Encoding::Bincode, LeaderIdForm::TermAndName),
+        ValueCodec::Openraft(Encoding::Bincode, LeaderIdForm::Term),
+        ValueCodec::Openraft(Encoding::Postcard, LeaderIdForm::TermAndNode),
+        ValueCodec::Openraft(Encoding::Postcard, LeaderIdForm::TermAndName),
+        ValueCodec::Openraft(Encoding::Postcard, LeaderIdForm::Term),
         ValueCodec::Raw,
     ];
 
@@ -65,20 +65,21 @@ impl ValueCodec {
         use Encoding::{Bincode, Json, Msgpack, Postcard};
         match self {
             ValueCodec::RaftLog => "raft-log",
-            ValueCodec::Openraft(Msgpack, Leader::TermAndNode | Leader::TermAndName) => {
-                "openraft-msgpack"
-            }
-            ValueCodec::Openraft(Msgpack, Leader::Term) => "openraft-msgpack-term",
-            ValueCodec::Openraft(Postcard, Leader::TermAndNode) => "openraft-postcard",
-            ValueCodec::Openraft(Postcard, Leader::TermAndName) => "openraft-postcard-name",
-            ValueCodec::Openraft(Postcard, Leader::Term) => "openraft-postcard-term",
-            ValueCodec::Openraft(Bincode, Leader::TermAndNode) => "openraft-bincode",
-            ValueCodec::Openraft(Bincode, Leader::TermAndName) => "openraft-bincode-name",
-            ValueCodec::Openraft(Bincode, Leader::Term) => "openraft-bincode-term",
-            ValueCodec::Openraft(Json, Leader::TermAndNode | Leader::TermAndName) => {
+            ValueCodec::Openraft(
+                Msgpack,
+                LeaderIdForm::TermAndNode | LeaderIdForm::TermAndName,
+            ) => "openraft-msgpack",
+            ValueCodec::Openraft(Msgpack, LeaderIdForm::Term) => "openraft-msgpack-term",
+            ValueCodec::Openraft(Postcard, LeaderIdForm::TermAndNode) => "openraft-postcard",
+            ValueCodec::Openraft(Postcard, LeaderIdForm::TermAndName) => "openraft-postcard-name",
+            ValueCodec::Openraft(Postcard, LeaderIdForm::Term) => "openraft-postcard-term",
+            ValueCodec::Openraft(Bincode, LeaderIdForm::TermAndNode) => "openraft-bincode",
+            ValueCodec::Openraft(Bincode, LeaderIdForm::TermAndName) => "openraft-bincode-name",
+            ValueCodec::Openraft(Bincode, LeaderIdForm::Term) => "openraft-bincode-term",
+            ValueCodec::Openraft(Json, LeaderIdForm::TermAndNode | LeaderIdForm::TermAndName) => {
                 "openraft-json"
             }
-            ValueCodec::Openraft(Json, Leader::Term) => "openraft-json-term",
+            ValueCodec::Openraft(Json, LeaderIdForm::Term) => "openraft-json-term",
             ValueCodec::Protobuf(Flavor::Raftpb) => "raftpb",
             ValueCodec::Protobuf(Flavor::Eraftpb) => "eraftpb",
             ValueCodec::JsonObject => "json-object",
@@ -93,7 +94,7 @@ impl ValueCodec {
 
     /// Whether unrelated data could match this encoding by chance, because its values are just a
     /// few numbers or fields with common names.
-    pub fn is_weak(self) -> bool {
+    pub fn may_match_by_chance(self) -> bool {
         match self {
             ValueCodec::RaftLog | ValueCodec::Nodedb => false,
             ValueCodec::Openraft(encoding, _) => {
@@ -116,8 +117,8 @@ impl ValueCodec {
     /// The dialect in which these entries encode memberships.
     pub fn membership_dialect(self) -> Dialect {
         let ids = |leader| match leader {
-            Leader::TermAndName => NodeIds::Names,
-            Leader::TermAndNode | Leader::Term => NodeIds::Numbers,
+            LeaderIdForm::TermAndName => NodeIds::Names,
+            LeaderIdForm::TermAndNode | LeaderIdForm::Term => NodeIds::Numbers,
         };
         match self {
             ValueCodec::RaftLog => Dialect::Hashicorp,
@@ -217,14 +218,18 @@ impl ValueCodec {
     }
 
     /// The term of the entry, if the bytes are an entry with the index `key`.
-    pub fn proven_term(self, value: &[u8], key: LogIndex) -> Option<Term> {
-        self.proven_term_and_kind(value, key).map(|(term, _)| term)
+    pub fn term_if_index_matches(self, value: &[u8], key: LogIndex) -> Option<Term> {
+        self.term_and_kind_if_index_matches(value, key).map(|(term, _)| term)
     }
 
-    /// Like [`ValueCodec::proven_term`], but also returns the entry kind. A new leader begins with
-    /// a no-op entry, but some encodings have no kind for it and store an empty command instead.
-    /// Every codec except `RaftLog` therefore reports an empty command as a no-op.
-    pub fn proven_term_and_kind(self, value: &[u8], key: LogIndex) -> Option<(Term, EntryKind)> {
+    /// Like [`ValueCodec::term_if_index_matches`], but also returns the entry kind. A new leader
+    /// begins with a no-op entry, but some encodings have no kind for it and store an empty command
+    /// instead. Every codec except `RaftLog` therefore reports an empty command as a no-op.
+    pub fn term_and_kind_if_index_matches(
+        self,
+        value: &[u8],
+        key: LogIndex,
+    ) -> Option<(Term, EntryKind)> {
         if self == ValueCodec::RaftLog {
             let value = SharedBytes::from(value);
             let found = decode_in(&value, 0..value.len(), key).ok()?;
@@ -263,9 +268,9 @@ impl ValueCodec {
 
     /// Builds the note and payload of an entry in which node 1 proposes the command `text`. Tests
     /// and benchmarks use this to generate logs. Returns `None` unless the codec is `Openraft` with
-    /// `Leader::TermAndNode`.
+    /// `LeaderIdForm::TermAndNode`.
     pub fn encoded_command(self, id: LogId, text: &str) -> Option<(SharedBytes, SharedBytes)> {
-        let ValueCodec::Openraft(encoding, Leader::TermAndNode) = self else { return None };
+        let ValueCodec::Openraft(encoding, LeaderIdForm::TermAndNode) = self else { return None };
         let (before, value) = openraft::command(encoding, id, text)?;
         Some((SharedBytes::from(before), SharedBytes::from(value)))
     }

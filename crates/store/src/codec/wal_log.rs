@@ -23,7 +23,7 @@ pub const WAL_OVERHEAD_BYTES: u64 = 10 + 10 + 2 + 5 + 5 + 16;
 
 /// The leading fields of an entry: index, term, type and data length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct WalBegin {
+pub struct WalLeadingFields {
     /// The index.
     pub index: LogIndex,
     /// The term.
@@ -37,14 +37,14 @@ pub struct WalBegin {
 }
 
 /// Reads the leading fields of an entry. `bytes` need not contain the rest of the entry.
-pub fn wal_begin(bytes: &[u8]) -> Result<WalBegin, FaultKind> {
+pub fn read_wal_leading_fields(bytes: &[u8]) -> Result<WalLeadingFields, FaultKind> {
     let mut cursor = Cursor::new(bytes, 0);
     let index = cursor.varint("Index", Overlong::Accept)?;
     let term = cursor.varint("Term", Overlong::Accept)?;
     let code = cursor.varint("Type", Overlong::Accept)?;
     let data_bytes = cursor.varint("length of Data", Overlong::Accept)?;
     let too_large = FaultKind::Bounds { what: "Type", value: code, limit: u8::MAX.into() };
-    Ok(WalBegin {
+    Ok(WalLeadingFields {
         index: LogIndex(index),
         term: Term(term),
         code: u8::try_from(code).map_err(|_| too_large)?,
@@ -55,7 +55,7 @@ pub fn wal_begin(bytes: &[u8]) -> Result<WalBegin, FaultKind> {
 
 /// Reads the length of the extensions, which follows the data. Also returns the size of that
 /// varint.
-pub fn wal_extensions(bytes: &[u8]) -> Result<(u64, usize), FaultKind> {
+pub fn read_wal_extensions_len(bytes: &[u8]) -> Result<(u64, usize), FaultKind> {
     let mut cursor = Cursor::new(bytes, 0);
     let len = cursor.varint("length of Extensions", Overlong::Accept)?;
     Ok((len, cursor.position()))
@@ -75,7 +75,7 @@ pub fn wal_time(bytes: &[u8]) -> Result<AppendInstant, FaultKind> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WalHead {
     /// The leading fields.
-    pub begin: WalBegin,
+    pub begin: WalLeadingFields,
     /// Length of the extensions.
     pub extensions_bytes: u64,
 }
@@ -91,18 +91,18 @@ pub fn usual_wal_head(bytes: &[u8]) -> Option<WalHead> {
     let [0, time @ ..] = data.get(usize::try_from(data_bytes).ok()?..)? else { return None };
     append_time::decode_usual(time.try_into().ok()?)?;
     let (index, term, data_at) = (LogIndex(index), Term(term), bytes.len() - data.len());
-    let begin = WalBegin { index, term, code: *code, data_bytes, data_at };
+    let begin = WalLeadingFields { index, term, code: *code, data_bytes, data_at };
     Some(WalHead { begin, extensions_bytes: 0 })
 }
 
 /// Splits a complete entry into its leading fields, its data and extension ranges, and its time.
-fn parts(bytes: &[u8]) -> Result<(WalBegin, [Range<usize>; 2], AppendInstant), FaultKind> {
-    let begin = wal_begin(bytes)?;
+fn parts(bytes: &[u8]) -> Result<(WalLeadingFields, [Range<usize>; 2], AppendInstant), FaultKind> {
+    let begin = read_wal_leading_fields(bytes)?;
     let mut cursor = Cursor::new(bytes, 0);
     cursor.skip("head", begin.data_at)?;
     cursor.take_counted("Data", begin.data_bytes, usize::MAX)?;
     let data = begin.data_at..cursor.position();
-    let (len, len_bytes) = wal_extensions(cursor.rest())?;
+    let (len, len_bytes) = read_wal_extensions_len(cursor.rest())?;
     cursor.skip("length of Extensions", len_bytes)?;
     let start = cursor.position();
     cursor.take_counted("Extensions", len, usize::MAX)?;

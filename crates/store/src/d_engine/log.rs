@@ -13,7 +13,7 @@ use crate::d_engine::format::{HEAD_BYTES, Head, LENGTH_BYTES, PAYLOAD_BYTES_MAX}
 use crate::shell::quoted_path;
 use crate::sparse_index::{Builder, EntryReader, FilePosition, Piece, Pieces, StoredEntry};
 use crate::window::{Source, Window};
-use crate::{StoreError, broken, note};
+use crate::{StoreError, fault_with_expected, fault_with_message};
 use raftlog_model::bytes::first_nonzero;
 use raftlog_model::{Code, Fault, FaultKind, LogIndex, SharedBytes};
 
@@ -28,7 +28,7 @@ pub struct Log {
     /// The highest term.
     pub term: u64,
     /// Offsets of torn entries whose missing bytes d-engine takes from later entries.
-    pub overwritten: BTreeSet<u64>,
+    pub torn_entry_offsets: BTreeSet<u64>,
     /// Offset at which d-engine stops reading.
     pub end: u64,
     /// Faults that do not belong to a single entry.
@@ -45,7 +45,7 @@ impl Log {
             let payload = found.payload.unwrap_or_default();
             // If the payload contains an entry with the same index, the outer entry was torn.
             if find_index(&mut entries.window, payload, |other| other == index)?.is_some() {
-                log.overwritten.insert(at);
+                log.torn_entry_offsets.insert(at);
             }
             if previous.is_some_and(|previous| previous >= index) {
                 if log.faults.len() < FAULTS_MAX {
@@ -89,7 +89,7 @@ impl Log {
                     "d-engine stops reading at byte {end} and does not see the entries after it, \
                      from {next} on"
                 );
-                broken(Code::R115, message, format!("entry {missing}"), None)
+                fault_with_expected(Code::R115, message, format!("entry {missing}"), None)
                     .at_index(LogIndex(missing))
             }
             None if !is_incomplete_write(window, end)? => {
@@ -98,7 +98,7 @@ impl Log {
                      acknowledged entries may be damaged. Save the log with `raftlog backup`. Do \
                      not start the node on it"
                 );
-                broken(Code::R115, message, "an entry, or the end of the file", None)
+                fault_with_expected(Code::R115, message, "an entry, or the end of the file", None)
             }
             None => {
                 let found = format!(
@@ -108,7 +108,7 @@ impl Log {
                     size - end,
                     quoted_path(&window.source().rest(end).file)
                 );
-                note(Code::R114, found)
+                fault_with_message(Code::R114, found)
             }
         };
         Ok(Some(fault.at(window.source().rest(end))))

@@ -9,7 +9,7 @@ pub(crate) mod format;
 mod log;
 mod source;
 
-use crate::{Format, Holds, Profile, VoteForm, note};
+use crate::{Format, Holds, Profile, VoteForm, fault_with_message};
 use raftlog_model::{Code, EntryKind, Fault, Severity, Term};
 
 pub(crate) use driver::DEngineDriver;
@@ -25,7 +25,7 @@ const APPLIED_FILE: &str = "state_machine/metadata.bin";
 const APPLIED_LATER_FILE: &str = "state_machine/wal.log";
 /// The key under which the contents of [`STATE_FILE`] appear among the log's stable keys (the
 /// key-value pairs that are stored beside the entries).
-const SAVED_KEY: &[u8] = b"d-engine.hard_state";
+const HARD_STATE_KEY: &[u8] = b"d-engine.hard_state";
 
 /// What a d-engine store can hold.
 static PROFILE: Profile = Profile {
@@ -65,7 +65,7 @@ pub(crate) fn old_state_fault(saved: Option<Term>, newest: Term) -> Fault {
          stop. raftlog uses term {newest}. It is not known whom the node voted for, so the node \
          may vote twice in that term"
     );
-    note(Code::R106, found).as_severity(Severity::Warning)
+    fault_with_message(Code::R106, found).as_severity(Severity::Warning)
 }
 
 #[cfg(test)]

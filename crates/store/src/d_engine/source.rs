@@ -8,7 +8,8 @@ use crate::codec::raft_hard_state;
 use crate::d_engine::format::SavedState;
 use crate::d_engine::log::{self, Log};
 use crate::d_engine::{
-    APPLIED_FILE, APPLIED_LATER_FILE, LOG_FILE, PROFILE, SAVED_KEY, STATE_FILE, old_state_fault,
+    APPLIED_FILE, APPLIED_LATER_FILE, HARD_STATE_KEY, LOG_FILE, PROFILE, STATE_FILE,
+    old_state_fault,
 };
 use crate::detect::bytes_at;
 use crate::lock::describe_writers;
@@ -16,7 +17,8 @@ use crate::sparse_index::Walk;
 use crate::window::Source;
 use crate::{
     Checked, Entries, Format, Heads, Level, Located, LocatedHead, LogSource, Profile, Record,
-    RecordScan, RecordStatus, Space, Store, StoreError, StoreFile, broken, note, only_unnamed,
+    RecordScan, RecordStatus, Space, Store, StoreError, StoreFile, fault_with_expected,
+    fault_with_message, reject_named_group,
 };
 use raftlog_model::{
     Code, Fault, GroupId, HardState, IndexRange, LogIndex, LogState, Place, StableMap, StableValue,
@@ -117,7 +119,12 @@ impl DEngineStore {
             (None, Some(bytes)) => {
                 let found = format!("{} bytes", bytes.len());
                 let expected = "9 bytes, or 22 with a vote";
-                broken(Code::R125, "term and vote cannot be read", expected, Some(found))
+                fault_with_expected(
+                    Code::R125,
+                    "term and vote cannot be read",
+                    expected,
+                    Some(found),
+                )
             }
             (saved, _) if saved.map_or(0, |saved| saved.term) < newest => {
                 old_state_fault(saved.map(|saved| Term(saved.term)), Term(newest))
@@ -141,7 +148,7 @@ impl DEngineStore {
              lost, unless the node has just installed a snapshot that ends at {applied}"
         );
         let expected = format!("entries up to {applied}");
-        Some(broken(Code::R118, message, expected, Some(last.to_string())))
+        Some(fault_with_expected(Code::R118, message, expected, Some(last.to_string())))
     }
 
     /// Notes about data that cannot be verified.
@@ -151,7 +158,9 @@ impl DEngineStore {
         let old_state = "term and vote are saved only at a clean stop; after a crash they may be \
                          too old";
         let notes = [no_checksums.to_owned(), old_state.to_owned(), self.writers_note.clone()];
-        notes.into_iter().map(|found| note(Code::R128, found).in_group(&GroupId::Unnamed))
+        notes
+            .into_iter()
+            .map(|found| fault_with_message(Code::R128, found).in_group(&GroupId::Unnamed))
     }
 
     fn walk(
@@ -159,19 +168,21 @@ impl DEngineStore {
         group: &GroupId,
         range: IndexRange,
     ) -> Result<Walk<'_, (), log::Entries<'_>>, StoreError> {
-        only_unnamed(&self.source.path, group)?;
+        reject_named_group(&self.source.path, group)?;
         Ok(Walk::new(log::Entries::new(&self.source), &self.log.entries, &[], range))
     }
 
     /// Returns a fault if the entry at `place` was torn and its payload contains later entries.
     fn entry_faults(&self, place: Option<&Place>, index: LogIndex) -> Vec<Fault> {
-        let is_overwritten = |place: &&Place| self.log.overwritten.contains(&place.offset_bytes);
+        let is_overwritten =
+            |place: &&Place| self.log.torn_entry_offsets.contains(&place.offset_bytes);
         let fault = |place: &Place| {
             let message = format!(
                 "a crash tore entry {index}, and later entries were written into it. Its contents \
                  are wrong, and those entries are lost"
             );
-            let fault = broken(Code::R115, message, "one entry", None).at(place.clone());
+            let fault =
+                fault_with_expected(Code::R115, message, "one entry", None).at(place.clone());
             fault.at_index(index).in_group(&GroupId::Unnamed)
         };
         place.filter(is_overwritten).map(fault).into_iter().collect()
@@ -190,7 +201,7 @@ impl LogSource for DEngineStore {
     /// Reports the saved term or the newest term in the log, whichever is higher. A vote from an
     /// older term is ignored.
     fn state(&self, group: &GroupId) -> Result<LogState, StoreError> {
-        only_unnamed(&self.source.path, group)?;
+        reject_named_group(&self.source.path, group)?;
         let (saved, newest) = (self.saved_state(), self.log.term);
         let hard = match saved {
             None if newest == 0 => HardState::default(),
@@ -202,7 +213,7 @@ impl LogSource for DEngineStore {
         };
         let mut stable = StableMap::new();
         if let Some(bytes) = &self.saved {
-            stable.insert(SAVED_KEY.to_vec(), StableValue::bytes(bytes));
+            stable.insert(HARD_STATE_KEY.to_vec(), StableValue::bytes(bytes));
         }
         let bounds = self.log.entries.bounds();
         let schema = Some(PROFILE.schema.to_owned());

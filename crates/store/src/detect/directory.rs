@@ -9,8 +9,8 @@ use crate::detect::missing::{
     nested_folder_fault, place_before_rename,
 };
 use crate::detect::neighbours::{
-    describe_unrelated, leftover_fault, link_fault, run_leftover_fault, run_leftover_faults,
-    skipped_fault, total_bytes, unused_log_fault, who_opens,
+    describe_unrelated, describe_when_opened, faults_for_interrupted_runs, leftover_fault,
+    link_fault, run_leftover_fault, skipped_fault, total_bytes, unused_log_fault,
 };
 use crate::detect::redb_files::{
     SortedFiles, common_pattern, is_copy_beside, is_in_copied_folder, sort_files,
@@ -20,7 +20,7 @@ use crate::detect::{
     Description, NAMES_LOST, Product, RENAMED, another_format, describe, is_named_like_log,
     not_found, usual_data_dir,
 };
-use crate::etcd_wal::{NAMELESS_MAX, needed_names};
+use crate::etcd_wal::{DERIVED_NAMES_MAX, needed_names};
 use crate::open::reads;
 use crate::{Choice, Format, OpenOptions, RedbSchema, StoreError, dgraph};
 use raftlog_model::{Fault, Severity};
@@ -37,7 +37,8 @@ pub(super) fn detect_directory(
         if let Some(requested) = options.format.filter(|format| *format != store.format) {
             return Err(another_format(path, &store, requested));
         }
-        let faults = if options.alone { Vec::new() } else { run_leftover_faults(fs, path)? };
+        let faults =
+            if options.alone { Vec::new() } else { faults_for_interrupted_runs(fs, path)? };
         return describe(fs, path, store, faults, options);
     }
     let mut contents = DirectoryContents::below(fs, path)?;
@@ -54,7 +55,7 @@ pub(super) fn detect_directory(
     }
     // A Dgraph Alpha keeps its data in a Badger database next to its log.
     let mut databases = candidates.iter().filter(|one| one.format == Format::Badger);
-    let lost_alpha_log = databases.find_map(|data| dgraph::lost_log(fs, &data.path));
+    let lost_alpha_log = databases.find_map(|data| dgraph::missing_log_path(fs, &data.path));
     let (mut candidates, mut unsupported): (Vec<_>, Vec<_>) =
         candidates.into_iter().partition(|one| reads(one.format));
     if candidates.is_empty() {
@@ -108,7 +109,7 @@ fn place_without_log(contents: &DirectoryContents) -> Option<PathBuf> {
             is_in_copy || one.path.parent() == place.parent()
         })
     };
-    contents.places.iter().find(|place| !has_log(place)).cloned()
+    contents.expected_log_paths.iter().find(|place| !has_log(place)).cloned()
 }
 
 /// The log chosen from a directory, and the candidates that were rejected.
@@ -208,7 +209,9 @@ fn ambiguous_error(
     let line = |candidate: &Candidate| {
         let place = candidate.path.display();
         match is_same_node {
-            true => format!("{place} ({}): {}", candidate.format, who_opens(fs, candidate)),
+            true => {
+                format!("{place} ({}): {}", candidate.format, describe_when_opened(fs, candidate))
+            }
             false => format!("{place} ({})", candidate.format),
         }
     };
@@ -256,7 +259,7 @@ fn renamed_segments_error(fs: &dyn Fs, path: &Path, segments: &[PathBuf]) -> Sto
         Ok(Some(names)) => names,
         Ok(None) => {
             let line = format!(
-                "{} segments, but raftlog can recover the names of at most {NAMELESS_MAX}",
+                "{} segments, but raftlog can recover the names of at most {DERIVED_NAMES_MAX}",
                 segments.len()
             );
             return not_found(path, NAMES_LOST, vec![line]);
@@ -299,7 +302,7 @@ fn faults_beside(
     faults.extend(empty_raft_db_fault(log, &contents.other_files));
     faults.extend(place_fault);
     // The store itself reports the files in its own directories.
-    let is_own = |path: &Path| log.format.driver().owns(&log.path, path);
+    let is_own = |path: &Path| log.format.driver().check_also_covers(&log.path, path);
     for (path, size_bytes) in contents.leftovers.iter().filter(|(path, _)| !is_own(path)) {
         faults.push(run_leftover_fault(path, *size_bytes));
     }

@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::detect::redb_files::is_lost_group;
-use crate::detect::walk::{Candidate, directory_store, file_candidate, is_leftover, is_migrated};
+use crate::detect::walk::{
+    Candidate, directory_store, file_candidate, is_left_by_nomad_migration, is_leftover,
+};
 use crate::detect::{Product, content, path_with_data_dir};
 use crate::driver::Driver;
 use crate::open::reads;
@@ -48,7 +50,7 @@ pub(super) fn unused_log_fault(log: &Candidate) -> Fault {
 /// The fault for a file left behind by an interrupted run of raftlog, by an interrupted rewrite of
 /// a raft-fastlog log, or by Nomad's own migration.
 pub(super) fn run_leftover_fault(path: &Path, size_bytes: u64) -> Fault {
-    if is_migrated(path) {
+    if is_left_by_nomad_migration(path) {
         let explanation = "the log from before Nomad's own migration to raft-wal, which succeeded; \
                            no server opens it";
         return leftover_fault(path, size_bytes, explanation).as_severity(Severity::Info);
@@ -62,7 +64,10 @@ pub(super) fn run_leftover_fault(path: &Path, size_bytes: u64) -> Fault {
 
 /// The faults for files left behind by runs that were interrupted while writing this store. Such
 /// files are named after the store, plus a suffix.
-pub(super) fn run_leftover_faults(fs: &dyn Fs, store: &Path) -> Result<Vec<Fault>, StoreError> {
+pub(super) fn faults_for_interrupted_runs(
+    fs: &dyn Fs,
+    store: &Path,
+) -> Result<Vec<Fault>, StoreError> {
     let Some(name) = store.file_name().map(|name| name.to_string_lossy()) else {
         return Ok(Vec::new());
     };
@@ -106,7 +111,7 @@ pub(super) fn other_logs_beside(
         // A second log in the same format may belong to another server.
         if other.format.driver().id() != driver.id() {
             let explanation =
-                format!("a second backend, {}: {}", other.format, who_opens(fs, &other));
+                format!("a second backend, {}: {}", other.format, describe_when_opened(fs, &other));
             let fault = leftover_fault(&path, total_bytes(&other.files), &explanation);
             found_beside.push((Some(path), fault));
         }
@@ -126,7 +131,7 @@ fn store_at(fs: &dyn Fs, path: &Path) -> Result<Option<Candidate>, StoreError> {
 
 /// A phrase that describes when a server opens this log, given that a log in another format exists
 /// next to it.
-pub(super) fn who_opens(fs: &dyn Fs, log: &Candidate) -> &'static str {
+pub(super) fn describe_when_opened(fs: &dyn Fs, log: &Candidate) -> &'static str {
     let driver = log.format.driver();
     let place = path_with_data_dir(fs, driver, &log.path);
     let layout = driver.data_dir(&place).and_then(|root| driver.layout(fs, &root, &place));

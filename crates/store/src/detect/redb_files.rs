@@ -9,7 +9,9 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use crate::detect::walk::{Candidate, OtherFile};
-use crate::redb::{Names, RedbDirectory, family_of, group_of, holds_log, is_file_a_group};
+use crate::redb::{
+    Names, RedbDirectory, group_of, holds_log, name_pattern_of, uses_one_file_per_group,
+};
 use crate::{Format, RedbSchema, StoreError, StoreFile};
 use raftlog_vfs::Fs;
 
@@ -77,7 +79,7 @@ fn sort_by_family(
     let mut families: Families = BTreeMap::new();
     for candidate in candidates {
         let is_redb = candidate.format == Format::Redb && candidate.unreadable.is_none();
-        match family_of(&candidate.path).filter(|_| is_redb) {
+        match name_pattern_of(&candidate.path).filter(|_| is_redb) {
             Some(names) => {
                 let parent = candidate.path.parent().unwrap_or(Path::new("")).to_owned();
                 let family = families.entry((parent, names.pattern()));
@@ -121,7 +123,7 @@ fn may_be_groups(
     schema: &RedbSchema,
 ) -> Result<bool, StoreError> {
     for file in files {
-        if let Some(can_be_groups) = is_file_a_group(fs, &file.path, schema)? {
+        if let Some(can_be_groups) = uses_one_file_per_group(fs, &file.path, schema)? {
             return Ok(can_be_groups);
         }
     }
@@ -135,7 +137,9 @@ pub(super) fn is_lost_group(store: &Candidate, link: &Path, schema: &RedbSchema)
     let first = store.files.first().filter(|_| store.format == Format::Redb).filter(beside);
     first.is_some_and(|first| match &schema.file_pattern {
         Some(pattern) => group_of(&Names::of_pattern(pattern), link).is_some(),
-        None => family_of(link).is_some_and(|names| family_of(&first.path) == Some(names)),
+        None => {
+            name_pattern_of(link).is_some_and(|names| name_pattern_of(&first.path) == Some(names))
+        }
     })
 }
 
@@ -156,7 +160,8 @@ pub(super) fn common_pattern(
     let same_ending = ending.map(|ending| format!("{{}}.{ending}"));
     let families = candidates.iter().filter(|one| one.format == Format::Redb);
     let families = families.filter(|one| one.files.len() > 1);
-    let families = families.filter_map(|one| Some(family_of(&one.files.first()?.path)?.pattern()));
+    let families =
+        families.filter_map(|one| Some(name_pattern_of(&one.files.first()?.path)?.pattern()));
     for pattern in same_ending.into_iter().chain(families) {
         let schema = RedbSchema { file_pattern: Some(pattern.clone()), ..schema.clone() };
         let redb = candidates.iter().filter(|one| one.format == Format::Redb);
@@ -166,7 +171,7 @@ pub(super) fn common_pattern(
         let mut can_be_groups = true;
         for file in store.files.iter().filter(|file| file.size_bytes > 0) {
             can_be_groups =
-                can_be_groups && is_file_a_group(fs, &file.path, &schema)?.unwrap_or(true);
+                can_be_groups && uses_one_file_per_group(fs, &file.path, &schema)?.unwrap_or(true);
         }
         let files = store.files.into_iter().map(|file| (file, None)).collect();
         if can_be_groups && RedbDirectory::open(fs, &store.path, files, &schema).is_ok() {
@@ -239,7 +244,7 @@ fn family_store(
     let is_member = |other: &&OtherFile| {
         other.path.parent() == Some(dir)
             && group_of(names, &other.path).is_some()
-            && family_of(&other.path).as_ref() == Some(names)
+            && name_pattern_of(&other.path).as_ref() == Some(names)
     };
     let others: Vec<&OtherFile> = other_files.iter().filter(is_member).collect();
     if files.len() == 1

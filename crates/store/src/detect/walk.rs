@@ -81,7 +81,7 @@ pub(super) struct DirectoryContents {
     pub(super) renamed_segments: Vec<PathBuf>,
     /// Paths where a server would expect its log, judging by the surrounding files. The log may be
     /// missing.
-    pub(super) places: Vec<PathBuf>,
+    pub(super) expected_log_paths: Vec<PathBuf>,
     unfollowed_links: Vec<PathBuf>,
     /// Number of files and directories that were checked.
     names_checked: usize,
@@ -96,12 +96,12 @@ pub(super) fn is_leftover(path: &Path) -> bool {
     });
     failed
         || [".partial", ".shrink", ".broken"].iter().any(|suffix| name.ends_with(suffix))
-        || is_migrated(path)
+        || is_left_by_nomad_migration(path)
 }
 
 /// Whether this is the old log that Nomad keeps after its migration to raft-wal, judging by its
 /// name.
-pub(super) fn is_migrated(path: &Path) -> bool {
+pub(super) fn is_left_by_nomad_migration(path: &Path) -> bool {
     path.file_name().is_some_and(|name| name.to_string_lossy().contains(".db.migrated"))
 }
 
@@ -168,7 +168,7 @@ impl DirectoryContents {
             self.candidates.push(candidate);
             return Ok(());
         }
-        self.places.extend(expected_log_path(dir, &names));
+        self.expected_log_paths.extend(expected_log_path(dir, &names));
         for path in names {
             self.names_checked += 1;
             if self.names_checked > NAMES_MAX {
@@ -271,7 +271,7 @@ impl DirectoryContents {
                 self.note(format!("{}: {}", path.display(), found.describe()));
                 match found {
                     Content::VaultState => {
-                        self.places.push(parent_of(&path).join("raft/raft.db"));
+                        self.expected_log_paths.push(parent_of(&path).join("raft/raft.db"));
                     }
                     Content::Other(_) => self.other_files.push(OtherFile { path, size_bytes }),
                     Content::Part(Format::EtcdWal, _) => self.renamed_segments.push(path),

@@ -10,7 +10,7 @@ use crate::dgraph::format::{
 use crate::dgraph::log::{EntryInfo, EntryState, emptied_by_tool};
 use crate::dgraph::source::is_meta_size;
 use crate::dgraph::{DgraphStore, LOG_OF_ALPHA};
-use crate::{broken, note, rejoin};
+use crate::{fault_with_expected, fault_with_message, rejoin};
 use raftlog_model::{Code, Fault, GroupId, LogIndex, Place, Severity, Term};
 use raftlog_vfs::{FileKind, Fs, Metadata};
 
@@ -19,7 +19,7 @@ const NAMES_MAX: usize = 10_000;
 
 /// The expected log path, if `data` is the database of an Alpha (a Dgraph data server) and the log
 /// next to it is missing.
-pub(crate) fn lost_log(fs: &dyn Fs, data: &Path) -> Option<PathBuf> {
+pub(crate) fn missing_log_path(fs: &dyn Fs, data: &Path) -> Option<PathBuf> {
     let log = data.with_file_name(LOG_OF_ALPHA);
     (data.ends_with("p") && fs.metadata(&log).is_err()).then_some(log)
 }
@@ -34,7 +34,7 @@ pub(crate) fn missing_log(log: &Path) -> Fault {
         rejoin(None, &[])
     );
     let place = Place { file: Arc::from(log), offset_bytes: 0, len_bytes: 0 };
-    broken(Code::R119, message, "a Raft log", None).at(place)
+    fault_with_expected(Code::R119, message, "a Raft log", None).at(place)
 }
 
 impl DgraphStore {
@@ -58,21 +58,25 @@ impl DgraphStore {
                 }
             };
             let expected = "the state of the log";
-            faults.push(broken(Code::R115, message, expected, None).at(self.meta_place(0..0)));
+            faults.push(
+                fault_with_expected(Code::R115, message, expected, None).at(self.meta_place(0..0)),
+            );
         }
         let size_bytes = self.meta_file.as_ref().map_or(0, |source| source.size_bytes);
         if size_bytes > 0 && !is_meta_size(size_bytes) {
             let message = format!("wal.meta ends after {size_bytes} bytes: the rest of it is lost");
             let expected = "a size of 1 MiB, 2 MiB, 4 MiB and so on";
             faults.push(
-                broken(Code::R115, message, expected, None).at(self.meta_place(0..size_bytes)),
+                fault_with_expected(Code::R115, message, expected, None)
+                    .at(self.meta_place(0..size_bytes)),
             );
         }
         for InvalidValue { what, place, expected, found } in &self.meta.invalid {
             let message = format!("{what} in wal.meta: {found}; Dgraph does not start on it");
             let (expected, found) = (expected.clone(), Some(found.clone()));
             faults.push(
-                broken(Code::R125, message, expected, found).at(self.meta_place(place.clone())),
+                fault_with_expected(Code::R125, message, expected, found)
+                    .at(self.meta_place(place.clone())),
             );
         }
         let commit = self.commit_index();
@@ -84,7 +88,8 @@ impl DgraphStore {
             let expected = format!("at most {commit}");
             let found = Some(self.meta.checkpoint.to_string());
             faults.push(
-                broken(Code::R118, message, expected, found).at(self.meta_place(CHECKPOINT_PLACE)),
+                fault_with_expected(Code::R118, message, expected, found)
+                    .at(self.meta_place(CHECKPOINT_PLACE)),
             );
         }
         let first = self.log.entries.first().map_or(1, |info| info.index);
@@ -94,7 +99,9 @@ impl DgraphStore {
                  missing"
             );
             let expected = format!("a snapshot up to {}", first - 1);
-            faults.push(broken(Code::R107, message, expected, None).at_index(LogIndex(first)));
+            faults.push(
+                fault_with_expected(Code::R107, message, expected, None).at_index(LogIndex(first)),
+            );
         }
         faults.extend(self.log.emptied_through.map(emptied_by_tool));
         faults.extend(self.unfinished_write_fault());
@@ -113,7 +120,7 @@ impl DgraphStore {
              {} on",
             first.index
         );
-        let fault = note(Code::R114, found);
+        let fault = fault_with_message(Code::R114, found);
         Some(fault.at_index(LogIndex(first.index)).at_term(Term(first.term)))
     }
 
@@ -132,7 +139,8 @@ impl DgraphStore {
             hard.commit
         );
         let expected = format!("a commit index from {first} to {last}");
-        let fault = broken(Code::R121, message, expected, Some(hard.commit.to_string()));
+        let fault =
+            fault_with_expected(Code::R121, message, expected, Some(hard.commit.to_string()));
         let fault = fault.as_severity(Severity::Error);
         Some(fault.at(self.meta_place(HARD_STATE_PLACE)))
     }
@@ -151,7 +159,7 @@ impl DgraphStore {
             encrypted_contents(undecodable as u64)
         );
         let expected = "the id of the data key";
-        Some(broken(Code::R115, message, expected, None))
+        Some(fault_with_expected(Code::R115, message, expected, None))
     }
 
     /// Notes about data that cannot be verified, and about data that is not shown.
@@ -175,7 +183,7 @@ impl DgraphStore {
         let notes = [no_checksums.to_owned(), self.writers_note.clone()].into_iter();
         let notes = notes.chain(encrypted).map(|found| (found, None));
         let fault = |(found, index): (String, Option<LogIndex>)| {
-            let fault = note(Code::R128, found);
+            let fault = fault_with_message(Code::R128, found);
             Fault { index, ..fault.in_group(&GroupId::Unnamed) }
         };
         notes.chain(restores).map(fault).collect()
@@ -189,7 +197,7 @@ fn starts_with_ciphertext(entries: &[EntryInfo]) -> bool {
     let (mut undecodable, mut decodable) = (0_u64, 0_u64);
     entries.iter().filter(|info| info.len > 0).any(|info| {
         match info.state {
-            EntryState::Undecodable | EntryState::Foreign => undecodable += 1,
+            EntryState::Undecodable | EntryState::UndecodableLong => undecodable += 1,
             EntryState::Sound | EntryState::Restore => decodable += 1,
             _ => {}
         }
@@ -219,7 +227,7 @@ pub(super) fn stray_file_faults(fs: &dyn Fs, dir: &Path) -> Vec<Fault> {
         };
         let message = format!("{}: {effect}; move it away", path.display());
         let place = Place { file: Arc::from(&*path), offset_bytes: 0, len_bytes: found.size_bytes };
-        let fault = note(Code::R117, message).at(place);
+        let fault = fault_with_message(Code::R117, message).at(place);
         Some(fault.as_severity(Severity::Error))
     };
     names.into_iter().filter_map(fault).collect()

@@ -39,7 +39,9 @@ impl HeadWalk<'_> {
         };
         let kind = match raft_kind_of(info.kind.into()) {
             // Only the first entry of a new leader has no contents.
-            EntryKind::Command if len == 0 && info.state != EntryState::Emptied => EntryKind::Noop,
+            EntryKind::Command if len == 0 && info.state != EntryState::ZeroLengthPrefix => {
+                EntryKind::Noop
+            }
             kind => kind,
         };
         let head = EntryHead {

@@ -113,7 +113,7 @@ impl Slot {
 
 /// The numbers in a HardState.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct HardNumbers {
+pub struct RawHardState {
     pub term: u64,
     /// The member voted for, or 0.
     pub vote: u64,
@@ -149,7 +149,7 @@ pub struct Meta {
     /// The last index that an Alpha has applied.
     pub checkpoint: u64,
     /// `None` until Dgraph first writes a HardState.
-    pub hard: Option<HardNumbers>,
+    pub hard: Option<RawHardState>,
     pub snapshot: Option<SnapshotMessage>,
     pub invalid: Vec<InvalidValue>,
 }
@@ -246,7 +246,7 @@ pub fn length_at(window: &mut Window<'_>, at: u64) -> Result<Option<u64>, StoreE
 }
 
 /// Parses a HardState. Dgraph always writes all three numbers, in this order.
-fn hard_numbers(bytes: &[u8]) -> Option<HardNumbers> {
+fn hard_numbers(bytes: &[u8]) -> Option<RawHardState> {
     let mut numbers = [0; 3];
     let mut found = fields(bytes);
     for (at, number) in (1..).zip(&mut numbers) {
@@ -256,7 +256,7 @@ fn hard_numbers(bytes: &[u8]) -> Option<HardNumbers> {
         }
     }
     let [term, vote, commit] = numbers;
-    found.next().is_none().then_some(HardNumbers { term, vote, commit })
+    found.next().is_none().then_some(RawHardState { term, vote, commit })
 }
 
 /// Parses a Snapshot.
@@ -285,7 +285,7 @@ fn snapshot_message(bytes: &[u8]) -> Option<SnapshotMessage> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Contents {
     /// A valid message, or no contents.
-    Usual,
+    Valid,
     /// A proposal to restore a backup. It contains the credentials for the backup storage.
     Restore,
     /// Zero bytes instead of a message, as when a page never reached the disk.
@@ -323,7 +323,7 @@ pub fn classify_contents(
 ) -> Result<Contents, StoreError> {
     let is_proposal = kind == NORMAL;
     if range.is_empty() {
-        return Ok(if is_proposal { Contents::Usual } else { Contents::Undecodable });
+        return Ok(if is_proposal { Contents::Valid } else { Contents::Undecodable });
     }
     let messages = match (is_proposal, is_zero_server) {
         (false, _) => &[][..],
@@ -331,7 +331,7 @@ pub fn classify_contents(
         (true, true) => &ZERO_MESSAGE_FIELDS,
     };
     let mut at = range.start + if is_proposal { PROPOSAL_KEY_BYTES } else { 0 };
-    let mut found = Contents::Usual;
+    let mut found = Contents::Valid;
     while at < range.end {
         let is_usual = |field: &FieldAt| {
             let is_bytes = matches!(field.value, Value::Bytes(_));
@@ -348,7 +348,7 @@ pub fn classify_contents(
         }
         at = field.end;
     }
-    let may_be_restore = is_proposal && !is_zero_server && found == Contents::Usual;
+    let may_be_restore = is_proposal && !is_zero_server && found == Contents::Valid;
     let is_damaged_restore = may_be_restore && has_access_key(window, &range)?;
     Ok(if at == range.end && !is_damaged_restore { found } else { Contents::Undecodable })
 }

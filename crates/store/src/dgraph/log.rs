@@ -15,7 +15,7 @@ use crate::dgraph::format::{
 };
 use crate::files::open_all;
 use crate::window::{Source, Window};
-use crate::{StoreError, broken, io_error, note};
+use crate::{StoreError, fault_with_expected, fault_with_message, io_error};
 use raftlog_model::{Code, Fault, FaultKind, GroupId, LogIndex, Place, Severity, Term};
 use raftlog_vfs::{FileKind, Fs};
 
@@ -59,7 +59,7 @@ pub enum EntryState {
     /// The contents are encrypted.
     Encrypted,
     /// The length prefix is 0, but contents follow it.
-    Emptied,
+    ZeroLengthPrefix,
     /// The contents do not end where those of the next entry begin.
     Misplaced,
     /// The index does not follow the previous one.
@@ -72,7 +72,7 @@ pub enum EntryState {
     /// proposal with credentials.
     Undecodable,
     /// The contents are not a valid message, and are too long to be a restore proposal.
-    Foreign,
+    UndecodableLong,
 }
 
 /// An entry after the snapshot.
@@ -103,7 +103,7 @@ struct TruncateDetector {
     /// Whether a normal entry with contents was found. The tool empties no entry after it.
     is_past_emptied: bool,
     /// Whether there is an emptied entry that the tool would have left alone.
-    has_other_emptied: bool,
+    has_unexplained_emptied_entry: bool,
 }
 
 /// The entries of all files.
@@ -157,7 +157,12 @@ impl Log {
                 log.add(info, next, snapshot_index, place);
             }
         }
-        let TruncateDetector { emptied_entries, last, has_other_emptied, .. } = log.truncation;
+        let TruncateDetector {
+            emptied_entries,
+            last,
+            has_unexplained_emptied_entry: has_other_emptied,
+            ..
+        } = log.truncation;
         // A single emptied entry is treated as damage.
         log.emptied_through = (emptied_entries > 1 && !has_other_emptied).then_some(last);
         Ok(log)
@@ -216,12 +221,14 @@ impl Log {
     /// The fault of an entry, if it has one. Damage to an uncommitted last entry may be reported as
     /// an interrupted write (R114).
     pub fn fault(&self, info: &EntryInfo, (files, commit): (&[File], u64)) -> Option<Fault> {
-        let rule = |code, expected: &str, message: String| broken(code, message, expected, None);
+        let rule = |code, expected: &str, message: String| {
+            fault_with_expected(code, message, expected, None)
+        };
         let index = info.index;
         let fault = match info.state {
             EntryState::Sound | EntryState::Restore | EntryState::Encrypted => return None,
-            EntryState::Emptied if self.emptied_through.is_some() => return None,
-            EntryState::Emptied => rule(
+            EntryState::ZeroLengthPrefix if self.emptied_through.is_some() => return None,
+            EntryState::ZeroLengthPrefix => rule(
                 Code::R115,
                 "the length of its contents",
                 format!(
@@ -255,7 +262,7 @@ impl Log {
                 "a Dgraph message",
                 format!("the contents of entry {index} are lost: there are zeros in their place"),
             ),
-            EntryState::Foreign => rule(
+            EntryState::UndecodableLong => rule(
                 Code::R122,
                 "a Dgraph message",
                 format!(
@@ -272,8 +279,10 @@ impl Log {
         };
         let source = files.get(info.file as usize).map(|file| &file.source);
         let is_last = self.entries.last().is_some_and(|last| last.index == index);
-        let may_be_interrupted =
-            matches!(info.state, EntryState::Emptied | EntryState::Misplaced | EntryState::Zeroed);
+        let may_be_interrupted = matches!(
+            info.state,
+            EntryState::ZeroLengthPrefix | EntryState::Misplaced | EntryState::Zeroed
+        );
         let fault = match is_last && index > commit && may_be_interrupted {
             true => Fault::new(Code::R114, fault.kind),
             false => fault,
@@ -297,10 +306,12 @@ impl TruncateDetector {
     /// Updates the detector with the next entry.
     fn observe(&mut self, info: &EntryInfo) {
         match info.state {
-            EntryState::Emptied if self.is_past_emptied || u64::from(info.kind) != NORMAL => {
-                self.has_other_emptied = true
+            EntryState::ZeroLengthPrefix
+                if self.is_past_emptied || u64::from(info.kind) != NORMAL =>
+            {
+                self.has_unexplained_emptied_entry = true
             }
-            EntryState::Emptied => {
+            EntryState::ZeroLengthPrefix => {
                 (self.emptied_entries, self.last) = (self.emptied_entries + 1, info.index)
             }
             _ => self.is_past_emptied |= u64::from(info.kind) == NORMAL && info.len > 0,
@@ -326,7 +337,7 @@ fn empty_slot_fault(file: &File, slots: usize, unread_entries: usize) -> Fault {
          (entries ignored: {unread_entries})"
     );
     let expected = "no empty slot between entries";
-    let fault = broken(Code::R115, message, expected, None);
+    let fault = fault_with_expected(Code::R115, message, expected, None);
     let fault = fault.in_group(&GroupId::Unnamed);
     fault.at(file.source.place((slots * SLOT_BYTES) as u64, SLOT_BYTES as u64))
 }
@@ -355,26 +366,29 @@ impl EntryChecker<'_> {
     ) -> Result<(EntryInfo, bool), StoreError> {
         let len = length_at(&mut self.window, slot.at)?.unwrap_or_default();
         let (mut is_misplaced, mut is_next_doubtful) = (is_doubtful, false);
-        if !self.is_adjacent(slot.at, number, is_doubtful)? {
+        if !self.ends_where_expected(slot.at, number, is_doubtful)? {
             let end = slot.at.saturating_add(LENGTH_BYTES).saturating_add(len);
             let next = number + 1;
             // The next entry is doubtful if its contents seem to begin where this entry ends,
             // rather than at the offset in its slot.
-            is_next_doubtful = next < self.slots.len() && self.is_adjacent(end, next, true)?;
+            is_next_doubtful =
+                next < self.slots.len() && self.ends_where_expected(end, next, true)?;
             let next_at = self.slots.get(next).map_or(0, |slot| slot.at);
-            is_misplaced |= !is_next_doubtful || self.is_adjacent(next_at, next, true)?;
+            is_misplaced |= !is_next_doubtful || self.ends_where_expected(next_at, next, true)?;
         }
         let state = match is_misplaced {
             _ if slot.kind > KIND_MAX => EntryState::UnknownKind,
-            true if len == 0 && self.has_bytes_left(slot.at, number)? => EntryState::Emptied,
+            true if len == 0 && self.has_bytes_left(slot.at, number)? => {
+                EntryState::ZeroLengthPrefix
+            }
             true => EntryState::Misplaced,
             false if self.file.is_encrypted && len > 0 => EntryState::Encrypted,
             false => match self.contents(slot.at, len, slot.kind)? {
-                Contents::Usual => EntryState::Sound,
+                Contents::Valid => EntryState::Sound,
                 Contents::Restore => EntryState::Restore,
                 Contents::Zeroed => EntryState::Zeroed,
                 Contents::Undecodable if slot.kind == NORMAL && len > RESTORE_BYTES_MAX => {
-                    EntryState::Foreign
+                    EntryState::UndecodableLong
                 }
                 Contents::Undecodable => EntryState::Undecodable,
             },
@@ -397,7 +411,7 @@ impl EntryChecker<'_> {
     /// The last entry of the newest file has no successor, so its contents only have to end inside
     /// the file. `is_doubtful` matters only for such an entry: if it is set, the contents must also
     /// be a valid message, unless the file is encrypted.
-    fn is_adjacent(
+    fn ends_where_expected(
         &mut self,
         at: u64,
         number: usize,
@@ -416,7 +430,7 @@ impl EntryChecker<'_> {
         if !is_doubtful || self.file.is_encrypted {
             return Ok(true);
         }
-        Ok(matches!(self.contents(at, len, kind)?, Contents::Usual | Contents::Restore))
+        Ok(matches!(self.contents(at, len, kind)?, Contents::Valid | Contents::Restore))
     }
 
     /// Offset at which the contents of slot `number` must end; `None` for the last slot of a file
@@ -450,5 +464,5 @@ pub fn emptied_by_tool(last: u64) -> Fault {
     let found = format!(
         "the contents of all entries up to {last} were removed with `dgraph debug --truncate`"
     );
-    note(Code::R128, found).in_group(&GroupId::Unnamed)
+    fault_with_message(Code::R128, found).in_group(&GroupId::Unnamed)
 }

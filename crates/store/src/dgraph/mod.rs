@@ -16,7 +16,7 @@ mod source;
 use crate::{Format, Holds, Product, Profile, VoteForm};
 use raftlog_model::{EntryKind, LogState};
 
-pub(crate) use check::{lost_log, missing_log};
+pub(crate) use check::{missing_log, missing_log_path};
 pub(crate) use driver::DgraphDriver;
 pub use source::DgraphStore;
 

@@ -18,8 +18,8 @@ use crate::snapshots::etcd;
 use crate::window::{Source, Window};
 use crate::{
     Checked, ENCRYPTED_PAYLOADS, Entries, Format, Heads, Level, LogSource, Profile, Record,
-    RecordSays, RecordScan, RecordStatus, SUPERSEDED_RECORDS, Space, Store, StoreError, StoreFile,
-    io_error, only_unnamed,
+    RecordRaftState, RecordScan, RecordStatus, SUPERSEDED_RECORDS, Space, Store, StoreError,
+    StoreFile, io_error, reject_named_group,
 };
 use raftlog_model::{
     ByteOrder, Fault, GroupId, HardState, IndexRange, LogId, LogIndex, LogState, Place, Server,
@@ -166,7 +166,7 @@ impl DgraphStore {
     }
 
     fn walk(&self, group: &GroupId, range: IndexRange) -> Result<HeadWalk<'_>, StoreError> {
-        only_unnamed(&self.dir, group)?;
+        reject_named_group(&self.dir, group)?;
         Ok(HeadWalk {
             log: &self.log,
             files: &self.files,
@@ -236,7 +236,7 @@ impl RecordScan for DgraphStore {
             let mut records = vec![Record::new(source.place(0, 24), "ids and checkpoint")];
             if let Some(hard) = self.meta.hard {
                 let mut state = Record::new(self.meta_place(HARD_STATE_PLACE), "state");
-                state.says = RecordSays {
+                state.says = RecordRaftState {
                     term: Some(Term(hard.term)),
                     vote: (hard.vote != 0).then_some(hard.vote),
                     commit: Some(LogIndex(hard.commit)),
@@ -267,9 +267,9 @@ impl RecordScan for DgraphStore {
                         EntryState::Sound
                         | EntryState::Restore
                         | EntryState::Encrypted
-                        | EntryState::Foreign,
+                        | EntryState::UndecodableLong,
                     ) => RecordStatus::Live,
-                    Some(EntryState::Emptied) if self.log.emptied_through.is_some() => {
+                    Some(EntryState::ZeroLengthPrefix) if self.log.emptied_through.is_some() => {
                         RecordStatus::Live
                     }
                     None if slot.index <= self.snapshot_index() => RecordStatus::Dead,

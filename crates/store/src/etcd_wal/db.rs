@@ -21,7 +21,7 @@ use crate::etcd_wal::log::Log;
 use crate::files::metadata;
 use crate::releases::Release;
 use crate::snapshots::etcd;
-use crate::{StoreError, broken, indexes, io_error, note};
+use crate::{StoreError, fault_with_expected, fault_with_message, indexes, io_error};
 use raftlog_model::bytes::{Field, fields};
 use raftlog_model::{Code, EntryKind, Fault, LogIndex, Server, Severity, Suffrage};
 use raftlog_vfs::{FileKind, Fs, OpenMode};
@@ -36,7 +36,7 @@ const MEMBERS_LISTED_MAX: usize = 8;
 /// members.
 const FIRST_ENTRIES: u64 = 64;
 /// The bucket of former members. Only etcd has a bucket with this name.
-const REMOVED: &str = "members_removed";
+const REMOVED_MEMBERS_BUCKET: &str = "members_removed";
 /// How many pages are searched for etcd's keys if the root bucket is damaged.
 const PAGES_SEARCHED: u64 = 64;
 
@@ -105,7 +105,7 @@ fn open_file(fs: &dyn Fs, path: &Path) -> Result<Result<Database, Box<Fault>>, S
 
 /// What raftlog reads from a backup made by `etcdctl snapshot save`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Saved {
+pub struct EtcdctlBackup {
     /// The newest revision of all keys.
     pub revision: Option<u64>,
     /// The members; empty if they cannot be read.
@@ -118,7 +118,7 @@ pub struct Saved {
 ///
 /// # Errors
 /// When it cannot be read.
-pub fn saved(fs: &dyn Fs, path: &Path) -> Result<Option<Saved>, StoreError> {
+pub fn read_etcdctl_backup(fs: &dyn Fs, path: &Path) -> Result<Option<EtcdctlBackup>, StoreError> {
     let Ok(Database { pages, metas, members, .. }) = open_file(fs, path)? else { return Ok(None) };
     let (list, _) = buckets(&pages, Root::Page(metas.used.root))?;
     if !is_etcd_database(&pages, &list)? {
@@ -126,14 +126,14 @@ pub fn saved(fs: &dyn Fs, path: &Path) -> Result<Option<Saved>, StoreError> {
     }
     let used_bytes = metas.used.end.0.saturating_mul(metas.used.page_bytes);
     let revision = Buckets { pages: &pages, list: &list }.revision()?;
-    Ok(Some(Saved { revision, members, used_bytes }))
+    Ok(Some(EtcdctlBackup { revision, members, used_bytes }))
 }
 
 /// Whether a BoltDB file with these buckets belongs to etcd. If the root bucket is damaged, the key
 /// format is checked instead.
 pub fn is_etcd_database(pages: &Pages, list: &[Bucket]) -> Result<bool, StoreError> {
     if !list.is_empty() {
-        return Ok(list.iter().any(|bucket| bucket.name == REMOVED.as_bytes()));
+        return Ok(list.iter().any(|bucket| bucket.name == REMOVED_MEMBERS_BUCKET.as_bytes()));
     }
     // A key in the bucket `key` has 8 bytes, `_` and at least 8 more bytes.
     for page in pages.first().0..pages.end().0.min(PAGES_SEARCHED) {
@@ -213,7 +213,7 @@ impl Buckets<'_> {
     /// list is empty if any member cannot be read.
     fn members(&self) -> Result<(Vec<Server>, Vec<String>), StoreError> {
         let (rows, has_all_members) = self.rows("members")?;
-        let (former, has_all_former) = self.rows(REMOVED)?;
+        let (former, has_all_former) = self.rows(REMOVED_MEMBERS_BUCKET)?;
         let former = former.iter().filter_map(|(id, _)| {
             let id = u64::from_str_radix(std::str::from_utf8(id).ok()?, 16).ok()?;
             Some(format!("{id:x}"))
@@ -241,7 +241,7 @@ fn member(json: &[u8]) -> Option<Server> {
 
 /// Whether one of the first entries of the log adds `member`. The log of a new cluster begins with
 /// entries that add its initial members. Only entries up to `applied` are searched.
-fn is_first_member(member: u64, applied: u64, log: &Log) -> Result<bool, StoreError> {
+fn is_initial_member(member: u64, applied: u64, log: &Log) -> Result<bool, StoreError> {
     let Some(range) = indexes(1, applied.min(FIRST_ENTRIES)) else { return Ok(false) };
     for located in log.walk(range, &[]).entries() {
         let entry = match located {
@@ -281,7 +281,9 @@ impl Database {
         if found.unreported_faults > 0 {
             let found =
                 format!("{} more faults in the references between pages", found.unreported_faults);
-            faults.push(note(Code::R119, found).at(self.pages.place(0, self.size_bytes())));
+            faults.push(
+                fault_with_message(Code::R119, found).at(self.pages.place(0, self.size_bytes())),
+            );
         }
         Ok(Some(found.used_bytes))
     }
@@ -306,11 +308,11 @@ impl Database {
         // therefore applied that entry if it has applied entries beyond the end of the log. It has
         // also applied that entry if a snapshot at or below its applied index lists the member.
         let was_added = log.entries.bounds().is_some_and(|bounds| bounds.last().0 < applied)
-            || log.markers().any(|marker| {
+            || log.committed_snapshot_markers().any(|marker| {
                 let mut members = etcd::members(&marker.members).into_iter();
                 marker.index <= applied && members.any(|one| one.id == id)
             });
-        if !was_added && !is_first_member(member, applied, log)? {
+        if !was_added && !is_initial_member(member, applied, log)? {
             return Ok(None);
         }
         let ids: Vec<&str> =
@@ -321,7 +323,8 @@ impl Database {
              this one away; `raftlog verify` then says what to do next",
             self.path().display()
         );
-        let fault = broken(Code::R110, message, format!("member {id}"), Some(ids.join(", ")));
+        let fault =
+            fault_with_expected(Code::R110, message, format!("member {id}"), Some(ids.join(", ")));
         let fault = fault.at(self.pages.place(0, self.size_bytes()));
         Ok(Some(fault.as_severity(Severity::Error)))
     }
@@ -350,7 +353,7 @@ impl Database {
             }
         };
         let found = Some(applied.to_string());
-        let fault = broken(Code::R118, message, format!("at most {limit}"), found);
+        let fault = fault_with_expected(Code::R118, message, format!("at most {limit}"), found);
         let fault = fault.at_index(LogIndex(applied)).as_severity(severity);
         Some(fault.at(self.pages.place(0, self.size_bytes())))
     }

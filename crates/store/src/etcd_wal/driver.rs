@@ -74,7 +74,7 @@ impl Driver for EtcdWalDriver {
     }
 
     /// Checking the log also covers the key-value store, and damaged snapshots that etcd renamed.
-    fn owns(&self, store: &Path, path: &Path) -> bool {
+    fn check_also_covers(&self, store: &Path, path: &Path) -> bool {
         let is_known = path.file_name().is_some_and(|name| name == "db")
             || path.extension().is_some_and(|suffix| suffix == "broken");
         self.has_usual_name(store)
@@ -104,7 +104,7 @@ impl Driver for EtcdWalDriver {
 
     /// R119 (a damaged page) is not in this list, because only etcd's key-value store has pages,
     /// and raftlog does not repair that store.
-    fn is_repaired_after(&self, code: Code) -> bool {
+    fn repair_may_help_with(&self, code: Code) -> bool {
         matches!(code, Code::R115 | Code::R116 | Code::R120 | Code::R122)
     }
 

@@ -26,9 +26,9 @@ use crate::etcd_wal::replay::{fault_if_not_entry, is_damage};
 use crate::etcd_wal::segments::{Segment, segment_paths};
 use crate::etcd_wal::tail;
 use crate::files::metadata;
-use crate::follow::{Follow, FollowVisit, LOOKS_BEFORE_DAMAGE, Looked};
+use crate::follow::{Follow, FollowVisit, POLLS_BEFORE_DAMAGE, PollOutcome};
 use crate::window::Source;
-use crate::{StoreError, indexes, io_error, note};
+use crate::{StoreError, fault_with_message, indexes, io_error};
 use raftlog_model::bytes::crc32c_resumed;
 use raftlog_model::{Code, Fault, FaultKind, GroupId, IndexRange, LogIndex, Place, Severity};
 use raftlog_vfs::{Fs, OpenMode, VfsFile};
@@ -162,7 +162,7 @@ impl EtcdWalFollower {
         visit: &mut FollowVisit<'_>,
     ) -> Result<(bool, ControlFlow<()>), StoreError> {
         let (mut has_new, mut flow) = (false, Continue(()));
-        if self.is_unchanged(version) {
+        if self.count_look_if_unchanged(version) {
             return Ok((has_new, flow));
         }
         let mut frames = Frames::new(source, self.position.at);
@@ -183,7 +183,7 @@ impl EtcdWalFollower {
             match self.expected_if_mismatched(&frame, frames.bytes(&frame.data)?) {
                 None => flow = self.visit_record(&mut frames, &frame, visit)?,
                 Some(expected) => {
-                    if self.count_look(source, version) < LOOKS_BEFORE_DAMAGE {
+                    if self.count_look(source, version) < POLLS_BEFORE_DAMAGE {
                         break;
                     }
                     let in_newest_segment = true;
@@ -211,9 +211,9 @@ impl EtcdWalFollower {
     /// Whether the file is unchanged since the unreadable bytes were read. If so, counts this look.
     /// The bytes are always read once more just before they are declared damaged, because the
     /// modification time may be too coarse to show the latest write.
-    fn is_unchanged(&mut self, version: Version) -> bool {
+    fn count_look_if_unchanged(&mut self, version: Version) -> bool {
         let Some(unread) = &mut self.unread else { return false };
-        let is_unchanged = unread.version == version && unread.looks != LOOKS_BEFORE_DAMAGE - 1;
+        let is_unchanged = unread.version == version && unread.looks != POLLS_BEFORE_DAMAGE - 1;
         if is_unchanged {
             unread.looks = unread.looks.saturating_add(1);
         }
@@ -299,7 +299,7 @@ impl EtcdWalFollower {
             "the log lacks {missing}, which a snapshot up to {} covers",
             self.snapshot_index
         );
-        note(Code::R101, found).at_index(LogIndex(first)).as_severity(Severity::Info)
+        fault_with_message(Code::R101, found).at_index(LogIndex(first)).as_severity(Severity::Info)
     }
 
     /// Moves to the next segment, if its first record continues the log.
@@ -341,17 +341,17 @@ fn visit_fault(fault: Fault, visit: &mut FollowVisit<'_>) -> ControlFlow<()> {
 }
 
 impl Follow for EtcdWalFollower {
-    fn look(&mut self, visit: &mut FollowVisit<'_>) -> Result<Looked, StoreError> {
+    fn look(&mut self, visit: &mut FollowVisit<'_>) -> Result<PollOutcome, StoreError> {
         let mut has_any_new = false;
         loop {
-            let Some((source, version)) = self.segment()? else { return Ok(Looked::Lost) };
+            let Some((source, version)) = self.segment()? else { return Ok(PollOutcome::Lost) };
             let is_removed = version.is_none();
             // The modification time of a removed segment is not known.
             let version = version.unwrap_or((source.size_bytes, 0));
             let (has_new, flow) = self.read(&source, version, visit)?;
             has_any_new |= has_new;
             if flow.is_break() {
-                return Ok(Looked::Ended);
+                return Ok(PollOutcome::Ended);
             }
             let next = self.next_segment()?;
             if next == NextSegment::Continues {
@@ -359,17 +359,17 @@ impl Follow for EtcdWalFollower {
             }
             // etcd only removes a segment after it has begun another one.
             if is_removed && next == NextSegment::Missing {
-                return Ok(Looked::Lost);
+                return Ok(PollOutcome::Lost);
             }
             // The next segment can appear unrelated if etcd appended more records to the current
             // segment after it was read. The log counts as replaced only if the mismatch persists.
             let is_unrelated = !has_new && next == NextSegment::Unrelated;
             self.unrelated_looks =
                 if is_unrelated { self.unrelated_looks.saturating_add(1) } else { 0 };
-            return Ok(match (self.unrelated_looks >= LOOKS_BEFORE_DAMAGE, has_any_new) {
-                (true, _) => Looked::Lost,
-                (false, true) => Looked::New,
-                (false, false) => Looked::Nothing,
+            return Ok(match (self.unrelated_looks >= POLLS_BEFORE_DAMAGE, has_any_new) {
+                (true, _) => PollOutcome::Lost,
+                (false, true) => PollOutcome::New,
+                (false, false) => PollOutcome::Nothing,
             });
         }
     }

@@ -40,7 +40,7 @@
 use std::ops::Range;
 
 use raftlog_model::EntryKind;
-use raftlog_model::bytes::{Field, NoMessage, fields, split_varint, u64_at};
+use raftlog_model::bytes::{Field, InvalidMessage, fields, split_varint, u64_at};
 
 /// Size of the length word at the start of each frame.
 pub const WORD_BYTES: u64 = 8;
@@ -103,7 +103,7 @@ pub fn hex_pair(name: &str) -> Option<(u64, u64)> {
 }
 
 /// Finds a segment name inside `name`, ignoring case.
-pub fn name_inside(name: &str) -> Option<String> {
+pub fn find_segment_name(name: &str) -> Option<String> {
     let name = name.to_ascii_lowercase();
     let len = 2 * NAME_DIGITS + 1;
     let mut parts = (0..name.len()).filter_map(|at| name.get(at..at.checked_add(len)?));
@@ -314,7 +314,7 @@ impl Metadata {
     ///
     /// # Errors
     /// When `bytes` is not a valid metadata message.
-    pub fn read(bytes: &[u8]) -> Result<Metadata, NoMessage> {
+    pub fn read(bytes: &[u8]) -> Result<Metadata, InvalidMessage> {
         let [node, cluster, _] = numbers(bytes, 3)?;
         Ok(Metadata { node, cluster })
     }
@@ -332,7 +332,7 @@ pub struct State {
 impl State {
     /// Parses the data of a state record. A message with a fourth field is not a state but an entry
     /// whose record type was changed.
-    pub fn read(bytes: &[u8]) -> Result<State, NoMessage> {
+    pub fn read(bytes: &[u8]) -> Result<State, InvalidMessage> {
         let [term, vote, commit] = numbers(bytes, 4)?;
         Ok(State { term, vote, commit })
     }
@@ -350,14 +350,14 @@ pub struct Marker<'b> {
 
 impl Marker<'_> {
     /// Parses the data of a snapshot record.
-    pub fn read(bytes: &[u8]) -> Result<Marker<'_>, NoMessage> {
+    pub fn read(bytes: &[u8]) -> Result<Marker<'_>, InvalidMessage> {
         let mut marker = Marker::default();
         for field in fields(bytes) {
             match field? {
                 (1, Field::Number(index)) => marker.index = index,
                 (2, Field::Number(term)) => marker.term = term,
                 (3, Field::Bytes(members)) => marker.members = members,
-                (1..=3, _) => return Err(NoMessage),
+                (1..=3, _) => return Err(InvalidMessage),
                 _ => {}
             }
         }
@@ -367,14 +367,14 @@ impl Marker<'_> {
 
 /// The values of fields 1 to 3 of a message, which must be integers. Any other field is an error if
 /// its number is at most `last_known`, and is ignored otherwise.
-fn numbers(bytes: &[u8], last_known: u64) -> Result<[u64; 3], NoMessage> {
+fn numbers(bytes: &[u8], last_known: u64) -> Result<[u64; 3], InvalidMessage> {
     let [mut one, mut two, mut three] = [0; 3];
     for field in fields(bytes) {
         match field? {
             (1, Field::Number(number)) => one = number,
             (2, Field::Number(number)) => two = number,
             (3, Field::Number(number)) => three = number,
-            (number, _) if number <= last_known => return Err(NoMessage),
+            (number, _) if number <= last_known => return Err(InvalidMessage),
             _ => {}
         }
     }

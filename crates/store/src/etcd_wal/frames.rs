@@ -226,7 +226,7 @@ impl<'s> EntryFrames<'s> {
 
 impl EntryReader<EntryFacts> for EntryFrames<'_> {
     fn jump(&mut self, piece: &Piece<EntryFacts>) {
-        self.joined_unread = piece.facts.joined;
+        self.joined_unread = piece.facts.joined_entry_count;
         self.unreplaced.clear();
         let position = piece.position();
         if self.frames.as_ref().is_none_or(|(known, _)| *known != position.file) {

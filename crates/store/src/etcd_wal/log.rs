@@ -6,7 +6,7 @@ use crate::etcd_wal::frames::EntryFrames;
 use crate::etcd_wal::replay::{EntryFacts, LocatedMarker, Replay, replay};
 use crate::etcd_wal::segments::Segment;
 use crate::sparse_index::{FilePosition, Hole, PieceFacts, Pieces, Walk};
-use crate::{OpeningWatch, StoreError, broken, indexes};
+use crate::{OpeningWatch, StoreError, fault_with_expected, indexes};
 use raftlog_model::{Code, Fault, IndexRange, LogIndex, Place, Term};
 
 /// How many of the newest markers are compared with the terms of their entries.
@@ -44,7 +44,7 @@ impl Log {
     }
 
     /// The markers of committed snapshots, in ascending order.
-    pub fn markers(&self) -> impl DoubleEndedIterator<Item = &LocatedMarker> {
+    pub fn committed_snapshot_markers(&self) -> impl DoubleEndedIterator<Item = &LocatedMarker> {
         let commit = self.commit_index();
         self.replay.markers.iter().filter(move |marker| (1..=commit).contains(&marker.index))
     }
@@ -72,7 +72,7 @@ impl Log {
     /// Returns the index of that entry, or 0 if there is no such snapshot. Up to this index,
     /// entries are missing, or a snapshot from a leader replaced them.
     pub fn replaced_up_to(&self) -> Result<u64, StoreError> {
-        for marker in self.markers().rev().take(MARKERS_COMPARED) {
+        for marker in self.committed_snapshot_markers().rev().take(MARKERS_COMPARED) {
             if self.term_of(marker.index)? != Some(Term(marker.term)) {
                 return Ok(marker.index);
             }
@@ -91,7 +91,7 @@ impl Log {
     pub fn contradictions(&self, start: u64) -> Result<Vec<Fault>, StoreError> {
         let mut faults = Vec::new();
         let mut newer: Option<&LocatedMarker> = None;
-        for marker in self.markers().rev().take(MARKERS_COMPARED) {
+        for marker in self.committed_snapshot_markers().rev().take(MARKERS_COMPARED) {
             let LocatedMarker { index, term, .. } = *marker;
             let other = newer.replace(marker);
             let other = other.filter(|other| other.index == index && other.term != term);
@@ -106,7 +106,7 @@ impl Log {
                 "the marker of the snapshot up to {index} has term {term}, but {contradiction}"
             );
             let found = entry.map(|found| format!("term {found}"));
-            let fault = broken(Code::R108, message, format!("term {term}"), found);
+            let fault = fault_with_expected(Code::R108, message, format!("term {term}"), found);
             let fault = fault.at_index(LogIndex(index)).at_term(Term(term));
             faults.push(Fault { place: self.place(marker.position), ..fault });
         }
@@ -152,5 +152,5 @@ pub fn missing_entries_fault(first: u64, last: u64) -> Fault {
     let message = format!("the log lacks {missing}, and no marker names a snapshot up to {last}");
     let expected = format!("entry {first}, or the marker of a snapshot up to {last}");
     let found = format!("entry {}", last.saturating_add(1));
-    broken(Code::R115, message, expected, Some(found)).at_index(LogIndex(first))
+    fault_with_expected(Code::R115, message, expected, Some(found)).at_index(LogIndex(first))
 }

@@ -25,15 +25,19 @@ use crate::{Format, Holds, Profile, VoteForm};
 use raftlog_model::EntryKind;
 
 pub(crate) use db::is_etcd_database;
-pub use db::{Saved, saved};
+pub use db::{EtcdctlBackup, read_etcdctl_backup};
 pub(crate) use driver::EtcdWalDriver;
 pub use format::{Metadata, is_segment};
-pub(super) use renamed::{NAMELESS_MAX, needed_names};
+pub(super) use renamed::{DERIVED_NAMES_MAX, needed_names};
 pub use salvage::{EtcdWalSalvage, store_without_log};
 pub use segments::segment_paths;
 pub(super) use server::reads_snap_files;
 pub use source::EtcdWalStore;
 pub(super) use start::snap_dir;
+
+// Earlier releases exported these names.
+#[doc(hidden)]
+pub use self::{EtcdctlBackup as Saved, read_etcdctl_backup as saved};
 
 /// The stable key for the member id.
 pub const NODE_ID_KEY: &[u8] = b"etcd.node_id";

@@ -4,7 +4,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::etcd_wal::format::{CHECKSUM, SegmentName, name_inside};
+use crate::etcd_wal::format::{CHECKSUM, SegmentName, find_segment_name};
 use crate::etcd_wal::frames::Frames;
 use crate::etcd_wal::replay::{Reached, replay};
 use crate::etcd_wal::segments::Segment;
@@ -13,7 +13,7 @@ use crate::{StoreError, unwatched};
 use raftlog_vfs::Fs;
 
 /// Maximum number of segments whose names are derived from their contents.
-pub const NAMELESS_MAX: usize = 1_000;
+pub const DERIVED_NAMES_MAX: usize = 1_000;
 
 /// What the records of a segment reveal about its position in the log.
 struct Examined<'p> {
@@ -30,7 +30,7 @@ struct Examined<'p> {
 
 /// Pairs each segment with the name that it needs, in log order. If the old names are lost, the
 /// sequence numbers start at 0 or 1 and may differ from the originals. Returns `None` if the old
-/// names are lost and there are more than [`NAMELESS_MAX`] segments: each name depends on the
+/// names are lost and there are more than [`DERIVED_NAMES_MAX`] segments: each name depends on the
 /// preceding segments, so naming only some of them would give wrong names.
 pub fn needed_names(
     fs: &dyn Fs,
@@ -38,13 +38,13 @@ pub fn needed_names(
 ) -> Result<Option<Vec<(PathBuf, String)>>, StoreError> {
     let old_name = |path: &PathBuf| {
         let name = path.file_name()?.to_string_lossy();
-        Some((path.clone(), name_inside(&name)?))
+        Some((path.clone(), find_segment_name(&name)?))
     };
     if let Some(mut names) = segments.iter().map(old_name).collect::<Option<Vec<_>>>() {
         names.sort_by(|one, other| one.1.cmp(&other.1));
         return Ok(Some(names));
     }
-    if segments.len() > NAMELESS_MAX {
+    if segments.len() > DERIVED_NAMES_MAX {
         return Ok(None);
     }
     let mut unordered =

@@ -22,7 +22,7 @@ use crate::etcd_wal::frames::{Frame, Frames, Stop};
 use crate::etcd_wal::segments::Segment;
 use crate::etcd_wal::tail;
 use crate::sparse_index::{Builder, FilePosition, Piece, PieceFacts, Pieces};
-use crate::{OpeningStep, OpeningWatch, StoreError, note};
+use crate::{OpeningStep, OpeningWatch, StoreError, fault_with_message};
 use raftlog_model::bytes::crc32c_resumed;
 use raftlog_model::{Code, Fault, FaultKind, HeadRun, IndexRange, Severity, SharedBytes, Term};
 
@@ -57,7 +57,7 @@ pub struct EntryFacts {
     /// Position in [`Replay::faults`] of the damage directly before this piece, if any.
     damage_before: Option<usize>,
     /// Number of entries in a joined piece, including replaced ones; 0 if the piece is not joined.
-    pub joined: u16,
+    pub joined_entry_count: u16,
 }
 
 impl PieceFacts for EntryFacts {
@@ -118,7 +118,7 @@ impl Reached {
 
 /// What follows the records of a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Rest {
+pub enum SegmentTail {
     /// Nothing, or reserved space.
     Unused,
     /// An interrupted write.
@@ -131,7 +131,7 @@ pub enum Rest {
 pub struct SegmentEnd {
     /// End of the last frame that was read.
     pub at: u64,
-    pub rest: Rest,
+    pub rest: SegmentTail,
     /// The checksum that the next record continues; `None` if it is not known.
     pub checksum: Option<u32>,
     /// The index that the log has reached here.
@@ -216,7 +216,7 @@ fn join(
     (next_first, next): (u64, Piece<EntryFacts>),
 ) -> Option<Piece<EntryFacts>> {
     let (last, next_last) = (piece.last(first), next.last(next_first));
-    let entries_of = |first: u64, piece: &Piece<EntryFacts>| match piece.facts.joined {
+    let entries_of = |first: u64, piece: &Piece<EntryFacts>| match piece.facts.joined_entry_count {
         0 => piece.last(first).saturating_sub(first).saturating_add(1),
         joined => joined.into(),
     };
@@ -231,7 +231,10 @@ fn join(
     }
     let live_entries = u16::try_from(next_last.saturating_sub(first).saturating_add(1)).ok()?;
     let joined = u16::try_from(written_entries).ok()?;
-    Some(piece.with_entries(live_entries, EntryFacts { run: None, joined, ..piece.facts }))
+    Some(piece.with_entries(
+        live_entries,
+        EntryFacts { run: None, joined_entry_count: joined, ..piece.facts },
+    ))
 }
 
 /// Whether a fault means that records have changed (R115) or are missing (R116).
@@ -335,7 +338,7 @@ impl Replayer {
                 }
                 Ok(frame) => {
                     if !self.process_frame(at, &mut frames, &frame, is_last)? {
-                        self.end_segment(begin, Rest::Torn, checksum);
+                        self.end_segment(begin, SegmentTail::Torn, checksum);
                         return Ok(());
                     }
                 }
@@ -350,12 +353,14 @@ impl Replayer {
         if !std::mem::replace(&mut self.has_given_up, true) {
             let found = "too many records are damaged; nothing from here on is read";
             // This fault is always kept, even if the list of faults is full.
-            self.replay.faults.push(note(Code::R115, found).at(segment.source.rest(at)));
+            self.replay
+                .faults
+                .push(fault_with_message(Code::R115, found).at(segment.source.rest(at)));
         }
-        self.end_segment(at, Rest::Damaged, self.checksum);
+        self.end_segment(at, SegmentTail::Damaged, self.checksum);
     }
 
-    fn end_segment(&mut self, at: u64, rest: Rest, checksum: Option<u32>) {
+    fn end_segment(&mut self, at: u64, rest: SegmentTail, checksum: Option<u32>) {
         let ended = self.entries.end();
         self.keep_pieces(ended);
         let reached = self.reached;
@@ -457,7 +462,8 @@ impl Replayer {
                 let index = Some(parts.index);
                 self.reached = Reached { entry: index, entry_or_snapshot: index };
                 let run = Some(frame.entry(&parts).run());
-                let facts = EntryFacts { run, damage_before: self.damage.take(), joined: 0 };
+                let facts =
+                    EntryFacts { run, damage_before: self.damage.take(), joined_entry_count: 0 };
                 let ended = self.entries.add(parts.index, position, 1, facts);
                 self.keep_pieces(ended);
             }
@@ -561,17 +567,17 @@ impl Replayer {
                 self.add_damage(fault);
                 // The running checksum cannot be computed across the missing records.
                 self.checksum = None;
-                Rest::Damaged
+                SegmentTail::Damaged
             }
             Some(fault) => {
                 self.add_fault(fault);
-                if stop == Stop::Zero { Rest::Unused } else { Rest::Torn }
+                if stop == Stop::Zero { SegmentTail::Unused } else { SegmentTail::Torn }
             }
             None => {
                 if is_empty {
                     self.report_empty(segment, at);
                 }
-                Rest::Unused
+                SegmentTail::Unused
             }
         };
         self.end_segment(at, rest, checksum);
@@ -585,7 +591,7 @@ impl Replayer {
         let found = "the newest segment lacks the records with which every segment begins. etcd \
                      never leaves a segment like this, so its records are lost: entries, perhaps a \
                      vote. etcd would open the log and continue without them";
-        let fault = note(Code::R116, found).at(segment.source.rest(at));
+        let fault = fault_with_message(Code::R116, found).at(segment.source.rest(at));
         self.add_fault(fault.as_severity(Severity::Warning));
     }
 

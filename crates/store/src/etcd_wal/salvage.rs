@@ -24,13 +24,13 @@ use crate::etcd_wal::segments::open_segments;
 use crate::etcd_wal::source::{EtcdWalStore, OtherFiles};
 use crate::etcd_wal::start;
 use crate::releases::etcd_restore;
-use crate::salvage::{CorrectedView, Outrun, Salvage, Salvaged, StateTaken};
+use crate::salvage::{CorrectedView, DatabaseAheadOfLog, Salvage, Salvaged, StateOrigin};
 use crate::sparse_index::FilePosition;
 use crate::target::{Sealed, Target, remove_tree};
 use crate::window::{Source, Window};
 use crate::{
-    Entries, Format, LogSource, OpeningWatch, Store, StoreError, StoreFile, indexes, io_error,
-    note, snapshots,
+    Entries, Format, LogSource, OpeningWatch, Store, StoreError, StoreFile, fault_with_message,
+    indexes, io_error, snapshots,
 };
 use raftlog_model::{
     Code, Fault, FaultKind, GroupId, IndexRange, LogIndex, LogState, Place, Severity,
@@ -54,7 +54,7 @@ pub struct EtcdWalSalvage {
     /// Names of `.snap` files that are newer than the copy.
     set_aside: Vec<String>,
     /// Set if etcd's key-value store has applied entries beyond the end of the copy.
-    outrun: Option<Outrun>,
+    outrun: Option<DatabaseAheadOfLog>,
     /// Keeps the server from writing while the log is read.
     _lock: Option<Box<dyn Held>>,
 }
@@ -110,7 +110,7 @@ impl EtcdWalSalvage {
         let outrun = match (&database, applied) {
             (Some(database), Some(applied)) if sound.is_none() || applied > last.0 => {
                 reached = reached.max(applied);
-                Some(describe_outrun(database, &mut reader.salvaged)?)
+                Some(describe_database_ahead(database, &mut reader.salvaged)?)
             }
             _ => None,
         };
@@ -134,10 +134,10 @@ impl EtcdWalSalvage {
             salvaged.open_end = Some(last_entry);
             // The newest state may have been in the damaged part, or in an emptied segment. In that
             // case the copy has an older vote.
-            salvaged.state = StateTaken::CommitBefore;
+            salvaged.state = StateOrigin::CommitBefore;
         }
         if sound.is_none() || (damaged.is_some() && last_entry.is_none()) {
-            salvaged.state = StateTaken::Lost;
+            salvaged.state = StateOrigin::Lost;
         }
         let mended = mended.places().to_vec();
         let _lock = lock;
@@ -170,7 +170,10 @@ fn open_alone(
     watch: &mut OpeningWatch<'_>,
 ) -> Result<(EtcdWalStore, Vec<Fault>), StoreError> {
     let (segments, foreign) = open_segments(fs, dir)?;
-    Ok((EtcdWalStore::of(fs, dir, (segments, OtherFiles::Nothing), None, watch)?, foreign))
+    Ok((
+        EtcdWalStore::from_segments(fs, dir, (segments, OtherFiles::Nothing), None, watch)?,
+        foreign,
+    ))
 }
 
 /// A summary of the damage to the whole log.
@@ -218,7 +221,8 @@ impl AfterSnapshot {
              segment when it starts, and fails with \"crc mismatch\" while a damaged one is there",
             self.start
         );
-        let fault = note(Code::R117, found).at(Place { file, offset_bytes: 0, len_bytes: 0 });
+        let fault =
+            fault_with_message(Code::R117, found).at(Place { file, offset_bytes: 0, len_bytes: 0 });
         Some(fault.as_severity(Severity::Info))
     }
 }
@@ -246,7 +250,7 @@ impl Reader<'_, '_> {
         let warns_of_loss = |fault: &Fault| {
             matches!(fault.code, Code::R115 | Code::R116)
                 && fault.severity == Severity::Warning
-                && whole.spot_of(fault).is_some_and(|position| position >= end)
+                && whole.position_of_fault(fault).is_some_and(|position| position >= end)
         };
         let faults = whole.opening_faults().iter().cloned().chain(whole.log().holes(None));
         let is_interrupted_write = |fault: &Fault| fault.code == Code::R114;
@@ -290,7 +294,7 @@ impl Reader<'_, '_> {
             return Ok(None);
         }
         let segments = (segments, OtherFiles::Nothing);
-        EtcdWalStore::of(self.fs, self.dir, segments, None, self.watch).map(Some)
+        EtcdWalStore::from_segments(self.fs, self.dir, segments, None, self.watch).map(Some)
     }
 
     /// Records the segments after `cut` as dropped.
@@ -301,7 +305,8 @@ impl Reader<'_, '_> {
                 true => "a segment whose beginning is damaged",
                 false => "a segment after the damage",
             };
-            self.salvaged.add_dropped(note(Code::R115, found).at(segment.source.rest(0)));
+            self.salvaged
+                .add_dropped(fault_with_message(Code::R115, found).at(segment.source.rest(0)));
         }
         Ok(())
     }
@@ -316,14 +321,15 @@ impl Reader<'_, '_> {
         end: FilePosition,
     ) -> Result<Option<AfterSnapshot>, StoreError> {
         let segments = (open_segments(self.fs, self.dir)?.0, OtherFiles::Snapshots);
-        let store = EtcdWalStore::of(self.fs, self.dir, segments, None, self.watch)?;
+        let store = EtcdWalStore::from_segments(self.fs, self.dir, segments, None, self.watch)?;
         let starts = store.valid_snapshots()?.unwrap_or_default();
         let first_segments: Vec<_> = starts
             .iter()
             .map(|start| (*start, store.log().first_segment(start.0).unwrap_or_default()))
             .collect();
         let is_damaged_before_marker = |start: &&LogIndex| {
-            let marker = store.log().markers().find(|marker| marker.index == start.0);
+            let marker =
+                store.log().committed_snapshot_markers().find(|marker| marker.index == start.0);
             store.first_damage() < marker.map(|marker| marker.position)
         };
         let unusable = starts.first().filter(is_damaged_before_marker);
@@ -339,7 +345,7 @@ impl Reader<'_, '_> {
                 "the snapshot up to {start} does not help: etcd only starts from a snapshot that \
                  the log names, and the log is damaged before the record that names this one"
             );
-            self.salvaged.add_dropped(note(Code::R115, found));
+            self.salvaged.add_dropped(fault_with_message(Code::R115, found));
         }
         Ok(None)
     }
@@ -384,7 +390,7 @@ impl Reader<'_, '_> {
         let has_state = store.log().replay.state.is_some();
         let unfinished = if has_state { store.unfinished_write_fault()? } else { None };
         let Some((mut fault, position)) = unfinished.and_then(|fault| {
-            let position = store.spot_of(&fault)?;
+            let position = store.position_of_fault(&fault)?;
             Some((fault, position))
         }) else {
             return Ok(Some(store));
@@ -440,7 +446,10 @@ impl Reader<'_, '_> {
 ///
 /// # Errors
 /// When the key-value store cannot be read.
-pub fn store_without_log(fs: &dyn Fs, path: &Path) -> Result<Option<Outrun>, StoreError> {
+pub fn store_without_log(
+    fs: &dyn Fs,
+    path: &Path,
+) -> Result<Option<DatabaseAheadOfLog>, StoreError> {
     let member = match path.ends_with("wal") {
         true => parent_of(path).to_owned(),
         false if fs.metadata(&path.join("member")).is_ok() => path.join("member"),
@@ -448,7 +457,7 @@ pub fn store_without_log(fs: &dyn Fs, path: &Path) -> Result<Option<Outrun>, Sto
     };
     match db::open(fs, &member.join(start::SNAP_DIR))? {
         Some(Ok(database)) if database.applied.is_some() => {
-            Ok(Some(describe_outrun(&database, &mut Salvaged::default())?))
+            Ok(Some(describe_database_ahead(&database, &mut Salvaged::default())?))
         }
         _ => Ok(None),
     }
@@ -456,13 +465,16 @@ pub fn store_without_log(fs: &dyn Fs, path: &Path) -> Result<Option<Outrun>, Sto
 
 /// Describes how to use a key-value store that has applied more entries than the log holds. Damage
 /// in that store is recorded as dropped.
-fn describe_outrun(database: &Database, salvaged: &mut Salvaged) -> Result<Outrun, StoreError> {
+fn describe_database_ahead(
+    database: &Database,
+    salvaged: &mut Salvaged,
+) -> Result<DatabaseAheadOfLog, StoreError> {
     let mut faults = database.faults.clone();
     database.check(&mut faults, &mut |_| ControlFlow::Continue(()))?;
     faults.retain(|fault| fault.severity == Severity::Error);
     let restore = faults.is_empty().then(|| etcd_restore(database.release));
     faults.into_iter().for_each(|fault| salvaged.add_dropped(fault));
-    Ok(Outrun { database: database.path(), members: database.members.clone(), restore })
+    Ok(DatabaseAheadOfLog { database: database.path(), members: database.members.clone(), restore })
 }
 
 /// Whether entries before the start of `log` are lost because no snapshot covers them. A snapshot
@@ -523,7 +535,7 @@ impl Salvage for EtcdWalSalvage {
         &self.set_aside
     }
 
-    fn outrun(&self) -> Option<&Outrun> {
+    fn outrun(&self) -> Option<&DatabaseAheadOfLog> {
         self.outrun.as_ref()
     }
 

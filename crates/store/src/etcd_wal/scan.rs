@@ -12,9 +12,9 @@ use crate::etcd_wal::format::{
 };
 use crate::etcd_wal::frames::{EntryFrames, Frame, Frames};
 use crate::etcd_wal::log::Log;
-use crate::etcd_wal::replay::Rest;
+use crate::etcd_wal::replay::SegmentTail;
 use crate::sparse_index::FilePosition;
-use crate::{Record, RecordChecksum, RecordSays, RecordStatus, StoreError, indexes};
+use crate::{Record, RecordChecksum, RecordRaftState, RecordStatus, StoreError, indexes};
 use raftlog_model::bytes::crc32c_resumed;
 use raftlog_model::{LogIndex, Term};
 
@@ -41,7 +41,7 @@ pub fn scan(
                 (FilePosition { file, offset_bytes: frame.at }, frame.length.frame_bytes());
             if let Some(next) = written.next_if(|next| next.position() == position) {
                 piece = Some(position);
-                let is_joined = next.facts.joined > 0;
+                let is_joined = next.facts.joined_entry_count > 0;
                 let offsets =
                     is_joined.then(|| EntryFrames::new(&log.segments).unreplaced_offsets(next));
                 unreplaced = offsets.transpose()?;
@@ -71,9 +71,9 @@ pub fn scan(
         }
         if end.at < source.size_bytes {
             let (kind, status) = match end.rest {
-                Rest::Unused => ("reserved space", RecordStatus::Dead),
-                Rest::Torn => ("torn tail", RecordStatus::Torn),
-                Rest::Damaged => ("no record", RecordStatus::Damaged),
+                SegmentTail::Unused => ("reserved space", RecordStatus::Dead),
+                SegmentTail::Torn => ("torn tail", RecordStatus::Torn),
+                SegmentTail::Damaged => ("no record", RecordStatus::Damaged),
             };
             if visit(Record { status, ..Record::new(source.rest(end.at), kind) }).is_break() {
                 return Ok(());
@@ -101,7 +101,7 @@ fn describe(
         CHECKSUM => "checksum",
         STATE => match State::read(data) {
             Ok(state) => {
-                record.says = RecordSays {
+                record.says = RecordRaftState {
                     term: Some(Term(state.term)),
                     vote: (state.vote != 0).then_some(state.vote),
                     commit: Some(LogIndex(state.commit)),
@@ -118,7 +118,8 @@ fn describe(
                 record.range = indexes(marker.index, marker.index);
                 record.says.term = Some(Term(marker.term));
                 // The marker at `start` and those of committed snapshots are live.
-                if marker.index != start && !log.markers().any(|marker| marker.position == position)
+                if marker.index != start
+                    && !log.committed_snapshot_markers().any(|marker| marker.position == position)
                 {
                     record.status = RecordStatus::Dead;
                 }

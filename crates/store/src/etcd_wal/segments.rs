@@ -5,14 +5,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::etcd_wal::format::{
-    CHECKSUM, METADATA, Metadata, SEGMENT_SUFFIX, SegmentName, name_inside,
+    CHECKSUM, METADATA, Metadata, SEGMENT_SUFFIX, SegmentName, find_segment_name,
 };
 use crate::etcd_wal::frames::Frames;
-use crate::etcd_wal::replay::{Reached, Rest, SegmentEnd};
+use crate::etcd_wal::replay::{Reached, SegmentEnd, SegmentTail};
 use crate::etcd_wal::{db, start};
 use crate::files::open_each;
 use crate::window::Source;
-use crate::{StoreError, broken, indexes, io_error, note};
+use crate::{StoreError, fault_with_expected, fault_with_message, indexes, io_error};
 use raftlog_model::bytes::crc32c_resumed;
 use raftlog_model::{Code, Fault, GroupId, Place, Severity};
 use raftlog_vfs::{FileKind, Fs};
@@ -116,7 +116,7 @@ fn foreign_segment_fault(segment: &Segment, owner: Metadata, own: Metadata) -> F
     );
     let words =
         |owner: Metadata| format!("member {:016x} of cluster {:016x}", owner.node, owner.cluster);
-    let fault = broken(Code::R116, message, words(own), Some(words(owner)));
+    let fault = fault_with_expected(Code::R116, message, words(own), Some(words(owner)));
     fault.at(segment.source.rest(0)).in_group(&GroupId::Unnamed)
 }
 
@@ -143,7 +143,7 @@ pub fn number_faults(segments: &[Segment], ends: &[SegmentEnd]) -> Vec<Fault> {
         };
         let words = |number: u64| format!("segment {number:016x}");
         let expected = expected.map_or("none".to_owned(), words);
-        let fault = broken(Code::R116, message, expected, Some(words(found)));
+        let fault = fault_with_expected(Code::R116, message, expected, Some(words(found)));
         faults.push(fault.at(next.source.place(0, 0)));
     }
     faults
@@ -163,7 +163,7 @@ pub fn index_faults(segments: &[Segment], ends: &[SegmentEnd]) -> Vec<Fault> {
         // If the previous segment is damaged, the right name is not known. Otherwise two indexes
         // are right: `first`, and the index after the last entry. etcd uses the latter after a
         // restart, because it then ignores a snapshot that is newer than its last entry.
-        if end.rest == Rest::Damaged || named == first || named == entry.saturating_add(1) {
+        if end.rest == SegmentTail::Damaged || named == first || named == entry.saturating_add(1) {
             continue;
         }
         let harm = match named < first {
@@ -180,7 +180,7 @@ pub fn index_faults(segments: &[Segment], ends: &[SegmentEnd]) -> Vec<Fault> {
              {first}: {harm}"
         );
         let expected = format!("{:016x}-{first:016x}{SEGMENT_SUFFIX}", segment.name.sequence);
-        let fault = broken(Code::R121, message, expected, None);
+        let fault = fault_with_expected(Code::R121, message, expected, None);
         faults.push(fault.at(segment.source.place(0, 0)));
     }
     faults
@@ -210,7 +210,7 @@ fn leftovers_in(
         if metadata.kind == FileKind::Dir {
             continue;
         }
-        let fault = note(Code::R117, format!("{}: {words}", path.display()));
+        let fault = fault_with_message(Code::R117, format!("{}: {words}", path.display()));
         let file = Arc::from(path);
         let place = Place { file, offset_bytes: 0, len_bytes: metadata.size_bytes };
         faults.push(fault.at(place).as_severity(severity));
@@ -227,7 +227,7 @@ fn describe_log_dir_file(name: &str) -> Option<(String, Severity)> {
         ("a segment that etcd has prepared but not yet used", Severity::Info)
     } else if SegmentName::read(name).is_some() {
         return None;
-    } else if let Some(needed) = name_inside(name) {
+    } else if let Some(needed) = find_segment_name(name) {
         let words = format!("etcd ignores it; if it is the segment {needed}, rename it");
         return Some((words, Severity::Warning));
     } else if name.ends_with(SEGMENT_SUFFIX) {

@@ -18,7 +18,7 @@ use crate::etcd_wal::tail::has_zero_sector;
 use crate::files::metadata;
 use crate::releases::{Release, Trouble, etcd_restore};
 use crate::snapshots::etcd;
-use crate::{Product, StoreError, broken, note};
+use crate::{Product, StoreError, fault_with_expected, fault_with_message};
 use raftlog_model::{Code, Fault, LogIndex, Place, Severity};
 use raftlog_vfs::{Fs, parent_of};
 
@@ -123,7 +123,7 @@ fn refuses(release: Release, trouble: Trouble) -> bool {
 
 /// Warns (R121) if the torn last record at `at` is of a kind that some releases reject at startup
 /// instead of removing.
-pub fn refused_record(newest: &Segment, at: u64) -> Result<Option<Fault>, StoreError> {
+pub fn torn_record_warning(newest: &Segment, at: u64) -> Result<Option<Fault>, StoreError> {
     let trouble = match Frames::new(&newest.source, at).step()? {
         Err(Stop::PastEnd { .. }) => Trouble::RecordPastEnd,
         Err(Stop::NoRecord { length, .. }) => {
@@ -144,7 +144,7 @@ pub fn refused_record(newest: &Segment, at: u64) -> Result<Option<Fault>, StoreE
             server.in_words(refusal.releases),
             refusal.effect
         );
-        note(Code::R121, found).at(newest.source.rest(at))
+        fault_with_message(Code::R121, found).at(newest.source.rest(at))
     }))
 }
 
@@ -164,7 +164,7 @@ struct Member<'m> {
 impl Member<'_> {
     /// Index of the newest committed marker, or 0.
     fn newest_marker(&self) -> u64 {
-        self.log.markers().next_back().map_or(0, |marker| marker.index)
+        self.log.committed_snapshot_markers().next_back().map_or(0, |marker| marker.index)
     }
 
     fn applied(&self) -> u64 {
@@ -231,7 +231,8 @@ impl Member<'_> {
             path.display()
         );
         let place = Place { file: Arc::from(path), offset_bytes: 0, len_bytes: 0 };
-        broken(Code::R118, message, "a sound store, or none".to_owned(), None).at(place)
+        fault_with_expected(Code::R118, message, "a sound store, or none".to_owned(), None)
+            .at(place)
     }
 
     /// The fault for a key-value store that lacks entries from before the beginning of the log
@@ -257,7 +258,7 @@ impl Member<'_> {
             "{what}, but the newest snapshot that the log names ends at {newest}: etcd{releases} \
              does not start with such a store (\"{STATE_TOO_OLD}\"){advice}"
         );
-        let fault = broken(Code::R118, message, format!("{newest} or more"), found);
+        let fault = fault_with_expected(Code::R118, message, format!("{newest} or more"), found);
         let place = Place { file: Arc::from(path), offset_bytes: 0, len_bytes: 0 };
         Ok(fault.at(place).at_index(LogIndex(newest)))
     }
@@ -315,7 +316,9 @@ impl Member<'_> {
     /// (R109). `None` if there is no marker, or if the fault would only repeat the damage that the
     /// snapshot check reports.
     fn snap_file_fault(&self, start: &Start) -> Result<Option<Fault>, StoreError> {
-        let Some(newest) = self.log.markers().next_back() else { return Ok(None) };
+        let Some(newest) = self.log.committed_snapshot_markers().next_back() else {
+            return Ok(None);
+        };
         let (marker, term) = (newest.index, newest.term);
         let path = self.snap.join(format!("{term:016x}-{marker:016x}.snap"));
         let damaged = metadata(self.fs, &path)?;
@@ -346,7 +349,8 @@ impl Member<'_> {
         let found = format!(
             "the log begins after a snapshot up to {marker}, whose .snap file is {what}: {words}"
         );
-        let fault = note(Code::R109, found).at_index(LogIndex(marker)).as_severity(severity);
+        let fault =
+            fault_with_message(Code::R109, found).at_index(LogIndex(marker)).as_severity(severity);
         Ok(Some(match damaged {
             // The snapshot check reports the same byte range, so the damage is listed only once.
             Some(file) => fault.at(Place {

@@ -9,10 +9,10 @@ use crate::etcd_wal::db::{self, Database};
 use crate::etcd_wal::follow::{EtcdWalFollower, Position};
 use crate::etcd_wal::format::{SEGMENT_BYTES, State};
 use crate::etcd_wal::log::Log;
-use crate::etcd_wal::replay::{Rest, SegmentEnd, is_damage};
+use crate::etcd_wal::replay::{SegmentEnd, SegmentTail, is_damage};
 use crate::etcd_wal::scan::scan;
 use crate::etcd_wal::segments::{Segment, index_faults, leftovers, number_faults, open_segments};
-use crate::etcd_wal::server::{MemberFiles, refused_record};
+use crate::etcd_wal::server::{MemberFiles, torn_record_warning};
 use crate::etcd_wal::start::{self, Start};
 use crate::etcd_wal::{CLUSTER_ID_KEY, NODE_ID_KEY, PROFILE};
 use crate::follow::Follow;
@@ -20,7 +20,7 @@ use crate::sparse_index::FilePosition;
 use crate::{
     Checked, Entries, Format, HeadPiece, HeadRuns, Heads, Level, LocatedHead, LogSource,
     OpeningWatch, Profile, Record, RecordScan, SUPERSEDED_RECORDS, Space, Store, StoreError,
-    StoreFile, note, only_unnamed,
+    StoreFile, fault_with_message, reject_named_group,
 };
 use raftlog_model::{
     ByteOrder, Candidate, Code, Fault, FaultKind, GroupId, HardState, IndexRange, LogId, LogIndex,
@@ -74,7 +74,7 @@ impl EtcdWalStore {
         watch: &mut OpeningWatch<'_>,
     ) -> Result<EtcdWalStore, StoreError> {
         let other_files = if alone { OtherFiles::Nothing } else { OtherFiles::All };
-        EtcdWalStore::open_reporting_foreign(fs, dir, other_files, lock, watch)
+        EtcdWalStore::open_and_report_foreign_segments(fs, dir, other_files, lock, watch)
     }
 
     /// As [`EtcdWalStore::open`], for a log that etcd is still writing. In such a log, an
@@ -91,7 +91,8 @@ impl EtcdWalStore {
         let other_files = if alone { OtherFiles::Nothing } else { OtherFiles::Snapshots };
         let mut attempts = 0;
         loop {
-            let opened = EtcdWalStore::open_reporting_foreign(fs, dir, other_files, None, watch);
+            let opened =
+                EtcdWalStore::open_and_report_foreign_segments(fs, dir, other_files, None, watch);
             attempts += 1;
             let has_changed = match &opened {
                 // If etcd writes two pages during a read, the read may see the second page but not
@@ -107,7 +108,7 @@ impl EtcdWalStore {
     }
 
     /// Opens the log in `dir`, and reports the segments there that belong to other logs.
-    fn open_reporting_foreign(
+    fn open_and_report_foreign_segments(
         fs: &Arc<dyn Fs>,
         dir: &Path,
         other_files: OtherFiles,
@@ -115,7 +116,7 @@ impl EtcdWalStore {
         watch: &mut OpeningWatch<'_>,
     ) -> Result<EtcdWalStore, StoreError> {
         let (segments, foreign) = open_segments(fs, dir)?;
-        let mut store = EtcdWalStore::of(fs, dir, (segments, other_files), lock, watch)?;
+        let mut store = EtcdWalStore::from_segments(fs, dir, (segments, other_files), lock, watch)?;
         store.faults.extend(foreign);
         Ok(store)
     }
@@ -124,12 +125,14 @@ impl EtcdWalStore {
     fn has_damage_in_newest_segment(&self) -> bool {
         let newest = self.end().file;
         let damage = self.faults.iter().filter(|fault| fault.code == Code::R115);
-        damage.filter_map(|fault| self.spot_of(fault)).any(|position| position.file == newest)
+        damage
+            .filter_map(|fault| self.position_of_fault(fault))
+            .any(|position| position.file == newest)
     }
 
     /// Opens the log in `dir` with these segments. To open only part of the log, the caller can
     /// omit segments or reduce their `size_bytes`.
-    pub(super) fn of(
+    pub(super) fn from_segments(
         fs: &Arc<dyn Fs>,
         dir: &Path,
         (segments, other_files): (Vec<Segment>, OtherFiles),
@@ -153,7 +156,7 @@ impl EtcdWalStore {
                 "the log begins after a snapshot up to {snapshot_index}. etcd then needs a segment \
                  whose name contains this index or a lower one, and there is none"
             );
-            faults.push(note(Code::R121, found));
+            faults.push(fault_with_message(Code::R121, found));
         }
         let covered = log.segments.get(..first.unwrap_or_default()).unwrap_or_default();
         faults
@@ -222,7 +225,7 @@ impl EtcdWalStore {
         let holes = self.log.holes(None);
         let damage = self.faults.iter().chain(&holes).filter(|fault| is_damage(fault));
         // The list of faults is capped, but it keeps the earliest ones and so includes the first.
-        damage.filter_map(|fault| self.spot_of(fault)).min()
+        damage.filter_map(|fault| self.position_of_fault(fault)).min()
     }
 
     /// Each segment with the number of bytes to copy from it. The newest segment's count includes
@@ -258,7 +261,7 @@ impl EtcdWalStore {
         }
         let found = "the newest segment is full. etcd then begins another one, so a newer segment, \
                      with later entries and perhaps another vote, may have been removed";
-        let fault = note(Code::R116, found).at(newest.source.place(size_bytes, 0));
+        let fault = fault_with_message(Code::R116, found).at(newest.source.place(size_bytes, 0));
         Some(fault.in_group(&GroupId::Unnamed).as_severity(Severity::Warning))
     }
 
@@ -269,7 +272,7 @@ impl EtcdWalStore {
     }
 
     /// Position of a fault in the segments.
-    pub(super) fn spot_of(&self, fault: &Fault) -> Option<FilePosition> {
+    pub(super) fn position_of_fault(&self, fault: &Fault) -> Option<FilePosition> {
         let place = fault.place.as_ref()?;
         let file = self.log.segments.iter().position(|one| one.source.path == place.file)?;
         Some(FilePosition { file, offset_bytes: place.offset_bytes })
@@ -297,12 +300,15 @@ impl EtcdWalStore {
         };
         let entries = IndexRange::new(first, last).map(IndexRange::words).unwrap_or_default();
         let found = format!("the last write is incomplete: it did not save the term of {entries}");
-        let fault = note(Code::R114, found).at_index(first).at(place).in_group(&GroupId::Unnamed);
+        let fault = fault_with_message(Code::R114, found)
+            .at_index(first)
+            .at(place)
+            .in_group(&GroupId::Unnamed);
         let is_after_state = |position: FilePosition| {
             let is_newest = position.file == self.end().file;
             is_newest && (self.log.replay.state.is_none() || position > self.log.replay.state_at)
         };
-        Ok(self.spot_of(&fault).is_some_and(is_after_state).then_some(fault))
+        Ok(self.position_of_fault(&fault).is_some_and(is_after_state).then_some(fault))
     }
 
     /// The last entry's index or, in an empty log, the index of the starting snapshot.
@@ -325,7 +331,7 @@ fn log_faults(log: &Log, known: &[Fault], snapshot_index: u64) -> Result<Vec<Fau
     let mut faults = Vec::new();
     let is_torn = known.last().is_some_and(|fault| fault.code == Code::R114);
     if let (Some(newest), Some(end), true) = (segments.last(), ends.last(), is_torn) {
-        faults.extend(refused_record(newest, end.at)?);
+        faults.extend(torn_record_warning(newest, end.at)?);
     }
     let misnumbered = number_faults(segments, ends);
     // If records are damaged, the expected name of the next segment is unknown.
@@ -336,7 +342,9 @@ fn log_faults(log: &Log, known: &[Fault], snapshot_index: u64) -> Result<Vec<Fau
     faults.extend(log.contradictions(snapshot_index)?);
     faults.extend(log.holes(Some(snapshot_index)));
     let more = log.replay.counts.more_faults;
-    faults.extend((more > 0).then(|| note(Code::R115, format!("{more} more damaged records"))));
+    faults.extend(
+        (more > 0).then(|| fault_with_message(Code::R115, format!("{more} more damaged records"))),
+    );
     Ok(faults)
 }
 
@@ -365,7 +373,7 @@ impl LogSource for EtcdWalStore {
     }
 
     fn state(&self, group: &GroupId) -> Result<LogState, StoreError> {
-        only_unnamed(&self.dir, group)?;
+        reject_named_group(&self.dir, group)?;
         let mut stable = StableMap::new();
         if let Some(metadata) = self.log.replay.metadata {
             for (key, id) in [(NODE_ID_KEY, metadata.node), (CLUSTER_ID_KEY, metadata.cluster)] {
@@ -393,17 +401,17 @@ impl LogSource for EtcdWalStore {
     }
 
     fn entries(&self, group: &GroupId, range: IndexRange) -> Result<Entries<'_>, StoreError> {
-        only_unnamed(&self.dir, group)?;
+        reject_named_group(&self.dir, group)?;
         Ok(Box::new(self.log.walk(range, &self.faults).entries()))
     }
 
     fn heads(&self, group: &GroupId, range: IndexRange) -> Result<Heads<'_>, StoreError> {
-        only_unnamed(&self.dir, group)?;
+        reject_named_group(&self.dir, group)?;
         Ok(Box::new(self.log.walk(range, &self.faults)))
     }
 
     fn head_runs(&self, group: &GroupId, range: IndexRange) -> Result<HeadRuns<'_>, StoreError> {
-        only_unnamed(&self.dir, group)?;
+        reject_named_group(&self.dir, group)?;
         Ok(Box::new(self.log.walk(range, &self.faults).runs()))
     }
 }
@@ -411,7 +419,8 @@ impl LogSource for EtcdWalStore {
 impl RecordScan for EtcdWalStore {
     fn scan(&self, visit: &mut dyn FnMut(Record) -> ControlFlow<()>) -> Result<(), StoreError> {
         let damage = self.faults.iter().filter(|fault| is_damage(fault));
-        let frame = |fault: &Fault| Some((self.spot_of(fault)?, fault.place.as_ref()?.len_bytes));
+        let frame =
+            |fault: &Fault| Some((self.position_of_fault(fault)?, fault.place.as_ref()?.len_bytes));
         let mut damaged: Vec<_> = damage.filter_map(frame).collect();
         damaged.sort_unstable();
         scan(&self.log, self.start.index(), &damaged, visit)
@@ -454,7 +463,7 @@ impl Store for EtcdWalStore {
         Ok(Checked {
             faults,
             checked_bytes,
-            torn_bytes: self.bytes_after_records(|end| end.rest == Rest::Torn),
+            torn_bytes: self.bytes_after_records(|end| end.rest == SegmentTail::Torn),
             counts: vec![
                 ("segments", self.log.segments.len() as u64),
                 ("records", counts.records),
@@ -482,7 +491,7 @@ impl Store for EtcdWalStore {
 
     fn starts_from(&self, snapshot: LogId) -> bool {
         let id = (snapshot.index.0, snapshot.term.0);
-        self.log.markers().any(|marker| (marker.index, marker.term) == id)
+        self.log.committed_snapshot_markers().any(|marker| (marker.index, marker.term) == id)
     }
 
     fn unfinished_from(&self, _group: &GroupId) -> Option<LogIndex> {
@@ -506,7 +515,7 @@ impl Store for EtcdWalStore {
             checksum: end.checksum,
             last: Some(self.last().0).filter(|last| *last > 0),
             start,
-            is_damaged: end.rest == Rest::Damaged,
+            is_damaged: end.rest == SegmentTail::Damaged,
         };
         Some(Box::new(EtcdWalFollower::new(&self.fs, &self.dir, segment, from)))
     }

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use crate::etcd_wal::log::Log;
 use crate::etcd_wal::replay::{LocatedMarker, is_damage};
 use crate::snapshots::etcd::{self, Contents, SnapFile};
-use crate::{StoreError, note};
+use crate::{StoreError, fault_with_message};
 use raftlog_model::{Code, Fault, LogId, LogIndex, Severity, SharedBytes, SnapshotNote, Term};
 use raftlog_vfs::{FileKind, Fs, parent_of};
 
@@ -55,7 +55,9 @@ impl Start {
              etcd through 3.6 needs, nor a key-value store",
             self.index()
         );
-        note(Code::R121, found).at_index(LogIndex(self.index())).as_severity(Severity::Info)
+        fault_with_message(Code::R121, found)
+            .at_index(LogIndex(self.index()))
+            .as_severity(Severity::Info)
     }
 
     /// Index and term of the snapshot.
@@ -81,7 +83,7 @@ pub fn find_start(
     log: &Log,
     from_marker: bool,
 ) -> Result<Start, StoreError> {
-    let newest = log.markers().next_back();
+    let newest = log.committed_snapshot_markers().next_back();
     if let Some(snap) = snap {
         let wanted = newest.filter(|_| from_marker).map(|marker| (marker.index, marker.term));
         for file in etcd::list(fs, snap)? {
@@ -143,7 +145,7 @@ fn ends_with_snapshot(log: &Log) -> bool {
         reached.entry < index && index <= reached.entry_or_snapshot
     };
     // In a damaged log, the entries before the marker may simply be unreadable.
-    log.markers().next_back().is_some_and(is_after_last_entry)
+    log.committed_snapshot_markers().next_back().is_some_and(is_after_last_entry)
         && !log.replay.faults.iter().any(is_damage)
 }
 
@@ -156,8 +158,8 @@ fn valid_snap_file<'l>(
 ) -> Result<Option<(&'l LocatedMarker, Contents)>, StoreError> {
     let names_file =
         |marker: &&LocatedMarker| (marker.index, marker.term) == (file.index, file.term);
-    let Some(marker) = log.markers().find(names_file) else { return Ok(None) };
-    let proven = etcd::prove(fs, file, &mut |_| ControlFlow::Continue(()))?;
+    let Some(marker) = log.committed_snapshot_markers().find(names_file) else { return Ok(None) };
+    let proven = etcd::verify_snap_file(fs, file, &mut |_| ControlFlow::Continue(()))?;
     let contents = proven.ok().filter(|contents| contents.fault(file).is_none());
     Ok(contents.map(|contents| (marker, contents)))
 }

@@ -17,7 +17,7 @@ use crate::etcd_wal::format::{
 };
 use crate::etcd_wal::frames::{Frame, Frames, Stop};
 use crate::window::{Source, Window};
-use crate::{StoreError, broken, note};
+use crate::{StoreError, fault_with_expected, fault_with_message};
 use raftlog_model::bytes::{crc32c_resumed, u64_at};
 use raftlog_model::{Code, Fault, FaultKind, Severity};
 
@@ -54,8 +54,8 @@ pub fn examine_mismatch(
 ) -> Result<(Fault, u32), StoreError> {
     let source = frames.source();
     let looks_torn = in_newest_segment && has_zero_sector(source, frame)?;
-    let is_data_intact = is_continued(source, frame, found)?;
-    let mut records_follow = is_data_intact || is_continued(source, frame, frame.crc)?;
+    let is_data_intact = next_checksum_chains_from(source, frame, found)?;
+    let mut records_follow = is_data_intact || next_checksum_chains_from(source, frame, frame.crc)?;
     if looks_torn && !records_follow {
         // The zeros may also cover the beginning of the next record.
         let candidate = search(source, frame.at, None, &mut |_| ControlFlow::Continue(()))?;
@@ -63,7 +63,8 @@ pub fn examine_mismatch(
     }
     let checksum = if is_data_intact { found } else { frame.crc };
     if looks_torn && !records_follow {
-        let fault = note(Code::R114, "the last record is torn: part of it was never written");
+        let fault =
+            fault_with_message(Code::R114, "the last record is torn: part of it was never written");
         return Ok((fault.at(source.rest(frame.at)), checksum));
     }
     let (expected, found) = (format!("crc32c {:08x}", frame.crc), format!("crc32c {found:08x}"));
@@ -71,7 +72,7 @@ pub fn examine_mismatch(
         true => {
             let message =
                 format!("checksum mismatch in a record that is not the last one; {ETCD_WOULD_CUT}");
-            broken(Code::R115, message, expected, Some(found))
+            fault_with_expected(Code::R115, message, expected, Some(found))
         }
         false => Fault::new(Code::R115, FaultKind::Checksum { what: "a record", expected, found }),
     };
@@ -84,7 +85,11 @@ pub fn has_zero_sector(source: &Source, frame: &Frame) -> Result<bool, StoreErro
 }
 
 /// Whether the checksum of the record after `frame` chains from `crc`.
-pub fn is_continued(source: &Source, frame: &Frame, crc: u32) -> Result<bool, StoreError> {
+pub fn next_checksum_chains_from(
+    source: &Source,
+    frame: &Frame,
+    crc: u32,
+) -> Result<bool, StoreError> {
     let mut frames = Frames::new(source, frame.end());
     let Ok(next) = frames.step()? else { return Ok(false) };
     if next.kind == CHECKSUM {
@@ -113,11 +118,11 @@ pub fn examine_end(
             // The zeros alone are only a warning. If they had replaced records, that would be
             // noticed in the next segment, which would not continue the checksum.
             let found = "zeros after the last record of an older segment; etcd ignores them";
-            note(Code::R115, found).as_severity(Severity::Warning)
+            fault_with_message(Code::R115, found).as_severity(Severity::Warning)
         }
         false => {
             let message = format!("an older segment {}", describe(stop));
-            broken(Code::R115, message, "records up to its end", None)
+            fault_with_expected(Code::R115, message, "records up to its end", None)
         }
         true if is_reserved_space => return Ok(None),
         true => match records_after_end(source, (at, stop), checksum, progress)? {
@@ -141,7 +146,12 @@ fn records_after_end(
         other => format!("the newest segment {}", describe(other)),
     };
     let lost = |rest: String, expected: &str| {
-        broken(Code::R115, format!("{what}, but {rest}; {ETCD_WOULD_CUT}"), expected, None)
+        fault_with_expected(
+            Code::R115,
+            format!("{what}, but {rest}; {ETCD_WOULD_CUT}"),
+            expected,
+            None,
+        )
     };
     if let Some(record) = record_with_wrong_length(source, at, checksum)? {
         let rest = format!("{record} follows and is complete");
@@ -156,7 +166,7 @@ fn records_after_end(
                 "{what}, and a possible record follows at {at}: either the last write is \
                  incomplete, or entries or a vote are lost; {ETCD_WOULD_CUT}"
             );
-            Some(note(Code::R115, found).as_severity(Severity::Warning))
+            Some(fault_with_message(Code::R115, found).as_severity(Severity::Warning))
         }
         Candidate::Likely(_) | Candidate::No => None,
     })
@@ -175,11 +185,11 @@ fn incomplete_end(
                  record, and etcd erases them",
                 nonzero_at.unwrap_or(at)
             );
-            return Ok(note(Code::R114, found));
+            return Ok(fault_with_message(Code::R114, found));
         }
         Stop::PastEnd { needed_bytes } => {
             let found = format!("the last record is torn: it would need {needed_bytes} bytes");
-            return Ok(note(Code::R114, found));
+            return Ok(fault_with_message(Code::R114, found));
         }
         Stop::TooLarge { record_bytes } => FaultKind::Bounds {
             what: "length of a record",
@@ -189,7 +199,7 @@ fn incomplete_end(
         Stop::NoRecord { length, why } => {
             let frame = Frame { at, length, kind: 0, crc: 0, data: at..at };
             if why == Malformed::Truncated || has_zero_sector(source, &frame)? {
-                return Ok(note(
+                return Ok(fault_with_message(
                     Code::R114,
                     "the last record is torn: it is not a complete message",
                 ));

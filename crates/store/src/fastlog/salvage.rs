@@ -17,7 +17,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::fastlog::{FastLogStore, is_archive};
-use crate::salvage::{CorrectedView, Salvage, Salvaged, StateTaken, usable_run};
+use crate::salvage::{CorrectedView, Salvage, Salvaged, StateOrigin, usable_run};
 use crate::window::{Source, Window};
 use crate::{
     Entries, Format, LogSource, OpeningWatch, RecordChecksum, RecordScan, RecordStatus, Store,
@@ -144,7 +144,7 @@ impl FastLogSalvage {
             groups.insert(group, selected);
         }
         if groups.is_empty() && !losses.is_empty() {
-            let salvaged = Salvaged { state: StateTaken::Lost, ..Salvaged::default() };
+            let salvaged = Salvaged { state: StateOrigin::Lost, ..Salvaged::default() };
             groups.insert(GroupId::Unnamed, (None, salvaged));
         }
         // Damage affects the whole log, so report it once, with the first group. R114 is an
@@ -475,7 +475,7 @@ fn select_entries(
         && state_records.hard.is_some_and(is_after_all_losses)
         && state_records.stable.is_none_or(is_after_all_losses);
     if !losses.is_empty() && !is_known {
-        salvaged.state = StateTaken::CommitBefore;
+        salvaged.state = StateOrigin::CommitBefore;
     }
     Ok((selected, salvaged))
 }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::detect::{Content, SEGMENTS_PROBED, content};
 use crate::driver::{Driver, FileStart, LogRules, Opening};
 use crate::raft_engine::format::{FileName, MAGIC};
-use crate::raft_engine::source::{is_log_of_tikv, missing_data};
+use crate::raft_engine::source::{missing_data, tikv_expects_log_in};
 use crate::raft_engine::{
     DIRECTORY, LOCK_FILE, PROFILE, RaftEngineSalvage, RaftEngineSink, RaftEngineStore,
     refused_group,
@@ -23,7 +23,7 @@ pub(crate) const TIKV: LogRules = LogRules {
     memberships: Memberships { must: PROFILE.memberships, dialect: Dialect::RaftRs },
     terms_may_fall: false,
     purge_mark: PurgeMark::Elsewhere,
-    names_first_members: false,
+    log_has_initial_members: false,
 };
 
 pub(crate) struct RaftEngineDriver;
@@ -75,7 +75,7 @@ impl Driver for RaftEngineDriver {
         let is_empty = names.iter().all(|path| path.ends_with(LOCK_FILE));
         let evidence = match has_nonempty_file {
             true => "raft-engine file names, but no file has a raft-engine header",
-            false if is_empty && is_log_of_tikv(fs, dir) => {
+            false if is_empty && tikv_expects_log_in(fs, dir) => {
                 "an empty directory next to TiKV's data"
             }
             false => return Ok(None),
@@ -101,7 +101,7 @@ impl Driver for RaftEngineDriver {
     }
 
     /// TiKV's region data is stored next to the log, and checking the log covers it too.
-    fn owns(&self, store: &Path, path: &Path) -> bool {
+    fn check_also_covers(&self, store: &Path, path: &Path) -> bool {
         let is_data = ["db", "tablets"].into_iter().any(|name| path.ends_with(name));
         is_data && self.has_usual_name(store) && path.parent() == store.parent()
     }
@@ -109,8 +109,13 @@ impl Driver for RaftEngineDriver {
     fn open(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Store>, StoreError> {
         let lock = opening.lock_if_there(&opening.store_path().join(LOCK_FILE))?;
         let (db, path) = (opening.db_of_tikv(), &opening.description.store);
-        let store =
-            RaftEngineStore::open_beside(opening.fs, path, db.as_deref(), lock, opening.watch)?;
+        let store = RaftEngineStore::open_with_tikv_db(
+            opening.fs,
+            path,
+            db.as_deref(),
+            lock,
+            opening.watch,
+        )?;
         let lost = missing_data(opening.fs.as_ref(), path).filter(|_| !opening.options.alone);
         opening.description.faults.extend(lost);
         opening.description.evidence.extend(store.evidence());

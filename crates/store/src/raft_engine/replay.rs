@@ -51,9 +51,9 @@ pub struct RegionLosses {
     /// store a log with holes.
     pub missing: Vec<IndexRange>,
     /// Number of entries that a lost batch may have replaced.
-    pub unchecked: u64,
+    pub possibly_replaced_entries: u64,
     /// Whether entries before the first one may be missing.
-    pub is_begin_open: bool,
+    pub may_lack_first_entries: bool,
 }
 
 impl Region {
@@ -89,14 +89,14 @@ impl Region {
         self.doubts.losses_before_last_write = losses;
         let before = index.checked_sub(1).map(LogIndex);
         match self.slots.bounds().zip(before) {
-            None => self.doubts.is_begin_open = true,
+            None => self.doubts.may_lack_first_entries = true,
             Some((own, before)) if own.last() < before => {
                 self.doubts.missing.extend(IndexRange::new(own.first(), before));
             }
             Some((own, before)) => {
                 if self.slots.get(before).is_some_and(|slot| slot.term != term) {
                     let certain = self.commit_index().max(own.first().0);
-                    self.doubts.unchecked += before.0.saturating_sub(certain);
+                    self.doubts.possibly_replaced_entries += before.0.saturating_sub(certain);
                 }
             }
         }
@@ -106,7 +106,7 @@ impl Region {
     /// precedence.
     fn merge_newer(&mut self, mut newer: Region) {
         // A hole in the append queue also disconnects the rewrite queue's entries from the rest.
-        if (!newer.doubts.missing.is_empty() || newer.doubts.is_begin_open)
+        if (!newer.doubts.missing.is_empty() || newer.doubts.may_lack_first_entries)
             && let Some((own, later)) = self.slots.bounds().zip(newer.slots.bounds())
             && let Some(before) = later.first().previous().filter(|before| own.last() < *before)
         {
@@ -117,8 +117,8 @@ impl Region {
         self.doubts.losses_before_last_write =
             self.doubts.losses_before_last_write.max(newer.doubts.losses_before_last_write);
         self.doubts.missing.append(&mut newer.doubts.missing);
-        self.doubts.unchecked += newer.doubts.unchecked;
-        self.doubts.is_begin_open |= newer.doubts.is_begin_open;
+        self.doubts.possibly_replaced_entries += newer.doubts.possibly_replaced_entries;
+        self.doubts.may_lack_first_entries |= newer.doubts.may_lack_first_entries;
     }
 }
 

@@ -18,7 +18,7 @@ use crate::raft_engine::slots::Content;
 use crate::raft_engine::source::RaftEngineStore;
 use crate::raft_engine::states::LOCAL_STATE;
 use crate::salvage::{
-    CorrectedView, DROPPED_MAX, Salvage, Salvaged, StateTaken, add_run, indexes_not_kept,
+    CorrectedView, DROPPED_MAX, Salvage, Salvaged, StateOrigin, add_run, indexes_not_kept,
 };
 use crate::{Entries, Format, LogSource, OpeningWatch, Store, StoreError, StoreFile};
 use raftlog_model::bytes::crc32_wrong_byte;
@@ -100,7 +100,7 @@ impl RaftEngineSalvage {
         };
         if dropped.iter().any(is_unread_file) {
             for (_, salvaged) in groups.values_mut() {
-                salvaged.state = salvaged.state.max(StateTaken::Unproven);
+                salvaged.state = salvaged.state.max(StateOrigin::Unproven);
             }
         }
         // Damage to files affects all regions. It is reported once, with the first region. Missing
@@ -120,8 +120,12 @@ impl RaftEngineSalvage {
 /// Selects which of a region's entries to keep, and lists what is missing. `losses` is the number
 /// of damaged ranges with lost batches, across all files.
 fn select_entries(region: &Region, losses: u32) -> (Option<IndexRange>, Salvaged) {
-    let RegionLosses { losses_before_last_write, missing, unchecked, is_begin_open } =
-        region.doubts.clone();
+    let RegionLosses {
+        losses_before_last_write,
+        missing,
+        possibly_replaced_entries: unchecked,
+        may_lack_first_entries: is_begin_open,
+    } = region.doubts.clone();
     let mut salvaged =
         Salvaged { missing, unchecked, open_begin: is_begin_open, ..Salvaged::default() };
     let runs = sound_runs(region);
@@ -139,7 +143,7 @@ fn select_entries(region: &Region, losses: u32) -> (Option<IndexRange>, Salvaged
     // votes.
     if losses_before_last_write < losses {
         salvaged.open_end = Some(kept.map(IndexRange::last));
-        salvaged.state = StateTaken::CommitBefore;
+        salvaged.state = StateOrigin::CommitBefore;
     }
     (kept, salvaged)
 }

@@ -14,7 +14,7 @@ use crate::raft_engine::format::{
 use crate::raft_engine::states::{
     ExtraState, LOCAL_STATE, LocalState, RAFTLOG_STATE, put_bytes, put_number, state_of,
 };
-use crate::target::{Partial, Sealed, Target};
+use crate::target::{PartialTarget, Sealed, Target};
 use crate::{LogSink, Profile, StoreError, io_error};
 use raftlog_model::bytes::{crc32, put_varint};
 use raftlog_model::{Entry, EntryKind, GroupId, IoError, LogIndex, LogState, SharedBytes};
@@ -33,7 +33,7 @@ const PUT_KEY: [u8; 2] = [3, 1];
 
 /// A raft-engine directory that is being written.
 pub struct RaftEngineSink {
-    partial: Partial,
+    partial: PartialTarget,
     /// The path of the only file.
     path: PathBuf,
     file: Box<dyn VfsFile>,
@@ -78,7 +78,7 @@ pub fn refused_group(group: &GroupId) -> Option<String> {
 impl RaftEngineSink {
     /// Creates an empty directory under the target's temporary name.
     pub fn create(target: Target) -> Result<RaftEngineSink, StoreError> {
-        let partial = Partial::directory(target)?;
+        let partial = PartialTarget::directory(target)?;
         let path =
             partial.path().join(FileName { queue: Queue::Append, number: FILE_NUMBER }.text());
         let file = partial.target().fs().open(&path, OpenMode::CreateNew);

@@ -15,7 +15,7 @@ use crate::raft_engine::format::{FileName, Item, Queue, VERSION};
 use crate::raft_engine::replay::{AfterDamage, Region, replay};
 use crate::raft_engine::slots::Content;
 use crate::raft_engine::startup_checks::{
-    Applied, LookedUp, TikvDatabase, refusal, wrong_last_entry,
+    LookedUp, RegionMetadata, TikvDatabase, startup_fault, wrong_last_entry,
 };
 use crate::raft_engine::states::{
     ExtraState, LOCAL_STATE, RAFTLOG_STATE, STORE_IDENT, snapshot_of, state_of, store_ident,
@@ -24,8 +24,8 @@ use crate::raft_engine::tail::{end_fault, lost_moved_entries, missing_rewrite_fi
 use crate::raft_engine::{DIRECTORY, PROFILE};
 use crate::{
     Checked, Entries, Format, HeadRuns, Heads, Level, LogSource, OpeningWatch, Profile, Record,
-    RecordChecksum, RecordSays, RecordScan, RecordStatus, SUPERSEDED_RECORDS, Space, Store,
-    StoreError, StoreFile, broken, io_error,
+    RecordChecksum, RecordRaftState, RecordScan, RecordStatus, SUPERSEDED_RECORDS, Space, Store,
+    StoreError, StoreFile, fault_with_expected, io_error,
 };
 use raftlog_model::{
     Code, Fault, FaultKind, GroupId, IndexRange, LogIndex, LogState, Place, Server, Term,
@@ -47,7 +47,7 @@ pub struct RaftEngineStore {
     /// The cluster id and store id, if known.
     ident: Option<(u64, u64)>,
     /// TiKV's apply state and members, by region number.
-    applied: BTreeMap<u64, Applied>,
+    applied: BTreeMap<u64, RegionMetadata>,
     faults: Vec<Fault>,
     all_files: Vec<StoreFile>,
     /// Keeps the server out while the store is read.
@@ -79,7 +79,7 @@ fn select_valid(all_files: &[StoreFile]) -> (Vec<(FileName, PathBuf)>, Vec<Fault
              {before}. The missing file may be in the server's spill-dir"
         );
         let found = Some(FileName { queue, number: *after }.text());
-        let fault = broken(Code::R116, message, missing, found);
+        let fault = fault_with_expected(Code::R116, message, missing, found);
         let first = files.iter().find(|(name, _)| (name.queue, name.number) == (queue, *after));
         let place = first.map(|(_, path)| Place {
             file: Arc::from(path.as_path()),
@@ -109,12 +109,12 @@ impl RaftEngineStore {
         lock: Option<Box<dyn Held>>,
         watch: &mut OpeningWatch<'_>,
     ) -> Result<RaftEngineStore, StoreError> {
-        RaftEngineStore::open_beside(fs, dir, None, lock, watch)
+        RaftEngineStore::open_with_tikv_db(fs, dir, None, lock, watch)
     }
 
     /// Like [`RaftEngineStore::open`], but also reads TiKV's database `db` and reports every region
     /// that would keep TiKV from starting (R118).
-    pub fn open_beside(
+    pub fn open_with_tikv_db(
         fs: &Arc<dyn Fs>,
         dir: &Path,
         db: Option<&Path>,
@@ -138,9 +138,10 @@ impl RaftEngineStore {
         db: Option<&Path>,
     ) -> Result<TikvDatabase, StoreError> {
         let regions = &self.log.replay.regions;
-        let in_log =
-            |(number, region): (&u64, &Region)| Some((*number, Applied::in_log(&region.keys)?));
-        let mut all: BTreeMap<u64, Applied> = regions.iter().filter_map(in_log).collect();
+        let in_log = |(number, region): (&u64, &Region)| {
+            Some((*number, RegionMetadata::in_log(&region.keys)?))
+        };
+        let mut all: BTreeMap<u64, RegionMetadata> = regions.iter().filter_map(in_log).collect();
         let mut database = match db {
             Some(db) => TikvDatabase::read(fs, db)?,
             None => TikvDatabase::default(),
@@ -159,7 +160,7 @@ impl RaftEngineStore {
             };
             let local = region.keys.contains_key(LOCAL_STATE).then(|| region.state());
             let group = GroupId::named(&number.to_string());
-            database.faults.extend(refusal(
+            database.faults.extend(startup_fault(
                 &group,
                 (local, last_index(region)),
                 applied,
@@ -301,7 +302,7 @@ impl RaftEngineStore {
         })
     }
 
-    fn applied_of(&self, group: &GroupId) -> Option<&Applied> {
+    fn applied_of(&self, group: &GroupId) -> Option<&RegionMetadata> {
         self.groups.get(group).and_then(|number| self.applied.get(number))
     }
 }
@@ -327,7 +328,7 @@ fn has_data(fs: &dyn Fs, dir: &Path) -> bool {
 
 /// Whether a TiKV node with data expects its log in `dir`, in which case `dir` should not be empty.
 /// A node that stores its log in RocksDB uses the `raft` directory instead.
-pub(super) fn is_log_of_tikv(fs: &dyn Fs, dir: &Path) -> bool {
+pub(super) fn tikv_expects_log_in(fs: &dyn Fs, dir: &Path) -> bool {
     is_in_tikv(fs, dir) && has_data(fs, dir) && !is_beside(fs, dir, "raft")
 }
 
@@ -337,7 +338,7 @@ pub(super) fn missing_data(fs: &dyn Fs, dir: &Path) -> Option<Fault> {
                    (\"Found raft data set when it should not exist\"). If it is on a disk of its \
                    own, mount it";
     let place = Place { file: Arc::from(parent_of(dir).join("db")), offset_bytes: 0, len_bytes: 0 };
-    let fault = || broken(Code::R118, message, "TiKV's database", None).at(place);
+    let fault = || fault_with_expected(Code::R118, message, "TiKV's database", None).at(place);
     (is_in_tikv(fs, dir) && !has_data(fs, dir)).then(fault)
 }
 
@@ -348,7 +349,7 @@ pub(crate) fn missing_log(dir: &Path) -> Fault {
                    at raft-engine.dir in last_tikv.toml. Only if the log is lost for good, remove \
                    this store from the cluster, one store at a time: PD then makes new replicas";
     let place = Place { file: Arc::from(dir), offset_bytes: 0, len_bytes: 0 };
-    broken(Code::R118, message, "files of raft-engine", None).at(place)
+    fault_with_expected(Code::R118, message, "files of raft-engine", None).at(place)
 }
 
 /// The files' format version, if it is newer than raftlog supports. The version field is trusted
@@ -374,7 +375,7 @@ fn unsupported(path: &Path, what: &str, way_out: &str) -> StoreError {
 /// exist.
 fn refuse_unsupported_files(fs: &dyn Fs, dir: &Path, files: &[LogFile]) -> Result<(), StoreError> {
     if files.is_empty() {
-        return Err(match is_log_of_tikv(fs, dir) {
+        return Err(match tikv_expects_log_in(fs, dir) {
             true => missing_log(dir).into(),
             false => StoreError::NotFound {
                 path: dir.to_owned(),
@@ -493,7 +494,7 @@ impl RecordScan for RaftEngineStore {
                             (true, true) => RecordStatus::Live,
                             (true, false) => RecordStatus::Superseded,
                         },
-                        says: RecordSays::default(),
+                        says: RecordRaftState::default(),
                     };
                     if visit(record).is_break() {
                         return Ok(());

@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 use crate::raft_engine::states::{ApplyState, LocalState, RegionState, store_ident};
 use crate::rocksdb::database::{CURRENT, Database};
-use crate::{StoreError, broken, note};
+use crate::{StoreError, fault_with_expected, fault_with_message};
 use raftlog_model::{
     Code, Fault, GroupId, HardState, IndexRange, LogId, LogIndex, Severity, SharedBytes, Term,
 };
@@ -41,7 +41,7 @@ const INITIAL: u64 = 5;
 
 /// How far TiKV has applied a region's log, and the members of the region.
 #[derive(Clone, Debug, Default)]
-pub struct Applied {
+pub struct RegionMetadata {
     /// The last applied index, and the last entry that TiKV no longer needs.
     pub apply: Option<ApplyState>,
     /// The members, and whether the region was removed from this store.
@@ -50,13 +50,13 @@ pub struct Applied {
     installed: Option<LocalState>,
 }
 
-impl Applied {
+impl RegionMetadata {
     /// Reads the apply state and the region state from a region's keys in the log. Returns `None`
     /// if the apply state is absent: only `partitioned-raft-kv` stores these states in the log.
-    pub fn in_log(keys: &BTreeMap<Vec<u8>, SharedBytes>) -> Option<Applied> {
+    pub fn in_log(keys: &BTreeMap<Vec<u8>, SharedBytes>) -> Option<RegionMetadata> {
         let apply = Some(ApplyState::newest(keys)?);
         let region = RegionState::newest(keys).unwrap_or_default();
-        Some(Applied { apply, region, installed: None })
+        Some(RegionMetadata { apply, region, installed: None })
     }
 }
 
@@ -66,7 +66,7 @@ pub struct TikvDatabase {
     /// The cluster id and the store id.
     pub ident: Option<(u64, u64)>,
     /// The regions by number.
-    pub regions: BTreeMap<u64, Applied>,
+    pub regions: BTreeMap<u64, RegionMetadata>,
     pub faults: Vec<Fault>,
 }
 
@@ -130,7 +130,7 @@ impl TikvDatabase {
                     "{}: {what}. raftlog could not run all the startup checks of TiKV",
                     path.display()
                 );
-                note(Code::R128, found).as_severity(Severity::Warning)
+                fault_with_message(Code::R128, found).as_severity(Severity::Warning)
             }
             error => return Err(error),
         });
@@ -171,10 +171,10 @@ pub type Lookup<'l> = dyn Fn(u64) -> Result<LookedUp, StoreError> + 'l;
 ///
 /// # Errors
 /// When an entry lookup fails for a reason other than damage.
-pub fn refusal(
+pub fn startup_fault(
     group: &GroupId,
     (local, last): (Option<LocalState>, Option<u64>),
-    applied: &Applied,
+    applied: &RegionMetadata,
     look_up: &Lookup<'_>,
 ) -> Result<Option<Fault>, StoreError> {
     let RegionState { is_removed, is_installing, members, .. } = &applied.region;
@@ -202,7 +202,7 @@ pub fn refusal(
         None => "the log is empty".to_owned(),
     };
     let message = format!("this region stops TiKV from starting: {why}; {ends}");
-    let fault = broken(Code::R118, message, format!("entry {index}"), Some(ends));
+    let fault = fault_with_expected(Code::R118, message, format!("entry {index}"), Some(ends));
     Ok(Some(fault.in_group(group).at_index(LogIndex(index))))
 }
 
@@ -287,6 +287,6 @@ pub fn wrong_last_entry(group: &GroupId, last: Option<u64>, recorded: u64) -> Op
         None => differs,
     };
     let (expected, found) = (format!("last entry {recorded}"), Some(last.to_string()));
-    let fault = broken(Code::R125, message, expected, found);
+    let fault = fault_with_expected(Code::R125, message, expected, found);
     Some(fault.in_group(group).at_index(LogIndex(last)))
 }

@@ -9,7 +9,7 @@ use std::ops::ControlFlow::Continue;
 use crate::raft_engine::batches::{Batch, Batches, LogFile};
 use crate::raft_engine::format::{Header, Queue};
 use crate::raft_engine::replay::Stop;
-use crate::{StoreError, broken, note};
+use crate::{StoreError, fault_with_expected, fault_with_message};
 use raftlog_model::{Code, Fault, Severity};
 
 /// Whether an interrupted write could explain the damaged entries in `batch`, the last batch of a
@@ -30,7 +30,7 @@ pub fn end_fault(file: &LogFile, stop: &Stop, is_newest: bool) -> Result<Fault, 
     let place = source.rest(stop.at);
     let fault = |code, message: String| {
         let expected = stop.kind.expected().unwrap_or_else(|| "a whole batch".to_owned());
-        broken(code, message, expected, stop.kind.found()).at(place.clone())
+        fault_with_expected(code, message, expected, stop.kind.found()).at(place.clone())
     };
     let kind = &stop.kind;
     if is_newest && source.nonzero_from(stop.at, &mut |_| Continue(()))?.is_none() {
@@ -51,7 +51,7 @@ pub fn end_fault(file: &LogFile, stop: &Stop, is_newest: bool) -> Result<Fault, 
                 Severity::Info,
             ),
         };
-        return Ok(note(Code::R114, found).at(place).as_severity(severity));
+        return Ok(fault_with_message(Code::R114, found).at(place).as_severity(severity));
     }
     if !is_newest {
         let message = format!(
@@ -109,7 +109,7 @@ pub fn missing_rewrite_files(files: &[LogFile], written_by_tikv: bool) -> Option
         }
         _ => return None,
     };
-    let fault = broken(Code::R116, message, "a .rewrite file with entries", None);
+    let fault = fault_with_expected(Code::R116, message, "a .rewrite file with entries", None);
     Some(fault.at(file.source.place(0, 0)))
 }
 
@@ -138,5 +138,5 @@ pub fn lost_moved_entries(
          moving them when it was interrupted: compare this node with the others"
     );
     let severity = if is_empty { Severity::Error } else { Severity::Warning };
-    Some(note(Code::R116, found).at(place).as_severity(severity))
+    Some(fault_with_message(Code::R116, found).at(place).as_severity(severity))
 }

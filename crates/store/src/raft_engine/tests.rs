@@ -73,7 +73,7 @@ impl BatchBuilder {
     }
 
     /// Removes a region.
-    fn forget(self, region: u64) -> BatchBuilder {
+    fn remove_region(self, region: u64) -> BatchBuilder {
         self.item(region, &[2, 1])
     }
 
@@ -172,7 +172,7 @@ fn replacing_entries_in_the_append_queue_keeps_those_in_the_rewrite_queue() {
 fn removals_in_the_append_queue_also_affect_the_rewrite_queue() {
     let dir = Dir::new(&[
         ("1.rewrite", &[batch().entries(1, 1..=9, 1).put(1, b"k", b"v").entries(2, 1..=5, 1)]),
-        ("9.raftlog", &[batch().compact(1, 6).delete(1, b'k').forget(2)]),
+        ("9.raftlog", &[batch().compact(1, 6).delete(1, b'k').remove_region(2)]),
     ]);
     let store = dir.open();
     assert_eq!(entries(&store, "1"), indexes(6..=9, 1));

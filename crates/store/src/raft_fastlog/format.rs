@@ -61,7 +61,7 @@ pub const DELETE_RANGE_BYTES: u64 = 17;
 pub const DATA_BYTES_MAX: u64 = (1 << 31) - 2;
 
 /// Number of entry types in hashicorp/raft. The types are numbered from 0.
-pub const KIND_CODES: u32 = 6;
+pub const ENTRY_TYPE_COUNT: u32 = 6;
 
 const INDEX_AT: usize = 0;
 const TERM_AT: usize = 8;

@@ -9,7 +9,7 @@ use crate::raft_fastlog::records::Records;
 use crate::raft_fastlog::replay::Replay;
 use crate::sparse_index::{Pieces, Walk};
 use crate::window::Source;
-use crate::{StoreError, broken, indexes, note};
+use crate::{StoreError, fault_with_expected, fault_with_message, indexes};
 use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, Severity, Term};
 
 /// Maximum number of ghosts that are reported individually.
@@ -22,7 +22,7 @@ pub fn faults(
     replay: &Replay,
     reading: Reading,
 ) -> Result<Vec<Fault>, StoreError> {
-    let Replay { meant, ghosts, .. } = replay;
+    let Replay { without_ghosts: meant, ghosts, .. } = replay;
     let bounds = meant.bounds();
     let expected = match bounds {
         Some(bounds) => format!("entries {} to {}", bounds.first(), bounds.last()),
@@ -39,7 +39,7 @@ pub fn faults(
             "a deleted entry that reappears after a restart: {}",
             consequence(index, term, bounds, ghosts)
         );
-        let fault = broken(Code::R104, message, expected.clone(), None);
+        let fault = fault_with_expected(Code::R104, message, expected.clone(), None);
         let fault = fault.in_group(&GroupId::Unnamed).at_index(index).at_term(term);
         let fault = fault.at(source.place(ghost.offset_bytes, ghost.len_bytes));
         faults.push(match is_harmless(index) {
@@ -50,7 +50,7 @@ pub fn faults(
     let unreported = ghosts.entry_count().saturating_sub(faults.len() as u64);
     if unreported > 0 {
         let found = format!("{unreported} more deleted entries that reappear after a restart");
-        let fault = note(Code::R104, found).in_group(&GroupId::Unnamed);
+        let fault = fault_with_message(Code::R104, found).in_group(&GroupId::Unnamed);
         // The unreported ghosts have the highest indexes. If the last is harmless, all of them are.
         faults.push(match ghosts.bounds().is_some_and(|ghosts| is_harmless(ghosts.last())) {
             true => fault.as_severity(Severity::Warning),

@@ -1,7 +1,7 @@
 //! Recognises a raft-fastlog file by its first records, as it has no magic number.
 
 use crate::StoreError;
-use crate::raft_fastlog::format::KIND_CODES;
+use crate::raft_fastlog::format::ENTRY_TYPE_COUNT;
 use crate::raft_fastlog::records::{Item, Records, Stop};
 use crate::sparse_index::StoredEntry;
 use crate::window::Source;
@@ -11,7 +11,7 @@ const ITEMS_MAX: usize = 256;
 /// Every key that a Raft node sets is shorter than this.
 pub(super) const KEY_BYTES_MAX: u64 = 1 << 10;
 /// Exclusive upper bound on the indexes and terms that a real server writes.
-pub(super) const NUMBERS_END: u64 = 1 << 40;
+pub(super) const PLAUSIBLE_INDEX_OR_TERM_END: u64 = 1 << 40;
 
 /// Returns one line of evidence that `source` is a tidwall/raft-fastlog file; `None` if it is not.
 ///
@@ -60,7 +60,7 @@ pub(super) fn recognise(source: &Source) -> Result<Option<String>, StoreError> {
 
 /// Whether the entry's index, term and kind are plausible for a real server.
 pub(super) fn is_plausible(entry: &StoredEntry) -> bool {
-    (1..NUMBERS_END).contains(&entry.index)
-        && entry.term < NUMBERS_END
-        && entry.code.is_some_and(|code| code < KIND_CODES)
+    (1..PLAUSIBLE_INDEX_OR_TERM_END).contains(&entry.index)
+        && entry.term < PLAUSIBLE_INDEX_OR_TERM_END
+        && entry.code.is_some_and(|code| code < ENTRY_TYPE_COUNT)
 }

@@ -68,7 +68,7 @@ impl Incomplete {
 #[derive(Debug, Default)]
 pub struct Replay {
     /// The log without ghosts, as the writer held it in memory. `--reading meant` shows this log.
-    pub meant: Pieces,
+    pub without_ghosts: Pieces,
     pub ghosts: Pieces,
     pub stable: BTreeMap<Vec<u8>, StoredKey>,
     pub counts: Counts,
@@ -80,7 +80,7 @@ pub struct Replay {
     pub faults: Vec<Fault>,
     /// Size of all keys and values in `stable`.
     stable_bytes: u64,
-    /// Groups consecutive entries into the runs ("pieces") that `meant` stores.
+    /// Groups consecutive entries into the runs ("pieces") that `without_ghosts` stores.
     entries: Builder,
 }
 
@@ -158,7 +158,7 @@ impl Replay {
     fn add_piece(&mut self, piece: Option<(u64, Piece)>) {
         if let Some((first, piece)) = piece {
             self.ghosts.remove(first..=piece.last(first), |_, _| {});
-            self.meant.put(first, piece);
+            self.without_ghosts.put(first, piece);
         }
     }
 
@@ -205,7 +205,7 @@ impl Replay {
             self.ghosts.remove(first..=last - 1, |_, _| {});
         }
         let ghosts = &mut self.ghosts;
-        self.meant.remove(first..=last, |begin, piece| {
+        self.without_ghosts.remove(first..=last, |begin, piece| {
             if piece.last(begin) == last {
                 ghosts.put(last, piece.only_last());
             }

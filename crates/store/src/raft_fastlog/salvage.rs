@@ -20,15 +20,16 @@ use crate::raft_fastlog::format::{
 use crate::raft_fastlog::recognise::KEY_BYTES_MAX;
 use crate::raft_fastlog::records::{Item, Records, Stop};
 use crate::raft_fastlog::search::{
-    KEYS, RECOGNITION_BYTES, begins_record, find_next, is_deletion, is_plausible_after_damage,
+    KEYS, RECOGNITION_BYTES, begins_record, find_next, is_plausible_after_damage,
+    is_plausible_deletion,
 };
 use crate::raft_fastlog::{RaftFastlogStore, Reading};
-use crate::salvage::{CorrectedView, Salvage, Salvaged, StateTaken, add_run};
+use crate::salvage::{CorrectedView, Salvage, Salvaged, StateOrigin, add_run};
 use crate::sparse_index::StoredEntry;
 use crate::window::Source;
 use crate::{
-    Entries, Format, LogSource, OpeningStep, OpeningWatch, Store, StoreError, StoreFile, indexes,
-    io_error, note,
+    Entries, Format, LogSource, OpeningStep, OpeningWatch, Store, StoreError, StoreFile,
+    fault_with_message, indexes, io_error,
 };
 use raftlog_model::{
     Code, EntryHead, Fault, GroupId, IndexRange, LogIndex, LogState, Place, Severity,
@@ -89,7 +90,9 @@ impl RaftFastlogSalvage {
                 offset_bytes: range.start,
                 len_bytes: range.end - range.start,
             };
-            salvaged.add_dropped(note(Code::R115, found).at(place).in_group(&GroupId::Unnamed));
+            salvaged.add_dropped(
+                fault_with_message(Code::R115, found).at(place).in_group(&GroupId::Unnamed),
+            );
         }
         for fault in &store.faults {
             // A stable key with an impossible value is copied unchanged.
@@ -105,7 +108,7 @@ impl RaftFastlogSalvage {
         }
         let ghosts = store.replay.ghosts.entry_count();
         let found = format!("deleted entries that reappear after a restart: {ghosts}");
-        let fault = note(Code::R104, found).as_severity(Severity::Warning);
+        let fault = fault_with_message(Code::R104, found).as_severity(Severity::Warning);
         let renewed = if ghosts > 0 { vec![fault.in_group(&GroupId::Unnamed)] } else { Vec::new() };
         Ok(RaftFastlogSalvage { store, salvaged, mended: mended_places, renewed })
     }
@@ -247,7 +250,7 @@ fn keep_complete_entries(
          interrupted the server, no acknowledged entry is missing. If this is a copy that was cut \
          off, more entries are missing: take another copy"
     );
-    Ok(Some(note(Code::R114, found).at(source.rest(end)).in_group(&GroupId::Unnamed)))
+    Ok(Some(fault_with_message(Code::R114, found).at(source.rest(end)).in_group(&GroupId::Unnamed)))
 }
 
 /// Rewrites the header of a record if its entry count is wrong.
@@ -274,7 +277,7 @@ fn is_plausible_record(item: &Item) -> bool {
     match item {
         Item::Entries { .. } => true,
         Item::Set { key, .. } => (1..=KEY_BYTES_MAX).contains(&(key.end - key.start)),
-        Item::DeleteRange { first, last } => is_deletion(*first, *last),
+        Item::DeleteRange { first, last } => is_plausible_deletion(*first, *last),
         Item::Entry(_) | Item::DeleteKey { .. } => false,
     }
 }
@@ -361,9 +364,9 @@ fn find_missing(store: &mut RaftFastlogStore, lost: &[Range<u64>]) -> Result<Sal
     let keys = &store.replay.stable;
     let is_newer = |key: &&[u8]| keys.get(*key).is_some_and(|key| key.record_at > last_lost.start);
     salvaged.state = match KEYS.iter().all(is_newer) {
-        true => StateTaken::Newest,
-        false if keys.contains_key(KEYS[0]) => StateTaken::CommitBefore,
-        false => StateTaken::Lost,
+        true => StateOrigin::Newest,
+        false if keys.contains_key(KEYS[0]) => StateOrigin::CommitBefore,
+        false => StateOrigin::Lost,
     };
     Ok(salvaged)
 }

@@ -8,7 +8,7 @@ use crate::StoreError;
 use crate::raft_fastlog::format::{
     DELETE_RANGE, ENTRIES, ENTRIES_HEAD_BYTES, ENTRY_HEAD_BYTES, MARKERS, SET, read_entry,
 };
-use crate::raft_fastlog::recognise::{NUMBERS_END, is_plausible};
+use crate::raft_fastlog::recognise::{PLAUSIBLE_INDEX_OR_TERM_END, is_plausible};
 use crate::sparse_index::StoredEntry;
 use crate::window::{Source, Window};
 use raftlog_model::bytes::u64_at;
@@ -83,7 +83,7 @@ pub fn begins_record(bytes: &[u8], left: u64) -> bool {
         }),
         Some((&DELETE_RANGE, rest)) => {
             let range = u64_at(rest, 0).zip(u64_at(rest, 8));
-            range.is_some_and(|(first, last)| is_deletion(first, last))
+            range.is_some_and(|(first, last)| is_plausible_deletion(first, last))
                 && rest.get(16).is_none_or(|next| MARKERS.contains(next))
         }
         _ => false,
@@ -113,6 +113,6 @@ pub fn is_plausible_after_damage(entry: &StoredEntry) -> bool {
 }
 
 /// Whether `first..=last` is a plausible range for a server to delete.
-pub fn is_deletion(first: u64, last: u64) -> bool {
-    (1..=last).contains(&first) && last < NUMBERS_END
+pub fn is_plausible_deletion(first: u64, last: u64) -> bool {
+    (1..=last).contains(&first) && last < PLAUSIBLE_INDEX_OR_TERM_END
 }

@@ -6,7 +6,7 @@
 use crate::codec::stable_to_store;
 use crate::raft_fastlog::format::{DATA_BYTES_MAX, put_entries_head, put_entry_head, put_set};
 use crate::raft_fastlog::{ORDER, PROFILE};
-use crate::target::{Partial, Sealed, Target};
+use crate::target::{PartialTarget, Sealed, Target};
 use crate::{LogSink, Profile, StoreError, io_error};
 use raftlog_model::{Code, Entry, Fault, FaultKind, GroupId, IoError, LogIndex, LogState};
 use raftlog_vfs::VfsFile;
@@ -20,7 +20,7 @@ const DIRECT_BYTES: usize = 256 << 10;
 
 /// A raft-fastlog file that is being written.
 pub struct RaftFastlogSink {
-    partial: Partial,
+    partial: PartialTarget,
     file: Box<dyn VfsFile>,
     /// Buffered bytes, to be written at file offset `at`.
     bytes: Vec<u8>,
@@ -36,7 +36,7 @@ impl RaftFastlogSink {
     /// # Errors
     /// When the file cannot be created.
     pub fn create(target: Target) -> Result<RaftFastlogSink, StoreError> {
-        let (partial, file) = Partial::file(target)?;
+        let (partial, file) = PartialTarget::file(target)?;
         let bytes = Vec::with_capacity(WRITE_BYTES + DIRECT_BYTES);
         Ok(RaftFastlogSink { partial, file, bytes, at: 0, has_group: false, last_index: None })
     }

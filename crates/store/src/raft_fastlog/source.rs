@@ -14,7 +14,7 @@ use crate::window::Source;
 use crate::{
     Checked, Entries, Format, HeadPiece, HeadRuns, Heads, Level, LogSource, OpeningStep,
     OpeningWatch, Profile, Record, RecordScan, RecordStatus, SUPERSEDED_RECORDS, Space, Store,
-    StoreError, StoreFile, note, only_unnamed, unwatched,
+    StoreError, StoreFile, fault_with_message, reject_named_group, unwatched,
 };
 use raftlog_model::{Code, Fault, GroupId, IndexRange, LogState, Severity, StableMap};
 use raftlog_vfs::{Fs, Writers};
@@ -91,7 +91,7 @@ impl RaftFastlogStore {
         let as_information = |fault: &Fault| fault.clone().as_severity(Severity::Info);
         let opening_faults =
             faults.iter().cloned().chain(ghost_faults.iter().map(as_information)).collect();
-        let mut entries = replay.meant.clone();
+        let mut entries = replay.without_ghosts.clone();
         if reading == Reading::Loader {
             for (first, piece) in replay.ghosts.within(IndexRange::ALL) {
                 entries.put(first, piece);
@@ -135,7 +135,7 @@ impl RaftFastlogStore {
         group: &GroupId,
         range: IndexRange,
     ) -> Result<Walk<'_, (), Records<'_>>, StoreError> {
-        only_unnamed(&self.source.path, group)?;
+        reject_named_group(&self.source.path, group)?;
         let records = Records::new(&self.source, self.source.size_bytes);
         Ok(Walk::new(records, &self.entries, &[], range))
     }
@@ -153,7 +153,7 @@ impl RaftFastlogStore {
             self.unchecked_bytes()
         );
         let words = [unchecked, self.writers.clone()];
-        words.map(|found| note(Code::R128, found).in_group(&GroupId::Unnamed))
+        words.map(|found| fault_with_message(Code::R128, found).in_group(&GroupId::Unnamed))
     }
 }
 
@@ -167,7 +167,7 @@ impl LogSource for RaftFastlogStore {
     }
 
     fn state(&self, group: &GroupId) -> Result<LogState, StoreError> {
-        only_unnamed(&self.source.path, group)?;
+        reject_named_group(&self.source.path, group)?;
         Ok(LogState {
             hard: hard_state(&self.stable),
             stable: self.stable.clone(),

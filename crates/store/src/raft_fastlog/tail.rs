@@ -12,7 +12,7 @@ use crate::raft_fastlog::records::Stop;
 use crate::raft_fastlog::replay::{Incomplete, Replay};
 use crate::raft_fastlog::search::{Next, find_next};
 use crate::window::Source;
-use crate::{StoreError, broken, note};
+use crate::{StoreError, fault_with_expected, fault_with_message};
 use raftlog_model::{Code, Fault, FaultKind, GroupId};
 
 const REFUSED: &str = "the server refuses such a file and does not start";
@@ -42,7 +42,12 @@ pub fn tail_fault(
             let message =
                 format!("no record begins here{next}; nothing from here on is read; {REFUSED}");
             let found = Some(format!("{byte:02x}"));
-            broken(Code::R115, message, "a record marker (hex 28, 29, 5b or 5d)", found)
+            fault_with_expected(
+                Code::R115,
+                message,
+                "a record marker (hex 28, 29, 5b or 5d)",
+                found,
+            )
         }
         Stop::Short { needed_bytes } => match find_next(source, search_from, progress)? {
             None => torn_fault(incomplete, needed_bytes),
@@ -52,7 +57,7 @@ pub fn tail_fault(
                      begins at {at}: a length or a count was changed; nothing from here on is \
                      read; {REFUSED}"
                 );
-                broken(Code::R115, message, format!("an end at {at} or before"), None)
+                fault_with_expected(Code::R115, message, format!("an end at {at} or before"), None)
             }
         },
     };
@@ -68,7 +73,10 @@ fn zeros_fault(incomplete: &Incomplete, zero_bytes: u64) -> Fault {
         ),
         None => "the record before them may be incomplete".to_owned(),
     };
-    note(Code::R114, format!("the file ends in {zero_bytes} zero bytes: {what}; {REFUSED}"))
+    fault_with_message(
+        Code::R114,
+        format!("the file ends in {zero_bytes} zero bytes: {what}; {REFUSED}"),
+    )
 }
 
 /// The part of a message that says what happens to the incomplete record.
@@ -85,5 +93,8 @@ fn torn_fault(incomplete: &Incomplete, needed_bytes: u64) -> Fault {
         None => format!("it would need {needed_bytes} bytes"),
     };
     let left_out = left_out(incomplete);
-    note(Code::R114, format!("the last record is torn: {what}; {left_out}; {REFUSED}"))
+    fault_with_message(
+        Code::R114,
+        format!("the last record is torn: {what}; {left_out}; {REFUSED}"),
+    )
 }

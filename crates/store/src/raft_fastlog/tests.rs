@@ -11,7 +11,7 @@ use raftlog_model::{
     Candidate, Code, Entry, EntryExtra, EntryKind, GroupId, HardState, IndexRange, LogIndex,
     LogState, SharedBytes, StableValue, Term, Vote,
 };
-use raftlog_vfs::sim::{Disk, Profile as DiskProfile, SimFs, Tries};
+use raftlog_vfs::sim::{Disk, ImageSampling, Profile as DiskProfile, SimFs};
 use raftlog_vfs::{Fs, OpenMode, Vfs, Writers};
 
 const LOG: &str = "/log";
@@ -257,13 +257,15 @@ fn a_log_is_missing_or_complete_after_a_power_cut() {
     };
     let (mut missing, mut complete) = (0, 0);
     for (call, disk) in disks.lock().expect("not poisoned").iter().enumerate() {
-        for image in disk.images(Tries { samples: 64, ..Tries::default() }).distinct() {
+        for image in
+            disk.images(ImageSampling { samples: 64, ..ImageSampling::default() }).distinct()
+        {
             let case = format!("system call {call}, image {}", image.no.0);
             if has_log(image.disk, &case) { complete += 1 } else { missing += 1 }
         }
     }
     assert!(missing > 5 && complete > 0, "{missing} missing, {complete} complete");
-    for image in fs.disk().images(Tries::default()).distinct() {
+    for image in fs.disk().images(ImageSampling::default()).distinct() {
         assert!(has_log(image.disk, "published"), "published, but missing after a power cut");
     }
 }

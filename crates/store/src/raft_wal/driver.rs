@@ -120,7 +120,7 @@ impl Driver for RaftWalDriver {
         // The newest snapshot's last index: 0 if there is no snapshot, `None` if the snapshot
         // directory is unknown.
         let snapshot = match Snapshots::beside(fs, opening.description)? {
-            Some(snapshots) if snapshots.in_view() => {
+            Some(snapshots) if snapshots.is_location_known() => {
                 let checked = snapshots.check(Level::Full, &mut |_| ControlFlow::Continue(()))?;
                 Some(checked.newest.map_or(LogIndex(0), |newest| newest.index))
             }

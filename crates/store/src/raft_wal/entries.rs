@@ -100,7 +100,7 @@ impl<'s> SegmentReader<'s> {
     }
 
     /// The bytes after the batch that ends at `at`; `None` if nothing was written there.
-    pub fn unread(&mut self, at: u64) -> Result<Option<Place>, StoreError> {
+    pub fn written_bytes_after(&mut self, at: u64) -> Result<Option<Place>, StoreError> {
         // A frame header, which is eight bytes long, is never all zeros once it has been written.
         let is_written = self.frames.window.at(at, 8)?.iter().take(8).any(|byte| *byte != 0);
         Ok(is_written.then(|| self.file.rest(at)))

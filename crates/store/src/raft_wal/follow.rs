@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 use crate::bolt::read_metas;
 use crate::files::metadata;
-use crate::follow::{Follow, FollowVisit, LOOKS_BEFORE_DAMAGE, Looked, skipped};
+use crate::follow::{Follow, FollowVisit, POLLS_BEFORE_DAMAGE, PollOutcome, skipped};
 use crate::raft_wal::META_FILE;
 use crate::raft_wal::entries::SegmentReader;
 use crate::raft_wal::format::{CODEC, SegmentName};
@@ -197,7 +197,7 @@ impl RaftWalFollower {
                     None => has_new = true,
                 },
                 None if segment.is_tail() || self.next <= last => {
-                    self.unread = reading.unread(self.batch.offset)?;
+                    self.unread = reading.written_bytes_after(self.batch.offset)?;
                     return Ok(Stop::AtEnd { has_new });
                 }
                 None => return Ok(Stop::SegmentRead),
@@ -207,7 +207,7 @@ impl RaftWalFollower {
 
     /// Handles a batch with a wrong checksum. At first the server may still be writing the batch,
     /// so reading stops before it. If the segment is sealed and the checksum is still wrong after
-    /// [`LOOKS_BEFORE_DAMAGE`] reads, the batch is damaged: it is reported and skipped. Returns
+    /// [`POLLS_BEFORE_DAMAGE`] reads, the batch is damaged: it is reported and skipped. Returns
     /// `None` if reading can continue.
     fn damaged_batch(
         &mut self,
@@ -219,7 +219,7 @@ impl RaftWalFollower {
         self.checksum_failures = self.checksum_failures.saturating_add(1);
         // A damaged batch in the last segment is never skipped, because the server overwrites it
         // after a restart.
-        if segment.is_tail() || self.checksum_failures < LOOKS_BEFORE_DAMAGE {
+        if segment.is_tail() || self.checksum_failures < POLLS_BEFORE_DAMAGE {
             self.unread = fault.place;
             return Some(Stop::AtEnd { has_new: false });
         }
@@ -238,22 +238,22 @@ impl RaftWalFollower {
 }
 
 impl Follow for RaftWalFollower {
-    fn look(&mut self, visit: &mut FollowVisit<'_>) -> Result<Looked, StoreError> {
+    fn look(&mut self, visit: &mut FollowVisit<'_>) -> Result<PollOutcome, StoreError> {
         let mut has_any_new = false;
         self.unread = None;
         if !self.read_list()? || self.infos.iter().any(|info| info.codec != CODEC) {
-            return Ok(Looked::Lost);
+            return Ok(PollOutcome::Lost);
         }
         while let Some((deleted, info)) = self.next_segment() {
             if let Some(deleted) = deleted {
                 has_any_new = true;
                 let fault = skipped(&GroupId::Unnamed, deleted.first(), deleted.last());
                 if visit(&GroupId::Unnamed, Err(Box::new(fault))).is_break() {
-                    return Ok(Looked::Ended);
+                    return Ok(PollOutcome::Ended);
                 }
             }
             match self.read(&info, visit)? {
-                Stop::ByVisitor => return Ok(Looked::Ended),
+                Stop::ByVisitor => return Ok(PollOutcome::Ended),
                 Stop::SegmentRead => has_any_new = true,
                 Stop::AtEnd { has_new } => {
                     has_any_new |= has_new;
@@ -261,7 +261,7 @@ impl Follow for RaftWalFollower {
                 }
             }
         }
-        Ok(if has_any_new { Looked::New } else { Looked::Nothing })
+        Ok(if has_any_new { PollOutcome::New } else { PollOutcome::Nothing })
     }
 
     fn unread(&self) -> Option<Place> {

@@ -58,14 +58,14 @@ pub struct Batch {
     pub entries: u64,
     pub index: Option<IndexFrame>,
     /// The checksum in the commit.
-    pub stored: u32,
+    pub stored_checksum: u32,
     /// The checksum computed from the bytes.
-    pub found: u32,
+    pub computed_checksum: u32,
 }
 
 impl Batch {
     pub fn is_sound(&self) -> bool {
-        self.stored == self.found
+        self.stored_checksum == self.computed_checksum
     }
 
     /// Start of the next batch.
@@ -91,8 +91,8 @@ impl Batch {
     pub fn fault(&self, file: &Source) -> Fault {
         let kind = FaultKind::Checksum {
             what: "a batch",
-            expected: format!("{:08x}", self.stored),
-            found: format!("{:08x}", self.found),
+            expected: format!("{:08x}", self.stored_checksum),
+            found: format!("{:08x}", self.computed_checksum),
         };
         let place = file.place(self.start, self.end().saturating_sub(self.start));
         Fault::new(Code::R115, kind).at(place)
@@ -166,8 +166,15 @@ impl<'s> Frames<'s> {
                 FrameHeader::Commit(stored) => {
                     let (commit_at, found) = (at, self.checksum(start, at)?);
                     let entries = ordinal.saturating_sub(first_ordinal);
-                    let batch =
-                        Batch { start, commit_at, first_ordinal, entries, index, stored, found };
+                    let batch = Batch {
+                        start,
+                        commit_at,
+                        first_ordinal,
+                        entries,
+                        index,
+                        stored_checksum: stored,
+                        computed_checksum: found,
+                    };
                     self.next = batch.next_position();
                     return Ok(Ok(batch));
                 }

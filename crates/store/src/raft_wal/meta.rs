@@ -12,7 +12,7 @@ use crate::boltdb::read_stable;
 use crate::raft_wal::ORDER;
 use crate::raft_wal::format::{CODEC, SegmentName};
 use crate::raft_wal::unlisted::{codec_of, segment_names};
-use crate::{StoreError, io_error, note};
+use crate::{StoreError, fault_with_message, io_error};
 use raftlog_model::{Code, Fault, FaultKind, LogIndex, Place, StableMap};
 use raftlog_vfs::{Fs, OpenMode};
 
@@ -30,7 +30,7 @@ pub const ZERO_TIME: &str = "0001-01-01T00:00:00Z";
 /// the list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-pub struct State {
+pub struct SegmentList {
     /// Number of the next segment.
     #[serde(rename = "NextSegmentID")]
     pub next_segment_id: u64,
@@ -91,7 +91,7 @@ pub struct MetaDb {
     /// The pages of the file and its newest valid commit; `None` if they cannot be read.
     pub pages: Option<(Pages, Metas)>,
     /// The segment list; empty if it cannot be read.
-    pub state: State,
+    pub state: SegmentList,
     /// Why the list cannot be read (R119). During a repair, this also reports that the list is
     /// older than the segments (R116).
     pub list_fault: Option<Fault>,
@@ -112,7 +112,7 @@ impl MetaDb {
         MetaDb {
             path: Arc::from(path),
             pages: None,
-            state: State::default(),
+            state: SegmentList::default(),
             list_fault: Some(fault),
             stable: StableMap::default(),
             is_stable_complete: false,
@@ -159,8 +159,8 @@ pub fn read_meta(fs: &dyn Fs, path: &Path) -> Result<MetaDb, StoreError> {
     faults.extend(stable_faults);
     let (state, list_at, list_fault) = match read_list(&pages, &meta.root) {
         Ok(Some((state, place))) => (state, Some(place), None),
-        Ok(None) => (State::default(), None, None),
-        Err(StoreError::Fault(fault)) => (State::default(), None, Some(*fault)),
+        Ok(None) => (SegmentList::default(), None, None),
+        Err(StoreError::Fault(fault)) => (SegmentList::default(), None, Some(*fault)),
         Err(error) => return Err(error),
     };
     Ok(MetaDb {
@@ -245,7 +245,7 @@ impl MetaDb {
         let place = self.list_at.clone().unwrap_or_else(|| self.place());
         self.list_corrections.extend(wrong.into_iter().map(|wrong| {
             let found = format!("the segment list is damaged: it says that {wrong}");
-            note(Code::R116, found).at(place.clone())
+            fault_with_message(Code::R116, found).at(place.clone())
         }));
         self.state.segments = Some(infos);
         Ok(())
@@ -253,7 +253,7 @@ impl MetaDb {
 }
 
 /// The segment list and its location; `None` if the directory was never used.
-fn read_list(pages: &Pages, root: &Root) -> Result<Option<(State, Place)>, StoreError> {
+fn read_list(pages: &Pages, root: &Root) -> Result<Option<(SegmentList, Place)>, StoreError> {
     let mut walk = Walk::new(pages, root.clone());
     while let Some(visit) = walk.step() {
         let leaf = match visit? {
@@ -291,17 +291,18 @@ mod tests {
 
     #[test]
     fn the_list_is_read_and_written_as_raft_wal_does() {
-        let state: State = serde_json::from_str(WRITTEN).expect("a list");
+        let state: SegmentList = serde_json::from_str(WRITTEN).expect("a list");
         let [segment] = state.segments.as_deref().unwrap() else { panic!("one segment") };
         assert_eq!((segment.max_index, segment.index_start), (200, 26_608));
         assert!(segment.is_sealed());
         assert_eq!(serde_json::to_string(&state).expect("JSON"), WRITTEN);
-        let none: State = serde_json::from_str("{\"NextSegmentID\":0,\"Segments\":null}").unwrap();
-        assert_eq!(none, State::default());
+        let none: SegmentList =
+            serde_json::from_str("{\"NextSegmentID\":0,\"Segments\":null}").unwrap();
+        assert_eq!(none, SegmentList::default());
         for name in ["Segments", "MinIndex", "SealTime"] {
             let changed = WRITTEN.replace(name, &name.to_uppercase());
             assert!(
-                serde_json::from_str::<State>(&changed).is_err(),
+                serde_json::from_str::<SegmentList>(&changed).is_err(),
                 "a missing {name} does not mean zero"
             );
         }

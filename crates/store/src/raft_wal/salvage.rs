@@ -14,10 +14,12 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::raft_wal::META_FILE;
-use crate::raft_wal::salvage::correct::{Budget, SEARCH_BYTES_MAX, mend_list, mend_segment};
+use crate::raft_wal::salvage::correct::{
+    Budget, SEARCH_BYTES_MAX, correct_segment, correct_segment_list,
+};
 use crate::raft_wal::source::RaftWalStore;
 use crate::salvage::{
-    CorrectedView, Salvage, Salvaged, StateTaken, add_run, indexes_not_kept, usable_run,
+    CorrectedView, Salvage, Salvaged, StateOrigin, add_run, indexes_not_kept, usable_run,
 };
 use crate::{
     Entries, Format, HeadPiece, Level, LogSource, OpeningStep, OpeningWatch, Store, StoreError,
@@ -41,7 +43,7 @@ pub struct RaftWalSalvage {
     /// Locations of the corrupt bytes that were corrected. The source itself does not change.
     mended: Vec<Place>,
     /// The warning that the search for corrupt bytes reached its limit.
-    unsearched: Option<Fault>,
+    search_limit_warning: Option<Fault>,
     /// Keeps the server from writing while the log is read.
     _lock: Option<Box<dyn Held>>,
 }
@@ -57,7 +59,7 @@ impl RaftWalSalvage {
         dir: &Path,
         lock: Option<Box<dyn Held>>,
     ) -> Result<RaftWalSalvage, StoreError> {
-        RaftWalSalvage::open_behind(fs, dir, None, lock)
+        RaftWalSalvage::open_after_snapshot(fs, dir, None, lock)
     }
 
     /// Like [`RaftWalSalvage::open`], for a log that continues from a snapshot. `snapshot` is the
@@ -66,7 +68,7 @@ impl RaftWalSalvage {
     ///
     /// # Errors
     /// The same as [`RaftWalSalvage::open`].
-    pub fn open_behind(
+    pub fn open_after_snapshot(
         fs: &Arc<dyn Fs>,
         dir: &Path,
         snapshot: Option<LogIndex>,
@@ -75,8 +77,8 @@ impl RaftWalSalvage {
         RaftWalSalvage::open_watched(fs, dir, snapshot, lock, &mut unwatched)
     }
 
-    /// Like [`RaftWalSalvage::open_behind`], but reports the progress of the search for corrupt
-    /// bytes to `watch`, which can cancel it.
+    /// Like [`RaftWalSalvage::open_after_snapshot`], but reports the progress of the search for
+    /// corrupt bytes to `watch`, which can cancel it.
     pub(super) fn open_watched(
         fs: &Arc<dyn Fs>,
         dir: &Path,
@@ -97,7 +99,7 @@ impl RaftWalSalvage {
         watch: &mut OpeningWatch<'_>,
     ) -> Result<RaftWalSalvage, StoreError> {
         let (mut mended, mut budget) = (CorrectedView::new(fs), Budget::new(search_bytes));
-        mend_list(&mut mended, &dir.join(META_FILE))?;
+        correct_segment_list(&mut mended, &dir.join(META_FILE))?;
         let mut salvage = RaftWalSalvage::read(mended.fs(), dir, snapshot)?;
         if salvage.salvaged.dropped_total > 0 {
             let files = salvage.store.segments.iter().filter_map(|segment| segment.file.as_ref());
@@ -111,14 +113,14 @@ impl RaftWalSalvage {
                     let done_bytes = before_bytes.saturating_add(offset);
                     watch(OpeningStep { done_bytes, total_bytes })
                 };
-                mend_segment(&mut mended, &file.path, &mut budget, progress)?;
+                correct_segment(&mut mended, &file.path, &mut budget, progress)?;
                 before_bytes = before_bytes.saturating_add(file.size_bytes);
             }
             salvage = RaftWalSalvage::read(mended.fs(), dir, snapshot)?;
         }
         let (mut mended, unsearched) = (mended.places().to_vec(), budget.into_warning());
         mended.sort();
-        Ok(RaftWalSalvage { mended, unsearched, _lock: lock, ..salvage })
+        Ok(RaftWalSalvage { mended, search_limit_warning: unsearched, _lock: lock, ..salvage })
     }
 
     /// Reads the directory without correcting anything.
@@ -138,9 +140,9 @@ impl RaftWalSalvage {
             store.meta.list_fault.as_ref().is_some_and(|fault| fault.code == Code::R116);
         let is_commit_older = checked.faults.iter().any(|fault| fault.code == Code::R123);
         if !store.meta.is_stable_complete {
-            salvaged.state = StateTaken::Lost;
+            salvaged.state = StateOrigin::Lost;
         } else if is_list_older || is_commit_older {
-            salvaged.state = StateTaken::CommitBefore;
+            salvaged.state = StateOrigin::CommitBefore;
         }
         // With a damaged or old list, it is unknown whether the last segment is missing.
         let may_have_more =
@@ -158,7 +160,15 @@ impl RaftWalSalvage {
             salvaged.open_end = Some(recovered.map(IndexRange::last));
         }
         let (mended, unsearched) = (Vec::new(), None);
-        Ok(RaftWalSalvage { store, state, salvaged, recovered, mended, unsearched, _lock: None })
+        Ok(RaftWalSalvage {
+            store,
+            state,
+            salvaged,
+            recovered,
+            mended,
+            search_limit_warning: unsearched,
+            _lock: None,
+        })
     }
 }
 
@@ -221,7 +231,7 @@ impl Salvage for RaftWalSalvage {
     }
 
     fn left_out(&self) -> &[Fault] {
-        self.unsearched.as_slice()
+        self.search_limit_warning.as_slice()
     }
 
     fn groups(&self) -> Vec<GroupId> {

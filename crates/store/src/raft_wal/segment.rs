@@ -15,7 +15,7 @@ use crate::raft_wal::frames::Frames;
 use crate::raft_wal::meta::SegmentInfo;
 use crate::raft_wal::survey::Survey;
 use crate::window::{Source, Window};
-use crate::{StoreError, indexes, note};
+use crate::{StoreError, fault_with_message, indexes};
 use raftlog_model::{Code, Fault, FaultKind, IndexRange, LogIndex, Place, Severity, Term};
 
 /// The list records when a segment was created and sealed. A file modification within one minute
@@ -39,10 +39,10 @@ pub struct Segment {
     pub path: Arc<Path>,
     /// Whether raft-wal may have crashed before it created the file. This is possible for the
     /// first segment of a log that no node has used yet.
-    pub is_unused: bool,
+    pub may_never_have_been_created: bool,
     /// The file's modification time minus the segment's seal time (for the tail, its creation
     /// time), if known.
-    pub written_after_ns: Option<i128>,
+    pub modified_minus_recorded_ns: Option<i128>,
     /// The result of reading the segment completely; empty until then.
     pub survey: OnceLock<Survey>,
 }
@@ -75,8 +75,8 @@ impl Segment {
             recorded_bytes: info.size_limit.into(),
             file,
             path,
-            is_unused: false,
-            written_after_ns: None,
+            may_never_have_been_created: false,
+            modified_minus_recorded_ns: None,
             survey: OnceLock::new(),
         }
     }
@@ -114,14 +114,14 @@ impl Segment {
     /// The fault for a segment without a file (R116).
     pub fn missing_file_fault(&self) -> Fault {
         let (name, first) = (self.name.file_name(), self.first_live());
-        let fault = match (self.max, self.is_unused) {
+        let fault = match (self.max, self.may_never_have_been_created) {
             (Some(_), _) => Fault::new(Code::R116, FaultKind::Missing { what: "segment", name }),
             (None, true) => {
                 let found = format!(
                     "the last segment {name} is missing, because of a crash before it was \
                      created; no entry is lost"
                 );
-                note(Code::R116, found).as_severity(Severity::Warning)
+                fault_with_message(Code::R116, found).as_severity(Severity::Warning)
             }
             (None, false) => {
                 let found = format!(
@@ -129,7 +129,7 @@ impl Segment {
                      lost, unless the server crashed just before it created the file. raft-wal \
                      would begin an empty segment and report nothing"
                 );
-                note(Code::R116, found)
+                fault_with_message(Code::R116, found)
             }
         };
         fault.at(self.place(0, 0)).at_index(LogIndex(first))
@@ -146,9 +146,11 @@ impl Segment {
     ///   checked on its table of entry offsets (the index frame): in a full segment, that table
     ///   ends with the last entry that is not deleted.
     fn had_entries(&self, previous: &Segment) -> Result<bool, StoreError> {
-        let is_original =
-            previous.written_after_ns.is_some_and(|after| after.abs() <= MTIME_TOLERANCE_NS);
-        let was_written = self.written_after_ns.is_some_and(|after| after > MTIME_TOLERANCE_NS);
+        let is_original = previous
+            .modified_minus_recorded_ns
+            .is_some_and(|after| after.abs() <= MTIME_TOLERANCE_NS);
+        let was_written =
+            self.modified_minus_recorded_ns.is_some_and(|after| after > MTIME_TOLERANCE_NS);
         let index_at = previous.index_start.checked_sub(FRAME_HEAD_BYTES);
         let (true, Some(file), Some(max), Some(index_at)) =
             (is_original && was_written, &previous.file, previous.max, index_at)
@@ -202,7 +204,9 @@ impl Segment {
             );
             (found, Severity::Warning)
         };
-        let fault = note(Code::R116, found).at(file.rest(survey.end)).at_index(LogIndex(first));
+        let fault = fault_with_message(Code::R116, found)
+            .at(file.rest(survey.end))
+            .at_index(LogIndex(first));
         Ok(Some(fault.as_severity(severity)))
     }
 

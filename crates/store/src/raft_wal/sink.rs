@@ -11,10 +11,10 @@ use crate::raft_wal::format::{
     CODEC, FRAME_HEAD_BYTES, FrameHeader, Header, OFFSET_BYTES, PAYLOAD_BYTES_MAX,
     SEGMENT_BYTES_USUAL, SegmentName, index_frame_bytes,
 };
-use crate::raft_wal::meta::{META_BUCKET, META_KEY, STABLE_BUCKET, SegmentInfo, State};
+use crate::raft_wal::meta::{META_BUCKET, META_KEY, STABLE_BUCKET, SegmentInfo, SegmentList};
 use crate::raft_wal::survey::too_large;
 use crate::raft_wal::{META_FILE, ORDER, PROFILE};
-use crate::target::{Partial, Sealed, Target};
+use crate::target::{PartialTarget, Sealed, Target};
 use crate::{LogSink, Profile, StoreError, io_error};
 use raftlog_model::bytes::crc32c_resumed;
 use raftlog_model::{Code, Entry, Fault, GroupId, IoError, LogIndex, LogState};
@@ -31,7 +31,7 @@ const SEGMENT_BYTES: std::ops::RangeInclusive<u64> = (64 << 10)..=(1 << 31) - 1;
 
 /// A raft-wal directory that is being written.
 pub struct RaftWalSink {
-    partial: Partial,
+    partial: PartialTarget,
     segment_bytes: u64,
     has_group: bool,
     /// Stable keys and their values, sorted.
@@ -131,7 +131,7 @@ impl RaftWalSink {
     /// # Errors
     /// When the directory cannot be created.
     pub fn create(target: Target, segment_bytes: Option<u64>) -> Result<RaftWalSink, StoreError> {
-        let partial = Partial::directory(target)?;
+        let partial = PartialTarget::directory(target)?;
         let segment_bytes = segment_bytes.filter(|bytes| SEGMENT_BYTES.contains(bytes));
         Ok(RaftWalSink {
             partial,
@@ -232,7 +232,7 @@ impl RaftWalSink {
     }
 
     /// Writes `wal-meta.db` and returns its size.
-    fn write_meta(&self, state: &State) -> Result<u64, StoreError> {
+    fn write_meta(&self, state: &SegmentList) -> Result<u64, StoreError> {
         let path = self.partial.path().join(META_FILE);
         let opened = self.partial.target().fs().open(&path, OpenMode::CreateNew);
         let file = opened.map_err(io_error("create", &path))?;
@@ -331,7 +331,7 @@ impl LogSink for RaftWalSink {
         let mut segments = std::mem::take(&mut self.sealed);
         segments.push(open.info);
         let files = segments.len() as u64;
-        let state = State { next_segment_id: files, segments: Some(segments) };
+        let state = SegmentList { next_segment_id: files, segments: Some(segments) };
         let meta_bytes = self.write_meta(&state)?;
         self.partial.seal(files + 1, bytes.saturating_add(meta_bytes))
     }

@@ -14,15 +14,15 @@ use crate::follow::Follow;
 use crate::raft_wal::entries::entries;
 use crate::raft_wal::follow::{LIST_READS_MAX, RaftWalFollower, read_transaction};
 use crate::raft_wal::format::{CODEC, SUFFIX, SegmentName};
-use crate::raft_wal::meta::{MetaDb, SegmentInfo, State, read_meta};
+use crate::raft_wal::meta::{MetaDb, SegmentInfo, SegmentList, read_meta};
 use crate::raft_wal::segment::Segment;
 use crate::raft_wal::survey::{Survey, survey};
 use crate::raft_wal::unlisted::{list_by_names, list_with_newer, lost_list_fault, newer_segments};
 use crate::raft_wal::{META_FILE, PROFILE, scan};
 use crate::{
     Checked, Entries, Format, HeadPiece, HeadRuns, Heads, Level, Located, LogSource, Profile,
-    Record, RecordScan, SUPERSEDED_RECORDS, Space, Store, StoreError, StoreFile, indexes, io_error,
-    note, only_unnamed,
+    Record, RecordScan, SUPERSEDED_RECORDS, Space, Store, StoreError, StoreFile,
+    fault_with_message, indexes, io_error, reject_named_group,
 };
 use raftlog_model::{
     Code, Fault, FaultKind, GroupId, IndexRange, KnownFaults, LogIndex, LogState, Place,
@@ -81,7 +81,9 @@ impl RaftWalStore {
         let (mut meta, identity) = match read_meta_with_identity(fs.as_ref(), dir) {
             Err(StoreError::Fault(fault)) => unreadable(*fault),
             // `wal-meta.db` lacks raft-wal's buckets.
-            Err(StoreError::NotFound { reason, .. }) => unreadable(note(Code::R119, reason)),
+            Err(StoreError::NotFound { reason, .. }) => {
+                unreadable(fault_with_message(Code::R119, reason))
+            }
             found => found?,
         };
         meta.list_fault = lost_list_fault(fs.as_ref(), dir, &meta)?;
@@ -128,7 +130,7 @@ impl RaftWalStore {
         for (at, info) in infos.iter().enumerate() {
             let neighbours = (segments.last(), infos.get(at + 1));
             let mut segment = open_segment(fs.as_ref(), &open, dir, info, neighbours)?;
-            segment.is_unused = infos.len() == 1 && meta.stable.is_empty();
+            segment.may_never_have_been_created = infos.len() == 1 && meta.stable.is_empty();
             files.extend(segment.file.as_ref().map(|file| StoreFile {
                 path: file.path.to_path_buf(),
                 size_bytes: file.size_bytes,
@@ -274,7 +276,7 @@ pub(super) fn open_segment(
     segment.max = segment.max.or(last_before_next);
     let recorded = if info.is_sealed() { &info.seal_time } else { &info.create_time };
     let recorded_ns = recorded.parse().map(jiff::Timestamp::as_nanosecond).ok();
-    segment.written_after_ns = found
+    segment.modified_minus_recorded_ns = found
         .zip(recorded_ns)
         .map(|(found, recorded_ns)| found.modified_unix_ns.saturating_sub(recorded_ns));
     Ok(segment)
@@ -295,7 +297,7 @@ fn tail_faults(segments: &[Segment], meta: &MetaDb) -> Result<Vec<Fault>, StoreE
 
 /// Finds contradictions in the segment list (R116), and anything in it that raft-wal refuses or
 /// misreads (R121). `place` is the location of the list.
-fn list_faults(state: &State, place: Option<&Place>) -> Vec<Fault> {
+fn list_faults(state: &SegmentList, place: Option<&Place>) -> Vec<Fault> {
     let infos = state.segments.as_deref().unwrap_or_default();
     let name = |info: &SegmentInfo| info.name().file_name();
     let sealed = || infos.iter().filter(|info| info.is_sealed());
@@ -343,7 +345,7 @@ fn list_faults(state: &State, place: Option<&Place>) -> Vec<Fault> {
         );
         found.push((Code::R121, words));
     }
-    let fault = |(code, words)| Fault { place: place.cloned(), ..note(code, words) };
+    let fault = |(code, words)| Fault { place: place.cloned(), ..fault_with_message(code, words) };
     found.into_iter().map(fault).collect()
 }
 
@@ -380,7 +382,7 @@ fn stray_files(
         let size_bytes = fs.symlink_metadata(&path).map_or(0, |found| found.size_bytes);
         let file = Arc::from(path.as_path());
         let place = Place { file, offset_bytes: 0, len_bytes: size_bytes };
-        faults.push(note(code, format!("{name}: {words}")).at(place));
+        faults.push(fault_with_message(code, format!("{name}: {words}")).at(place));
     }
     Ok(faults)
 }
@@ -395,7 +397,7 @@ impl LogSource for RaftWalStore {
     }
 
     fn state(&self, group: &GroupId) -> Result<LogState, StoreError> {
-        only_unnamed(&self.meta.path, group)?;
+        reject_named_group(&self.meta.path, group)?;
         Ok(LogState {
             hard: hard_state(&self.meta.stable),
             stable: self.meta.stable.clone(),
@@ -406,18 +408,18 @@ impl LogSource for RaftWalStore {
     }
 
     fn entries(&self, group: &GroupId, range: IndexRange) -> Result<Entries<'_>, StoreError> {
-        only_unnamed(&self.meta.path, group)?;
+        reject_named_group(&self.meta.path, group)?;
         Ok(Box::new(entries(&self.segments, range)))
     }
 
     fn heads(&self, group: &GroupId, range: IndexRange) -> Result<Heads<'_>, StoreError> {
-        only_unnamed(&self.meta.path, group)?;
+        reject_named_group(&self.meta.path, group)?;
         let entries = entries(&self.segments, range);
         Ok(Box::new(entries.map(|located| located.map(Located::into_head))))
     }
 
     fn head_runs(&self, group: &GroupId, range: IndexRange) -> Result<HeadRuns<'_>, StoreError> {
-        only_unnamed(&self.meta.path, group)?;
+        reject_named_group(&self.meta.path, group)?;
         let wants_all =
             self.bounds().is_none_or(|bounds| bounds.intersection(range) == Some(bounds));
         if wants_all && let Some(surveys) = self.surveys(&mut |_| ControlFlow::Continue(()))? {

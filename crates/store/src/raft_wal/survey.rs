@@ -9,7 +9,7 @@ use crate::raft_wal::frames::{Batch, End, EntryFrame, Frames, IndexFrame, Positi
 use crate::raft_wal::segment::{HeaderState, Segment};
 use crate::raft_wal::tail;
 use crate::window::{Source, Window};
-use crate::{HeadPiece, LocatedHead, StoreError, broken, indexes, note};
+use crate::{HeadPiece, LocatedHead, StoreError, fault_with_expected, fault_with_message, indexes};
 use raftlog_model::bytes::crc32c_resumed;
 use raftlog_model::{Code, EntryHead, Fault, FaultKind, HeadRun, IndexRange, LogIndex};
 
@@ -142,7 +142,9 @@ pub fn survey(
         }
         if more_faults > 0 {
             let words = format!("{more_faults} more damaged batches in this segment");
-            found.faults.push(note(Code::R115, words).at(segment.place(0, found.end)));
+            found
+                .faults
+                .push(fault_with_message(Code::R115, words).at(segment.place(0, found.end)));
         }
         return Ok(Some(found));
     }
@@ -281,7 +283,9 @@ impl Surveyor<'_> {
 
     /// Adds a fault for data that raft-wal refuses or misreads (R121).
     fn add_misread(&mut self, found: String, offset_bytes: u64, len_bytes: u64) {
-        self.add_fault(note(Code::R121, found).at(self.segment.place(offset_bytes, len_bytes)));
+        self.add_fault(
+            fault_with_message(Code::R121, found).at(self.segment.place(offset_bytes, len_bytes)),
+        );
     }
 
     /// Checks the end of a sealed segment. If it is damaged but more batches follow, moves `frames`
@@ -354,7 +358,7 @@ impl Surveyor<'_> {
         let expected = lost.map_or("undamaged data".to_owned(), IndexRange::words);
         let from = before.offset.max(HEADER_BYTES);
         let place = segment.place(from, start.saturating_sub(from));
-        let mut fault = broken(Code::R115, message, expected, None).at(place);
+        let mut fault = fault_with_expected(Code::R115, message, expected, None).at(place);
         if let Some(lost) = lost {
             fault = fault.at_index(lost.first());
             push(&mut self.found.pieces, Err(Box::new(fault.clone())));
@@ -383,7 +387,7 @@ impl Surveyor<'_> {
         let expected = format!("entries up to {max}");
         let found = last.map_or("no entry".to_owned(), |last| format!("entries up to {last}"));
         let at = end.map_or(self.found.end, |end| end.at);
-        broken(Code::R115, message, expected, Some(found)).at(self.file.rest(at))
+        fault_with_expected(Code::R115, message, expected, Some(found)).at(self.file.rest(at))
     }
 
     /// Checks the end of the tail, keeping what raft-wal would keep at startup. If the tail is
@@ -413,7 +417,12 @@ impl Surveyor<'_> {
             let torn_bytes = rest.written_to.saturating_sub(start);
             if torn_bytes > 0 {
                 let cut_batch = batch.filter(|_| !is_kept);
-                self.add_fault(tail::torn_end(self.segment, (cut_batch, end), from, torn_bytes));
+                self.add_fault(tail::torn_end_fault(
+                    self.segment,
+                    (cut_batch, end),
+                    from,
+                    torn_bytes,
+                ));
             }
         }
         let has_index = batch.is_some_and(|batch| batch.index.is_some());

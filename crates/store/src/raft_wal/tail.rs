@@ -10,11 +10,11 @@
 //! If there is an intact batch after the kept ones, the cause is damage rather than a torn write,
 //! and raftlog resumes reading at that batch.
 
-use crate::codec::wal_begin;
+use crate::codec::read_wal_leading_fields;
 use crate::raft_wal::format::{FRAME_HEAD_BYTES, FrameHeader};
 use crate::raft_wal::frames::{Batch, End, Frames, Position, Stop};
 use crate::raft_wal::segment::Segment;
-use crate::{StoreError, broken, indexes, io_error, note};
+use crate::{StoreError, fault_with_expected, fault_with_message, indexes, io_error};
 use raftlog_model::bytes::first_nonzero;
 use raftlog_model::{Code, Fault, IndexRange, LogIndex};
 
@@ -74,8 +74,11 @@ pub fn examine_rest(
                 continue;
             }
             let payload_at = start.saturating_add(FRAME_HEAD_BYTES);
-            let begin =
-                wal_begin(frames.window.at_keeping(start, payload_at, PAYLOAD_PREFIX_BYTES)?);
+            let begin = read_wal_leading_fields(frames.window.at_keeping(
+                start,
+                payload_at,
+                PAYLOAD_PREFIX_BYTES,
+            )?);
             let index = begin.ok().map(|begin| begin.index.0);
             let Some(index) = index.filter(|index| (next..=last).contains(index)) else {
                 continue;
@@ -118,7 +121,7 @@ fn index_after_undamaged(frames: &mut Frames<'_>, mut batch: Batch) -> Result<u6
 /// The fault for data that raft-wal discards at startup: either a last batch with a wrong checksum
 /// (`cut_batch`), or anything written after the last commit. `from` is the start of this data, and
 /// `next` is the first index that is lost.
-pub fn torn_end(
+pub fn torn_end_fault(
     segment: &Segment,
     (cut_batch, end): (Option<Batch>, End),
     (from, next): (u64, u64),
@@ -144,7 +147,7 @@ pub fn torn_end(
         let entries = lost.map_or(String::new(), |lost| format!(", with {}", lost.words()));
         let found =
             format!("{why}: an incomplete write; raft-wal removes {torn_bytes} bytes{entries}");
-        note(Code::R114, found)
+        fault_with_message(Code::R114, found)
     };
     fault.at(segment.place(from, torn_bytes)).at_index(LogIndex(next))
 }
@@ -172,5 +175,5 @@ fn incomplete_copy_fault(segment: &Segment, next: u64) -> Fault {
          torn the last write.)"
     );
     let found = format!("{size_bytes} bytes");
-    broken(Code::R116, message, format!("{recorded} bytes"), Some(found))
+    fault_with_expected(Code::R116, message, format!("{recorded} bytes"), Some(found))
 }

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::format::{CODEC, FrameHeader, Header, SegmentName};
-use super::meta::{META_BUCKET, META_KEY, STABLE_BUCKET, SegmentInfo, State, ZERO_TIME};
+use super::meta::{META_BUCKET, META_KEY, STABLE_BUCKET, SegmentInfo, SegmentList, ZERO_TIME};
 use super::*;
 use crate::bolt::{PAGE_BYTES_USUAL, Writer};
 use crate::codec::encode_wal;
@@ -106,7 +106,7 @@ fn read(store: &RaftWalStore, range: IndexRange) -> Vec<Result<Entry, Fault>> {
 }
 
 /// The readable indexes, and the codes of the faults.
-fn outline(store: &RaftWalStore) -> (Vec<u64>, Vec<Code>) {
+fn indexes_and_fault_codes(store: &RaftWalStore) -> (Vec<u64>, Vec<Code>) {
     let (mut indexes, mut codes) = (Vec::new(), Vec::new());
     for item in read(store, IndexRange::ALL) {
         match item {
@@ -255,7 +255,7 @@ fn directory(segments: &[(SegmentInfo, Option<&[u8]>)]) -> Arc<dyn Fs> {
     }
     let infos: Vec<SegmentInfo> = segments.iter().map(|(info, _)| info.clone()).collect();
     let next_segment_id = infos.iter().map(|info| info.id + 1).max().unwrap_or_default();
-    let list = State { next_segment_id, segments: Some(infos) };
+    let list = SegmentList { next_segment_id, segments: Some(infos) };
     let list = serde_json::to_vec(&list).expect("JSON");
     let meta = fs.open(&Path::new(DIR).join(META_FILE), OpenMode::CreateNew).expect("created");
     let mut writer = Writer::new(meta, PAGE_BYTES_USUAL);
@@ -385,7 +385,7 @@ fn an_empty_log_differs_from_a_log_that_lost_its_entries() {
     let fs = written(&[], None);
     let store = opened(&fs);
     assert_eq!(store.state(&GroupId::Unnamed).expect("state").bounds, None);
-    assert_eq!(outline(&store), (vec![], vec![]));
+    assert_eq!(indexes_and_fault_codes(&store), (vec![], vec![]));
     // The header shows that the log was created empty. A segment without a header may have lost
     // entries.
     assert_eq!(faults(&store), NO_FAULTS);
@@ -418,7 +418,7 @@ fn the_sink_refuses_holes_index_zero_and_entries_over_64_mib() {
 #[test]
 fn raftlog_keeps_as_much_of_a_tail_as_raft_wal() {
     let whole = with_tail(|_, _| {});
-    assert_eq!(outline(&whole), (all(1..=60), vec![]));
+    assert_eq!(indexes_and_fault_codes(&whole), (all(1..=60), vec![]));
     assert_eq!(faults(&whole), NO_FAULTS);
     // Preallocated zeros are not a torn write.
     assert_eq!(faults(&with_tail(|_, bytes| bytes.resize(1 << 20, 0))), NO_FAULTS);
@@ -441,13 +441,13 @@ fn raftlog_keeps_as_much_of_a_tail_as_raft_wal() {
     ];
     for (name, change, last) in cases {
         let store = with_tail(change);
-        assert_eq!(outline(&store), (all(1..=last), vec![]), "{name}");
+        assert_eq!(indexes_and_fault_codes(&store), (all(1..=last), vec![]), "{name}");
         assert_eq!(faults(&store), torn, "{name}");
         assert!(checked(&store).torn_bytes > 0, "{name}");
         assert!(records(&store).iter().any(|one| one.status == RecordStatus::Torn), "{name}");
     }
     let nothing = with_tail(|_, bytes| bytes.truncate(20));
-    assert_eq!(outline(&nothing), (all(1..=30), vec![]));
+    assert_eq!(indexes_and_fault_codes(&nothing), (all(1..=30), vec![]));
 }
 
 /// Simulates a torn write that ends at `from`. raft-wal preallocates whole segments, so zeros
@@ -467,7 +467,7 @@ fn damage_that_raft_wal_does_not_see_is_reported() {
     // A damaged batch in the middle: raft-wal returns it, and raftlog leaves it out.
     let readable = || [all(1..=40), all(56..=60)].concat();
     let store = with_tail(|raw, bytes| bytes[raw.starts[1] + 20] ^= 1);
-    assert_eq!(outline(&store), (readable(), vec![Code::R115]));
+    assert_eq!(indexes_and_fault_codes(&store), (readable(), vec![Code::R115]));
     assert_eq!(faults(&store), [(Code::R115, Severity::Error)]);
     // Here the third batch is torn and the second is damaged. raft-wal does not notice the damage,
     // because it trusts the last committed batch if an entry follows that batch.
@@ -475,13 +475,13 @@ fn damage_that_raft_wal_does_not_see_is_reported() {
         cut_from(bytes, raw.starts[2] + 100);
         bytes[raw.starts[1] + 20] ^= 1;
     });
-    assert_eq!(outline(&store), (all(1..=40), vec![Code::R115]));
+    assert_eq!(indexes_and_fault_codes(&store), (all(1..=40), vec![Code::R115]));
     assert_eq!(codes(&store), [Code::R114, Code::R115]);
     // raft-wal's recovery ends at a frame header of zeros or of an unknown type (9). This is not a
     // torn write if complete batches follow. raftlog also reads these batches.
     for byte in [0u8, 9] {
         let store = with_tail(|raw, bytes| bytes[raw.starts[1]..][..8].fill(byte));
-        assert_eq!(outline(&store), (readable(), vec![Code::R115]), "{byte}");
+        assert_eq!(indexes_and_fault_codes(&store), (readable(), vec![Code::R115]), "{byte}");
         assert_eq!(read(&store, range(56, 60)).len(), 5);
         assert_eq!(codes(&store), [Code::R115], "{byte}");
         let messages = checked(&store).faults.iter().map(ToString::to_string).collect::<String>();
@@ -496,7 +496,7 @@ fn damage_that_raft_wal_does_not_see_is_reported() {
             bytes.resize(1 << 20, 0);
             bytes[raw.starts[2] - 8..][..8].copy_from_slice(&[kind, 0, 0, 0, 0, 0, 8, 0]);
         });
-        assert_eq!(outline(&store), (readable(), vec![Code::R115]));
+        assert_eq!(indexes_and_fault_codes(&store), (readable(), vec![Code::R115]));
         // Bytes that look like an index frame also prevent raft-wal from appending.
         let wanted = [Code::R115, Code::R121];
         assert_eq!(codes(&store), wanted[..usize::from(kind)], "{kind}");
@@ -514,7 +514,7 @@ fn the_search_is_limited_if_damaged_lengths_overlap() {
             bytes[at + 4..at + 8].copy_from_slice(&(1u32 << 20).to_le_bytes());
         }
     });
-    assert_eq!(outline(&store), (all(1..=55), vec![]));
+    assert_eq!(indexes_and_fault_codes(&store), (all(1..=55), vec![]));
     assert_eq!(codes(&store), [Code::R114]);
 }
 
@@ -547,12 +547,12 @@ fn a_sealed_segment_listed_as_unsealed_is_read_and_reported() {
     let whole =
         directory(&[(sealed.info(), Some(&sealed.bytes)), (info.clone(), Some(&tail.bytes))]);
     let store = opened(&whole);
-    assert_eq!(outline(&store), (all(1..=55), vec![]));
+    assert_eq!(indexes_and_fault_codes(&store), (all(1..=55), vec![]));
     assert_eq!(faults(&store), [(Code::R121, Severity::Warning)]);
     let mut torn = tail.bytes.clone();
     torn[tail.starts[1] + 20] ^= 1;
     let store = opened(&directory(&[(sealed.info(), Some(&sealed.bytes)), (info, Some(&torn))]));
-    assert_eq!(outline(&store), (all(1..=40), vec![]));
+    assert_eq!(indexes_and_fault_codes(&store), (all(1..=40), vec![]));
     assert_eq!(codes(&store), [Code::R114, Code::R121]);
 }
 
@@ -563,7 +563,7 @@ fn deleted_entries_are_in_the_files_and_not_in_the_log() {
     let info = SegmentInfo { min_index: 8, max_index: 25, ..sealed.info() };
     let segments = [(info, Some(&sealed.bytes[..])), (tail.info(), Some(&tail.bytes[..]))];
     let store = opened(&directory(&segments));
-    assert_eq!(outline(&store), (all(8..=35), vec![]));
+    assert_eq!(indexes_and_fault_codes(&store), (all(8..=35), vec![]));
     assert_eq!(faults(&store), NO_FAULTS);
     let dead = records(&store).iter().filter(|one| one.status == RecordStatus::Dead).count();
     assert_eq!(dead, 7 + 5, "entries 1 to 7 were deleted, and the tail replaces 26 to 30");
@@ -576,11 +576,11 @@ fn deleted_entries_are_in_the_files_and_not_in_the_log() {
 fn missing_swapped_and_leftover_segments_are_reported() {
     let (sealed, tail) = two_segments();
     let missing = opened(&directory(&[(sealed.info(), None), (tail.info(), Some(&tail.bytes))]));
-    assert_eq!(outline(&missing), (all(31..=60), vec![Code::R116]));
+    assert_eq!(indexes_and_fault_codes(&missing), (all(31..=60), vec![Code::R116]));
     assert_eq!(faults(&missing), [(Code::R116, Severity::Error)]);
     let without_tail =
         opened(&directory(&[(sealed.info(), Some(&sealed.bytes)), (tail.info(), None)]));
-    assert_eq!(outline(&without_tail), (all(1..=30), vec![]));
+    assert_eq!(indexes_and_fault_codes(&without_tail), (all(1..=30), vec![]));
     assert_eq!(
         faults(&without_tail),
         [(Code::R116, Severity::Error)],
@@ -595,19 +595,19 @@ fn missing_swapped_and_leftover_segments_are_reported() {
     let swapped =
         directory(&[(sealed.info(), Some(&tail.bytes)), (tail.info(), Some(&sealed.bytes))]);
     let swapped = opened(&swapped);
-    assert_eq!(outline(&swapped), (vec![], vec![Code::R116]));
+    assert_eq!(indexes_and_fault_codes(&swapped), (vec![], vec![Code::R116]));
     assert_eq!(codes(&swapped), [Code::R116, Code::R116]);
     let later = RawSegment::unsealed(35, 1, &[10]);
     let hole = opened(&directory(&segment_list(&sealed, &later)));
     assert_eq!(codes(&hole), [Code::R116]);
-    assert_eq!(outline(&hole).0, [all(1..=30), all(35..=44)].concat());
+    assert_eq!(indexes_and_fault_codes(&hole).0, [all(1..=30), all(35..=44)].concat());
     // Two files that are not in the segment list. Only the first is named like a segment.
     let fs = directory(&segment_list(&sealed, &tail));
     put(fs.as_ref(), &path(SegmentName { base: 1, id: 9 }), &sealed.bytes);
     put(fs.as_ref(), &Path::new(DIR).join("copy.wal"), &sealed.bytes);
     let with_unlisted = opened(&fs);
     assert_eq!(codes(&with_unlisted), [Code::R117, Code::R121]);
-    assert_eq!(outline(&with_unlisted), (all(1..=60), vec![]));
+    assert_eq!(indexes_and_fault_codes(&with_unlisted), (all(1..=60), vec![]));
 }
 
 #[test]
@@ -617,7 +617,7 @@ fn a_sealed_segment_with_a_missing_or_wrong_index_is_readable_but_reported() {
         let info = SegmentInfo { index_start, ..sealed.info() };
         let segments = [(info, Some(&sealed.bytes[..])), (tail.info(), Some(&tail.bytes[..]))];
         let store = opened(&directory(&segments));
-        assert_eq!(outline(&store), (all(1..=60), vec![]), "{index_start}");
+        assert_eq!(indexes_and_fault_codes(&store), (all(1..=60), vec![]), "{index_start}");
         assert_eq!(faults(&store), [(Code::R121, Severity::Warning)], "{index_start}");
     }
     // An index frame with a valid checksum and one wrong offset.
@@ -628,14 +628,17 @@ fn a_sealed_segment_with_a_missing_or_wrong_index_is_readable_but_reported() {
     odd.add_index();
     odd.commit(start);
     let store = opened(&directory(&segment_list(&odd, &tail)));
-    assert_eq!(outline(&store), (all(1..=60), vec![]));
+    assert_eq!(indexes_and_fault_codes(&store), (all(1..=60), vec![]));
     assert_eq!(codes(&store), [Code::R121]);
     // The segment list records entry 33 as the end of the sealed segment, which really ends at 30.
     let short = SegmentInfo { max_index: 33, ..sealed.info() };
     let tail = RawSegment::unsealed(34, 1, &[2]);
     let segments = [(short, Some(&sealed.bytes[..])), (tail.info(), Some(&tail.bytes[..]))];
     let store = opened(&directory(&segments));
-    assert_eq!(outline(&store), ([all(1..=30), all(34..=35)].concat(), vec![Code::R115]));
+    assert_eq!(
+        indexes_and_fault_codes(&store),
+        ([all(1..=30), all(34..=35)].concat(), vec![Code::R115])
+    );
     assert_eq!(codes(&store), [Code::R115]);
 }
 
@@ -687,6 +690,6 @@ fn an_unsealed_segment_in_the_middle_is_reported_and_read_up_to_the_next() {
     };
     let store =
         opened(&directory(&[(unsealed, Some(&sealed.bytes)), (tail.info(), Some(&tail.bytes))]));
-    assert_eq!(outline(&store), (all(1..=60), vec![]));
+    assert_eq!(indexes_and_fault_codes(&store), (all(1..=60), vec![]));
     assert_eq!(faults(&store), [(Code::R116, Severity::Error)]);
 }

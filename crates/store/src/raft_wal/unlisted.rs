@@ -16,9 +16,9 @@ use std::sync::Arc;
 use crate::files::{OpenFiles, metadata};
 use crate::raft_wal::META_FILE;
 use crate::raft_wal::format::{HEADER_BYTES, Header, SEGMENT_BYTES_USUAL, SegmentName};
-use crate::raft_wal::meta::{MetaDb, SegmentInfo, State};
+use crate::raft_wal::meta::{MetaDb, SegmentInfo, SegmentList};
 use crate::raft_wal::source::{open_segment, survey_once};
-use crate::{StoreError, io_error, note};
+use crate::{StoreError, fault_with_message, io_error};
 use raftlog_model::{Code, Fault, FaultKind, LogIndex};
 use raftlog_vfs::{FileKind, Fs, OpenMode};
 
@@ -56,13 +56,13 @@ pub fn lost_list_fault(
     );
     let place = meta.list_fault.as_ref().and_then(|fault| fault.place.clone());
     let place = place.or_else(|| meta.list_at.clone()).unwrap_or_else(|| meta.place());
-    Ok(Some(note(Code::R119, found).at(place)))
+    Ok(Some(fault_with_message(Code::R119, found).at(place)))
 }
 
 /// Builds a segment list from the file names. The names do not show which entries were deleted at
 /// the beginning of the first segment, so these entries reappear.
-pub fn list_by_names(fs: &dyn Fs, dir: &Path) -> Result<State, StoreError> {
-    let mut state = State::default();
+pub fn list_by_names(fs: &dyn Fs, dir: &Path) -> Result<SegmentList, StoreError> {
+    let mut state = SegmentList::default();
     segments_with_data(fs, dir, FIRST_ID)?
         .into_iter()
         .for_each(|name| add_segment(&mut state, name));
@@ -70,7 +70,7 @@ pub fn list_by_names(fs: &dyn Fs, dir: &Path) -> Result<State, StoreError> {
 }
 
 /// Adds a segment that is newer than all segments in the list.
-fn add_segment(state: &mut State, name: SegmentName) {
+fn add_segment(state: &mut SegmentList, name: SegmentName) {
     let segments = state.segments.get_or_insert_default();
     // Before creating this segment, raft-wal deleted all entries at or above its first index.
     segments.retain(|older| older.base_index < name.base);
@@ -127,14 +127,19 @@ pub fn newer_segments(
              repair` recovers their entries"
         );
         let place = meta.list_at.clone().unwrap_or_else(|| meta.place());
-        note(Code::R116, found).at(place).at_index(LogIndex(first))
+        fault_with_message(Code::R116, found).at(place).at_index(LogIndex(first))
     });
     Ok(NewerSegments { names, fault })
 }
 
 /// Returns `list` with the `newer` segments added. Leading segments whose files are missing are
 /// dropped, because raft-wal has deleted them since the list was written.
-pub fn list_with_newer(fs: &dyn Fs, dir: &Path, list: &State, newer: &[SegmentName]) -> State {
+pub fn list_with_newer(
+    fs: &dyn Fs,
+    dir: &Path,
+    list: &SegmentList,
+    newer: &[SegmentName],
+) -> SegmentList {
     let mut state = list.clone();
     if newer.is_empty() {
         return state;

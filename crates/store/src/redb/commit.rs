@@ -29,7 +29,7 @@ pub struct ChosenCommit {
 
 /// Returns `Unsupported`, with advice on upgrading, for a file format version that raftlog does not
 /// read.
-pub fn refuse_version(header: &Header, pages: &Pages) -> Result<(), StoreError> {
+pub fn ensure_supported_version(header: &Header, pages: &Pages) -> Result<(), StoreError> {
     let (primary, other) = header.primary_and_other();
     let version = match (primary.has_valid_checksum(), other.has_valid_checksum()) {
         (true, _) => primary.version,

@@ -11,7 +11,7 @@ use crate::redb::schemas;
 use crate::redb::source::{FileLayout, RedbStore, describe_group, tables_without_log};
 use crate::{
     Checked, Choice, Entries, Format, HeadRuns, Heads, Level, LogSource, Profile, Record,
-    RecordScan, RedbSchema, Space, Store, StoreError, StoreFile, note,
+    RecordScan, RedbSchema, Space, Store, StoreError, StoreFile, fault_with_message,
 };
 use raftlog_model::{Code, Fault, GroupId, IndexRange, LogState, Place, Severity};
 use raftlog_vfs::{FileKind, Fs, Held};
@@ -22,7 +22,7 @@ pub const HOLDS_OTHER_GROUPS: &str =
 
 /// The name pattern of a file whose stem ends in a number, such as `group-{}.redb` for
 /// `group-7.redb`. Files with the same pattern are groups of one store.
-pub fn family_of(path: &Path) -> Option<Names> {
+pub fn name_pattern_of(path: &Path) -> Option<Names> {
     let name = path.file_name()?.to_str()?;
     let (stem, ending) = name.rsplit_once('.')?;
     let before = stem.trim_end_matches(|c: char| c.is_ascii_digit());
@@ -43,8 +43,8 @@ pub fn names_of(given: &RedbSchema, paths: &[&Path]) -> Option<Names> {
         return Some(Names::of_pattern(pattern));
     }
     let (first, rest) = paths.split_first()?;
-    let names = family_of(first)?;
-    rest.iter().all(|path| family_of(path).as_ref() == Some(&names)).then_some(names)
+    let names = name_pattern_of(first)?;
+    rest.iter().all(|path| name_pattern_of(path).as_ref() == Some(&names)).then_some(names)
 }
 
 /// A directory in which each file holds one group.
@@ -54,22 +54,26 @@ pub struct RedbDirectory {
     profile: &'static Profile,
     files: Vec<StoreFile>,
     faults: Vec<Fault>,
-    beside: Beside,
+    beside: UnrelatedFiles,
     _locks: Vec<Option<Box<dyn Held>>>,
 }
 
 /// The files in the log directory that belong to no group.
 #[derive(Default)]
-pub struct Beside {
+pub struct UnrelatedFiles {
     /// A finding (R117) for each of these files.
     pub faults: Vec<Fault>,
     /// Table names and row counts from any of these files that are redb databases without a log.
     pub tables: Vec<(String, u64)>,
 }
 
-impl Beside {
+impl UnrelatedFiles {
     /// Lists the tables in the files that belong to no group. `faults` has one finding per file.
-    pub fn new(fs: &dyn Fs, faults: Vec<Fault>, given: &RedbSchema) -> Result<Beside, StoreError> {
+    pub fn new(
+        fs: &dyn Fs,
+        faults: Vec<Fault>,
+        given: &RedbSchema,
+    ) -> Result<UnrelatedFiles, StoreError> {
         let mut tables = Vec::new();
         for path in faults.iter().filter_map(|fault| Some(&*fault.place.as_ref()?.file)) {
             if fs.metadata(path).is_ok_and(|found| found.kind == FileKind::File) {
@@ -78,7 +82,7 @@ impl Beside {
                 tables.extend(tables_without_log(fs, path, given)?.into_iter().map(named));
             }
         }
-        Ok(Beside { faults, tables })
+        Ok(UnrelatedFiles { faults, tables })
     }
 }
 
@@ -129,7 +133,7 @@ impl RedbDirectory {
         let mut schemas: Vec<&str> = stores().map(|store| store.profile().schema).collect();
         schemas.dedup();
         if schemas.is_empty() {
-            return Err(all_empty(&files));
+            return Err(all_files_empty_error(&files));
         }
         let [schema] = schemas.as_slice() else {
             let line = |store: &RedbStore| {
@@ -150,12 +154,12 @@ impl RedbDirectory {
             opening.iter().cloned().chain(contents.damage(group)).collect::<Vec<_>>()
         };
         let faults = members.iter().flat_map(faults_of).collect();
-        let (profile, beside) = (schemas::profile_of_files(schema), Beside::default());
+        let (profile, beside) = (schemas::profile_of_files(schema), UnrelatedFiles::default());
         Ok(RedbDirectory { members, profile, files, faults, beside, _locks: locks })
     }
 
     /// Adds the files in the directory that belong to no group.
-    pub fn set_beside(&mut self, beside: Beside) {
+    pub fn set_beside(&mut self, beside: UnrelatedFiles) {
         self.faults.extend(beside.faults.iter().cloned());
         self.beside = beside;
     }
@@ -198,7 +202,7 @@ impl MemberReader<'_> {
                 unproven.push((file, group, None));
                 continue;
             }
-            match self.open_store(file, &group, None).map_err(StoreError::plain) {
+            match self.open_store(file, &group, None).map_err(StoreError::without_candidates) {
                 Ok(store) if store.holds_something() => {
                     members.insert(group, Contents::Store(Box::new(store)));
                 }
@@ -265,7 +269,7 @@ impl MemberReader<'_> {
             (_, error) => error,
         };
         let store = self.open_store(file, group, layout)?;
-        match error.filter(|_| store.holds_others()) {
+        match error.filter(|_| store.has_rows_outside_log()) {
             Some(error) => Err(error),
             None => Ok(Contents::Store(Box::new(store))),
         }
@@ -393,7 +397,7 @@ impl Store for RedbDirectory {
 }
 
 /// The error for a directory in which no group has been written yet.
-pub fn all_empty(files: &[StoreFile]) -> StoreError {
+pub fn all_files_empty_error(files: &[StoreFile]) -> StoreError {
     StoreError::NotFound {
         path: files.first().map(|file| file.path.clone()).unwrap_or_default(),
         reason: "all of the files are empty".to_owned(),
@@ -405,7 +409,7 @@ pub fn all_empty(files: &[StoreFile]) -> StoreError {
 fn empty_file(file: &StoreFile) -> Fault {
     let found = "an empty file: a group that has no entries yet".to_owned();
     let place = Place { file: Arc::from(file.path.as_path()), offset_bytes: 0, len_bytes: 0 };
-    let fault = note(Code::R117, found).at(place);
+    let fault = fault_with_message(Code::R117, found).at(place);
     fault.as_severity(Severity::Info)
 }
 

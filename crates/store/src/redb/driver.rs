@@ -6,14 +6,14 @@ use crate::detect::Content;
 use crate::driver::{Driver, FileStart, LogRules, Opening};
 use crate::redb::lock::lock;
 use crate::redb::{
-    Beside, RedbDirectory, RedbDirectorySalvage, RedbDirectorySink, RedbSalvage, RedbSink,
-    RedbStore, family_of, origin, recognise, refuse_group, schemas,
+    RedbDirectory, RedbDirectorySalvage, RedbDirectorySink, RedbSalvage, RedbSink, RedbStore,
+    UnrelatedFiles, name_pattern_of, origin, recognise, refuse_group, schemas,
 };
 use crate::salvage::Salvage;
 use crate::target::Target;
 use crate::{
-    Description, Format, LogSink, Profile, RedbFormat, Room, SinkOptions, Store, StoreError,
-    StoreFile,
+    Description, Format, LogSink, Profile, RedbFormat, SinkOptions, SpaceEstimator, Store,
+    StoreError, StoreFile,
 };
 use raftlog_model::rules::PurgeMark;
 use raftlog_model::{Code, GroupId, LogState, Memberships, SharedBytes};
@@ -53,7 +53,7 @@ impl Driver for RedbDriver {
                 true => PurgeMark::Enough,
                 false => PurgeMark::Nothing,
             },
-            names_first_members: !codec.is_of_raft_rs(),
+            log_has_initial_members: !codec.is_of_raft_rs(),
         })
     }
 
@@ -101,7 +101,7 @@ impl Driver for RedbDriver {
 
     /// A repair can handle damage (R115, R119), missing files (R116), entries that have a wrong
     /// index or cannot be decoded (R120, R122), and an unused newest commit (R123).
-    fn is_repaired_after(&self, code: Code) -> bool {
+    fn repair_may_help_with(&self, code: Code) -> bool {
         use Code::{R115, R116, R119, R120, R122, R123};
         matches!(code, R115 | R116 | R119 | R120 | R122 | R123)
     }
@@ -125,8 +125,8 @@ impl Driver for RedbDriver {
         true
     }
 
-    fn target_room(&self, options: &SinkOptions) -> Room {
-        Room::of_redb(options.redb_format, options.redb_files.is_some())
+    fn target_room(&self, options: &SinkOptions) -> SpaceEstimator {
+        SpaceEstimator::of_redb(options.redb_format, options.redb_files.is_some())
     }
 
     fn target_notes(&self, options: &SinkOptions) -> Vec<String> {
@@ -186,14 +186,14 @@ fn is_directory(description: &Description) -> bool {
 /// Whether this is the only redb file in a directory that may have one file for each group. The
 /// other files in the directory are then reported, as for a directory with several groups.
 fn is_only_group(description: &Description) -> bool {
-    description.path != description.store && family_of(&description.store).is_some()
+    description.path != description.store && name_pattern_of(&description.store).is_some()
 }
 
 /// Removes the findings about unrelated files from the description, because the store reports them
 /// from now on.
-fn take_beside(opening: &mut Opening<'_>) -> Result<Beside, StoreError> {
+fn take_beside(opening: &mut Opening<'_>) -> Result<UnrelatedFiles, StoreError> {
     let faults = std::mem::take(&mut opening.description.faults);
-    Beside::new(opening.fs.as_ref(), faults, &opening.options.redb)
+    UnrelatedFiles::new(opening.fs.as_ref(), faults, &opening.options.redb)
 }
 
 /// A file, and its lock if the file system has locks.

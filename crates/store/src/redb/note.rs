@@ -39,7 +39,7 @@ impl RedbNote {
     /// not valid UTF-8, the table that holds it gets byte keys, even if the schema specifies text
     /// keys.
     pub fn after_writing(self, schema: &Schema, stable: &StableMap) -> RedbNote {
-        let mut layout = self.layout.clone().unwrap_or_else(|| schema.layout_of_new());
+        let mut layout = self.layout.clone().unwrap_or_else(|| schema.layout_for_new_log());
         // The layout that a reader can already derive from this note or from the schema's name. It
         // is `None` if the note has no layout and the schema has no fixed tables.
         let known = (schema.known || self.layout.is_some()).then(|| layout.clone());

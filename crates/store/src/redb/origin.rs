@@ -98,7 +98,7 @@ pub fn table_options(schema: &Schema, layout: &Layout) -> RedbSchema {
 pub fn note_in_redb(options: &SinkOptions, state: &LogState) -> SharedBytes {
     let schema = schemas::of_target(options);
     if state.schema.as_deref() != Some(schema.name()) {
-        return note_elsewhere(state);
+        return note_for_other_format(state);
     }
     let note = RedbNote::read(&state.note);
     let format = match options.redb_files {
@@ -111,7 +111,7 @@ pub fn note_in_redb(options: &SinkOptions, state: &LogState) -> SharedBytes {
 
 /// The origin note for a target that is neither FastLog nor a redb file with the same schema. A
 /// redb note is dropped unless it names the log's tables.
-pub fn note_elsewhere(state: &LogState) -> SharedBytes {
+pub fn note_for_other_format(state: &LogState) -> SharedBytes {
     let note = RedbNote::read(&state.note);
     match note.layout.is_none() && note != RedbNote::default() {
         true => SharedBytes::default(),

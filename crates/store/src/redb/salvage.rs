@@ -12,9 +12,9 @@
 //! 3. in the previous commit, whose pages the newest commit never overwrites;
 //! 4. in every leaf page whose checksum is in some branch page, even a damaged or unused one. Such
 //!    a leaf is authentic but may be outdated, because redb is copy-on-write and leaves old copies
-//!    in the file. [`Recovered::add_proven`] decides whether its entries still belong to the log.
-//!    This is only done if the file holds one log, because a page does not record which log it
-//!    belongs to.
+//!    in the file. [`Recovered::add_from_unused_pages`] decides whether its entries still belong to
+//!    the log. This is only done if the file holds one log, because a page does not record which
+//!    log it belongs to.
 //!
 //! An orphan is a page that the newest commit cannot reach through sound pages.
 //!
@@ -39,8 +39,8 @@ use std::sync::Arc;
 
 use crate::btree::{NewestEntries, PageBuffer, Recovered, count_entries};
 use crate::codec::ValueCodec;
-use crate::redb::commit::{header_faults, refuse_version};
-use crate::redb::directory::Beside;
+use crate::redb::commit::{ensure_supported_version, header_faults};
+use crate::redb::directory::UnrelatedFiles;
 use crate::redb::entries::EntryWalk;
 use crate::redb::format::{Geometry, HEADER_BYTES, Header, Slot};
 use crate::redb::note::RedbNote;
@@ -53,8 +53,10 @@ use crate::redb::schema::{GroupLog, GroupTables};
 use crate::redb::source::FileLayout;
 use crate::redb::stable;
 use crate::redb::tables::LOG_PAGE_NAME;
-use crate::salvage::{Salvage, Salvaged, StateTaken, merged};
-use crate::{Entries, Format, RedbFormat, RedbSchema, StoreError, StoreFile, broken, io_error};
+use crate::salvage::{Salvage, Salvaged, StateOrigin, merged};
+use crate::{
+    Entries, Format, RedbFormat, RedbSchema, StoreError, StoreFile, fault_with_expected, io_error,
+};
 use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, LogState, Place};
 use raftlog_vfs::{Fs, Held, OpenMode};
 
@@ -64,13 +66,13 @@ pub struct RedbSalvage {
     layout: FileLayout,
     groups: BTreeMap<GroupId, SalvagedGroup>,
     /// Names and row counts of the tables that belong to no log.
-    others: Vec<(String, u64)>,
+    other_tables: Vec<(String, u64)>,
     /// The pages and commit slots in which one wrong byte was corrected.
     mended: Vec<Place>,
     /// Faults in the header or the file size. A repair writes a new file without them.
     renewed: Vec<Fault>,
     files: [StoreFile; 1],
-    beside: Beside,
+    beside: UnrelatedFiles,
     _lock: Option<Box<dyn Held>>,
 }
 
@@ -117,7 +119,7 @@ impl RedbSalvage {
         };
         let mut pages = Pages::of_file(file, Arc::from(path), size_bytes, geometry);
         if let Some(header) = &header {
-            refuse_version(header, &pages)?;
+            ensure_supported_version(header, &pages)?;
         }
         let Some(newest) = commits.first() else {
             return RedbSalvage::without_commit(pages, given, lock);
@@ -143,7 +145,7 @@ impl RedbSalvage {
         let place = pages.place(0, HEADER_BYTES as u64);
         let lost = |suffix: &str| {
             let message = format!("both commit slots are damaged{suffix}");
-            broken(Code::R119, message, "a sound commit slot", None).at(place.clone())
+            fault_with_expected(Code::R119, message, "a sound commit slot", None).at(place.clone())
         };
         for geometry in [Geometry::OF_REDB_3, Geometry::OF_REDB_2] {
             pages.geometry = geometry;
@@ -186,13 +188,24 @@ impl RedbSalvage {
         let groups = search.groups()?;
         let files =
             [StoreFile { path: pages.path().to_path_buf(), size_bytes: pages.size_bytes() }];
-        let beside = Beside { faults: lost.into_iter().collect(), ..Beside::default() };
+        let beside =
+            UnrelatedFiles { faults: lost.into_iter().collect(), ..UnrelatedFiles::default() };
         let (mended, renewed, _lock) = (Vec::new(), Vec::new(), lock);
-        Ok(RedbSalvage { pages, layout, groups, others, mended, renewed, files, beside, _lock })
+        Ok(RedbSalvage {
+            pages,
+            layout,
+            groups,
+            other_tables: others,
+            mended,
+            renewed,
+            files,
+            beside,
+            _lock,
+        })
     }
 
     /// Adds the files in the directory that belong to no group.
-    pub fn set_beside(&mut self, mut beside: Beside) {
+    pub fn set_beside(&mut self, mut beside: UnrelatedFiles) {
         beside.faults.append(&mut self.beside.faults);
         self.beside = beside;
     }
@@ -277,14 +290,14 @@ impl Search<'_> {
         salvaged.from_orphans = count_entries(&unreached);
         let newest_entries = recovered.entry_count();
         let begin = state.compacted.and_then(|purged| purged.index.next());
-        if let (Some(begin), StateTaken::Newest | StateTaken::CommitBefore) =
+        if let (Some(begin), StateOrigin::Newest | StateOrigin::CommitBefore) =
             (begin, salvaged.state)
         {
             // Entries before `begin` were purged and are not missing.
             recovered.known.forget_damage_before(begin);
             // If the state is older than the newest commit, more entries may have been purged
             // since.
-            recovered.begin = Some(begin).filter(|_| salvaged.state == StateTaken::Newest);
+            recovered.begin = Some(begin).filter(|_| salvaged.state == StateOrigin::Newest);
         }
         // The row count of a shared table does not apply to a single group.
         let recorded_rows =
@@ -333,10 +346,10 @@ impl Search<'_> {
             |log: &&GroupLog| log.group_number.is_none() && log.codec != ValueCodec::Raw;
         let only_log = only_log.filter(is_provable);
         let first = recovered.known.first();
-        let is_state_newest = salvaged.state == StateTaken::Newest;
+        let is_state_newest = salvaged.state == StateOrigin::Newest;
         // Whether a lower bound for the log's first index is known. Such a bound keeps purged
         // entries from coming back.
-        let mut is_bounded = salvaged.state != StateTaken::Lost;
+        let mut is_bounded = salvaged.state != StateOrigin::Lost;
         // Purged entries must not come back, even if the record of the purge is lost.
         if only_log.is_some() && !is_state_newest {
             let purged = purged_index_below(self.pages, &self.found.assigned, first)?;
@@ -359,7 +372,7 @@ impl Search<'_> {
         }
         if let Some(log) = only_log {
             let newest = old_pages::newest_entries(self.pages, log, recovered)?;
-            orphans.extend(recovered.add_proven(newest, salvaged));
+            orphans.extend(recovered.add_from_unused_pages(newest, salvaged));
         }
         let found = count_entries(&from_older) + count_entries(&orphans);
         if !is_state_newest && found > 0 {
@@ -388,7 +401,7 @@ impl Search<'_> {
         salvaged: &mut Salvaged,
     ) -> Result<Vec<LeafRun>, StoreError> {
         let mut newest = NewestEntries::default();
-        for table in &self.found.parts {
+        for table in &self.found.surviving_subtrees {
             let part = GroupLog { table: table.clone(), ..log.clone() };
             for run in runs_of_log(self.pages, &part)?.0 {
                 let missing = run.filter(|index| recovered.known.may_be_missing(index));
@@ -396,8 +409,8 @@ impl Search<'_> {
             }
         }
         let added = match self.found.are_parts_in_use {
-            true => recovered.add_in_use(newest),
-            false => recovered.add_proven(newest, salvaged),
+            true => recovered.add_from_used_pages(newest),
+            false => recovered.add_from_unused_pages(newest, salvaged),
         };
         salvaged.unchecked += count_entries(&added);
         salvaged.open_begin |= !added.is_empty();
@@ -415,7 +428,7 @@ impl Search<'_> {
     ) -> Result<LogState, StoreError> {
         let (schema, layout) = (self.found.assigned.schema, &self.found.assigned.layout);
         let (mut stable, mut is_intact) = (None, false);
-        for (tables, taken) in [(newest, StateTaken::Newest), (older, StateTaken::CommitBefore)] {
+        for (tables, taken) in [(newest, StateOrigin::Newest), (older, StateOrigin::CommitBefore)] {
             // A damaged table list may have lost the table that holds the state.
             let has_records = |tables: &&GroupTables| {
                 self.found.is_complete() || !tables.record_tables.is_empty()
@@ -427,18 +440,18 @@ impl Search<'_> {
             let has_damaged_page = faults.iter().any(|fault| fault.code == Code::R119);
             if !has_damaged_page {
                 salvaged.state =
-                    if self.has_last_commit { taken } else { StateTaken::CommitBefore };
+                    if self.has_last_commit { taken } else { StateOrigin::CommitBefore };
                 salvaged.odd.extend(faults);
                 (stable, is_intact) = (Some(read), true);
                 break;
             }
-            if taken == StateTaken::Newest {
+            if taken == StateOrigin::Newest {
                 faults.into_iter().for_each(|fault| salvaged.add_dropped(fault));
             }
             stable.get_or_insert(read);
         }
         if !is_intact {
-            salvaged.state = StateTaken::Lost;
+            salvaged.state = StateOrigin::Lost;
         }
         let state = stable::state_of_keys(stable.unwrap_or_default(), schema.codec, &layout.confs);
         let note = RedbNote::new(schema, layout, self.version).write();
@@ -462,8 +475,8 @@ fn count_unchecked(
         salvaged.unchecked += salvaged.from_commit_before;
     }
     let mut record_tables = newest.iter().flat_map(|tables| &tables.record_tables);
-    if salvaged.state == StateTaken::Newest && record_tables.any(|(_, table)| !table.is_proven) {
-        salvaged.state = StateTaken::Unproven;
+    if salvaged.state == StateOrigin::Newest && record_tables.any(|(_, table)| !table.is_proven) {
+        salvaged.state = StateOrigin::Unproven;
     }
 }
 
@@ -483,7 +496,7 @@ impl Salvage for RedbSalvage {
     }
 
     fn other_contents(&self) -> Vec<(String, u64)> {
-        self.others.iter().chain(&self.beside.tables).cloned().collect()
+        self.other_tables.iter().chain(&self.beside.tables).cloned().collect()
     }
 
     fn left_out(&self) -> &[Fault] {

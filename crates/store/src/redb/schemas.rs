@@ -8,10 +8,14 @@
 use std::borrow::Cow;
 use std::sync::LazyLock;
 
-use crate::codec::{Encoding, Flavor, HASHICORP_KINDS, INDEX_USUAL_MIN, Leader, ValueCodec};
+use crate::codec::{Encoding, Flavor, HASHICORP_KINDS, INDEX_USUAL_MIN, LeaderIdForm, ValueCodec};
 use crate::redb::layout::{KeyForm, Layout, LogTables, Names, RecordTables, ValueForm};
 use crate::{Format, HASHICORP_MEMBERSHIPS, Holds, Profile, RedbFormat, SinkOptions, VoteForm};
 use raftlog_model::EntryKind;
+
+// Earlier releases exported this name.
+#[doc(hidden)]
+pub use self::identified_by_codec as told_by;
 
 /// How a project keeps its Raft log in redb.
 pub struct Schema {
@@ -47,7 +51,7 @@ impl Schema {
 
     /// The layout for a log that did not come from a redb file. A schema that is not `known` has no
     /// record table, so the vote and other records go into the table `conf`.
-    pub fn layout_of_new(&self) -> Layout {
+    pub fn layout_for_new_log(&self) -> Layout {
         let confs =
             if self.known { self.layout.confs.clone() } else { Cow::Borrowed(&ANY_CONF[..]) };
         Layout { confs, ..self.layout.clone() }
@@ -65,25 +69,25 @@ pub static KNOWN: [&Schema; 12] = [
     ),
     &schema(
         ("mocra", "mocra-cluster 0.5: openraft 0.9 in msgpack"),
-        (ValueCodec::Openraft(Encoding::Msgpack, Leader::TermAndNode), RedbFormat::V2),
+        (ValueCodec::Openraft(Encoding::Msgpack, LeaderIdForm::TermAndNode), RedbFormat::V2),
         log_by_index("raft_logs"),
         &RAFT_META,
     ),
     &schema(
         ("zlayer", "zlayer-consensus 0.14: openraft 0.9 in postcard"),
-        (ValueCodec::Openraft(Encoding::Postcard, Leader::TermAndNode), RedbFormat::V2),
+        (ValueCodec::Openraft(Encoding::Postcard, LeaderIdForm::TermAndNode), RedbFormat::V2),
         log_by_index("log_entries"),
         &META,
     ),
     &schema(
         ("rivven", "rivven-cluster 0.0.22: openraft 0.9 in postcard"),
-        (ValueCodec::Openraft(Encoding::Postcard, Leader::TermAndNode), RedbFormat::V2),
+        (ValueCodec::Openraft(Encoding::Postcard, LeaderIdForm::TermAndNode), RedbFormat::V2),
         log_by_index("raft_logs"),
         &RAFT_STATE,
     ),
     &schema(
         ("tatara", "tatara-engine 0.2: openraft 0.9 in JSON"),
-        (ValueCodec::Openraft(Encoding::Json, Leader::TermAndNode), RedbFormat::V3),
+        (ValueCodec::Openraft(Encoding::Json, LeaderIdForm::TermAndNode), RedbFormat::V3),
         log_by_index("raft_log"),
         &RAFT_META,
     ),
@@ -107,13 +111,13 @@ pub static KNOWN: [&Schema; 12] = [
     ),
     &schema(
         ("hirnd", "hirnd 0.1: openraft in bincode 1"),
-        (ValueCodec::Openraft(Encoding::Bincode, Leader::TermAndNode), RedbFormat::V2),
+        (ValueCodec::Openraft(Encoding::Bincode, LeaderIdForm::TermAndNode), RedbFormat::V2),
         log_by_index("log"),
         &VOTE_AND_META,
     ),
     &schema(
         ("aspen", "aspen: openraft 0.10 in bincode 1"),
-        (ValueCodec::Openraft(Encoding::Bincode, Leader::TermAndNode), RedbFormat::V2),
+        (ValueCodec::Openraft(Encoding::Bincode, LeaderIdForm::TermAndNode), RedbFormat::V2),
         log_by_index("raft_log"),
         &RAFT_META,
     ),
@@ -279,8 +283,8 @@ pub fn of_codec(codec: ValueCodec) -> &'static Schema {
 
 /// The schema of the known project that this encoding identifies. `None` if other programs may use
 /// the same encoding.
-pub fn told_by(codec: ValueCodec) -> Option<&'static Schema> {
-    let is_common = codec.is_weak() || matches!(codec, ValueCodec::Openraft(..));
+pub fn identified_by_codec(codec: ValueCodec) -> Option<&'static Schema> {
+    let is_common = codec.may_match_by_chance() || matches!(codec, ValueCodec::Openraft(..));
     KNOWN.into_iter().find(|schema| !is_common && schema.codec == codec)
 }
 

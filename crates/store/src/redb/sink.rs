@@ -22,7 +22,7 @@ use crate::redb::schemas::Schema;
 use crate::redb::sink::backend::SharedFile;
 use crate::redb::sink::target_schema::TargetSchema;
 use crate::redb::sink::writer::{Writer, create_database};
-use crate::target::{Partial, Sealed, Target};
+use crate::target::{PartialTarget, Sealed, Target};
 use crate::{LogSink, Profile, RedbFormat, StoreError, io_error};
 use raftlog_model::{Code, Entry, Fault, GroupId, IoError, LogIndex, LogState};
 use raftlog_vfs::{VfsFile, read_exact_at};
@@ -94,7 +94,7 @@ pub struct RedbSink {
     /// The last index that was appended to the current log.
     last: Option<LogIndex>,
     transaction: Transaction,
-    partial: Partial,
+    partial: PartialTarget,
 }
 
 impl RedbSink {
@@ -104,12 +104,12 @@ impl RedbSink {
         schema: &'static Schema,
         format: RedbFormat,
     ) -> Result<RedbSink, StoreError> {
-        RedbSink::in_file(Partial::file(target)?, (schema, format))
+        RedbSink::in_file(PartialTarget::file(target)?, (schema, format))
     }
 
     /// Creates an empty database in a file that was just created.
     fn in_file(
-        (partial, file): (Partial, Box<dyn VfsFile>),
+        (partial, file): (PartialTarget, Box<dyn VfsFile>),
         (schema, format): (&'static Schema, RedbFormat),
     ) -> Result<RedbSink, StoreError> {
         let file = Arc::new(SharedFile::new(file));

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use crate::btree::PageBuffer;
-use crate::redb::commit::{ChosenCommit, choose_commit, first_damage, refuse_version};
-use crate::redb::directory::Beside;
+use crate::redb::commit::{ChosenCommit, choose_commit, ensure_supported_version, first_damage};
+use crate::redb::directory::UnrelatedFiles;
 use crate::redb::discover::discover;
 use crate::redb::entries::{EntryWalk, HeadWalk, bounds};
 use crate::redb::format::{HEADER_BYTES, Header, PAGE_BYTES, Slot};
@@ -21,7 +21,8 @@ use crate::redb::tables::{Table, read_tables};
 use crate::redb::{scan, stable};
 use crate::{
     Checked, Entries, Format, HeadPiece, HeadRuns, Heads, Level, LogSource, Profile, Record,
-    RecordScan, RedbFormat, RedbSchema, Space, Store, StoreError, StoreFile, io_error, note,
+    RecordScan, RedbFormat, RedbSchema, Space, Store, StoreError, StoreFile, fault_with_message,
+    io_error,
 };
 use raftlog_model::{Code, Fault, FaultKind, GroupId, IndexRange, KnownFaults, LogIndex, LogState};
 use raftlog_vfs::{Fs, Held, OpenMode};
@@ -114,7 +115,7 @@ impl RedbStore {
             };
             return Err(Fault::new(Code::R119, kind).at(pages.place(0, size_bytes)).into());
         };
-        refuse_version(&header, &pages)?;
+        ensure_supported_version(&header, &pages)?;
         let ChosenCommit { commit, mut faults, newer, close_status } =
             choose_commit(&header, &pages)?;
         let (tables, table_faults) = read_tables(&pages, commit.user)?;
@@ -165,7 +166,7 @@ impl RedbStore {
     }
 
     /// Records the faults and tables of neighbouring files that belong to no group.
-    pub fn set_beside(&mut self, beside: Beside) {
+    pub fn set_beside(&mut self, beside: UnrelatedFiles) {
         self.faults.extend(beside.faults);
         self.neighbour_tables = beside.tables;
     }
@@ -177,7 +178,7 @@ impl RedbStore {
 
     /// Whether any table outside the log has rows. If so, and the file has no log, it is some other
     /// program's database.
-    pub fn holds_others(&self) -> bool {
+    pub fn has_rows_outside_log(&self) -> bool {
         self.other_contents().iter().any(|(_, rows)| *rows > 0)
     }
 
@@ -210,7 +211,7 @@ pub fn holds_log(fs: &dyn Fs, path: &Path, given: &RedbSchema) -> Result<bool, S
 
 /// Whether the program that wrote the redb file at `path` keeps one file per group. `None` if the
 /// file's contents do not reveal this.
-pub fn is_file_a_group(
+pub fn uses_one_file_per_group(
     fs: &dyn Fs,
     path: &Path,
     given: &RedbSchema,
@@ -275,8 +276,8 @@ pub fn describe_group(group: &GroupId) -> String {
     }
 }
 
-/// Lists the reasons why the file was recognised as a Raft log. `close_status` describes how the file
-/// was closed.
+/// Lists the reasons why the file was recognised as a Raft log. `close_status` describes how the
+/// file was closed.
 fn evidence(commit: &Slot, close_status: String, assigned: &AssignedTables) -> Vec<String> {
     const TABLES_MAX: usize = 4;
     let mut lines = vec![format!("redb file format {}", commit.version), close_status];
@@ -442,7 +443,7 @@ impl Store for RedbStore {
         if found.unreported_damage > 0 {
             let found = format!("{} more pages are damaged", found.unreported_damage);
             let whole_file = self.pages.place(0, self.pages.size_bytes());
-            checked.faults.push(note(Code::R119, found).at(whole_file));
+            checked.faults.push(fault_with_message(Code::R119, found).at(whole_file));
         }
         checked.checked_bytes = found.used_bytes + HEADER_BYTES as u64;
         checked.counts = vec![

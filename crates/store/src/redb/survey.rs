@@ -11,7 +11,7 @@ use crate::redb::schema::{TableRole, TableRoles};
 use crate::redb::tables::{
     CONF_PAGE_NAME, FREED_TREE, LOG_PAGE_NAME, TABLE_TREE, Table, tables_in,
 };
-use crate::{Level, StoreError, note};
+use crate::{Level, StoreError, fault_with_message};
 use raftlog_model::{Code, Fault, FaultKind, Severity};
 
 /// Maximum number of damaged pages that are reported individually. The limit is low in tests so
@@ -139,7 +139,9 @@ impl Surveyor<'_> {
         if table.definition.is_multimap {
             self.found.multimaps += 1;
             let found = format!("raftlog does not check the contents of {}", table.describe());
-            self.found.faults.push(note(Code::R119, found).as_severity(Severity::Info));
+            self.found
+                .faults
+                .push(fault_with_message(Code::R119, found).as_severity(Severity::Info));
             return Ok(());
         }
         let (role, name) = (self.roles.of(&table.name), table.name.escape_debug());

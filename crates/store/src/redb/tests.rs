@@ -18,7 +18,7 @@ use raftlog_model::{
 };
 use raftlog_vfs::os::{OsClock, OsFs};
 use raftlog_vfs::sim::{
-    CallNo, Fault as Failure, FaultPlan, Profile, Refusal, SimClock, SimFs, Tries,
+    CallNo, Fault as Failure, FaultPlan, ImageSampling, Profile, Refusal, SimClock, SimFs,
 };
 use raftlog_vfs::{Clock, Fs, LockMode, OpenMode, Vfs};
 
@@ -56,21 +56,21 @@ fn state_with_vote() -> LogState {
 
 /// Size of the last entry of each group.
 #[derive(Clone, Copy)]
-enum Last {
+enum LastEntrySize {
     /// The same size as the other entries.
     Small,
     /// Larger than the transaction size limit, so it is written before the group ends.
     Large,
 }
 
-impl Last {
+impl LastEntrySize {
     fn entry(self) -> Entry {
-        entry(61, if let Last::Small = self { 100 } else { 5 << 20 })
+        entry(61, if let LastEntrySize::Small = self { 100 } else { 5 << 20 })
     }
 }
 
 /// Writes two groups of a few entries and publishes them.
-fn write(fs: &Arc<dyn Fs>, format: RedbFormat, last: Last) -> Result<(), StoreError> {
+fn write(fs: &Arc<dyn Fs>, format: RedbFormat, last: LastEntrySize) -> Result<(), StoreError> {
     let target = Target::check(Arc::clone(fs), Path::new(TARGET), !REPLACE_PARTIAL)?;
     let options = SinkOptions { redb_format: Some(format), ..SinkOptions::default() };
     let mut sink = create_sink(Format::Redb, target, &options)?;
@@ -90,7 +90,7 @@ fn opened(fs: &Arc<dyn Fs>, clock: &dyn Clock, path: &Path) -> Result<Opened, St
 }
 
 /// Asserts that `store` has everything that `write` wrote.
-fn assert_complete(store: &dyn Store, last: Last) {
+fn assert_complete(store: &dyn Store, last: LastEntrySize) {
     let groups = store.groups().expect("groups");
     assert_eq!(groups, [GroupId::Unnamed, GroupId::named("b/c")]);
     for group in groups {
@@ -117,7 +117,7 @@ fn a_failing_call_never_leaves_a_broken_target_or_panics() {
             };
             sim.set_faults(FaultPlan::new().at(CallNo(failing), fault));
             let fs: Arc<dyn Fs> = Arc::new(sim.clone());
-            let written = write(&fs, format, Last::Small);
+            let written = write(&fs, format, LastEntrySize::Small);
             if sim.faults_hit() == 0 && sim.calls() <= CallNo(failing) {
                 written.expect("nothing failed");
                 break;
@@ -125,7 +125,7 @@ fn a_failing_call_never_leaves_a_broken_target_or_panics() {
             match written {
                 Ok(()) => {
                     let opened = opened(&fs, &SimClock::new(), Path::new(TARGET)).expect("opens");
-                    assert_complete(opened.store.as_ref(), Last::Small);
+                    assert_complete(opened.store.as_ref(), LastEntrySize::Small);
                 }
                 Err(StoreError::Io(_)) => {}
                 Err(other) => panic!("call {failing}: {other}"),
@@ -142,7 +142,7 @@ fn a_failed_run_leaves_nothing_behind() {
     // Writing takes more than 20 calls, so the disk fills up partway through.
     sim.set_faults(FaultPlan::new().at(CallNo(15), Failure::Fails(Refusal::Enospc)));
     let fs: Arc<dyn Fs> = Arc::new(sim.clone());
-    let Err(StoreError::Io(error)) = write(&fs, RedbFormat::V3, Last::Small) else {
+    let Err(StoreError::Io(error)) = write(&fs, RedbFormat::V3, LastEntrySize::Small) else {
         panic!("written to a full disk")
     };
     assert_eq!(error.source.kind(), std::io::ErrorKind::StorageFull);
@@ -153,15 +153,15 @@ fn a_failed_run_leaves_nothing_behind() {
 fn a_published_target_survives_every_crash() {
     let sim = SimFs::new(Profile::StrictPosix);
     let fs: Arc<dyn Fs> = Arc::new(sim.clone());
-    write(&fs, RedbFormat::V3, Last::Large).expect("written");
+    write(&fs, RedbFormat::V3, LastEntrySize::Large).expect("written");
     let mut crashes = 0;
-    let tries = Tries { samples: 20, exhaustive_max: 20, ..Tries::default() };
+    let tries = ImageSampling { samples: 20, exhaustive_max: 20, ..ImageSampling::default() };
     // An image is what the disk may contain after a power cut.
     for image in sim.disk().images(tries).distinct() {
         let after: Arc<dyn Fs> = Arc::new(SimFs::on(image.disk));
         let opened = opened(&after, &SimClock::new(), Path::new(TARGET)).expect("opens");
         assert!(opened.store.opening_faults().is_empty());
-        assert_complete(opened.store.as_ref(), Last::Large);
+        assert_complete(opened.store.as_ref(), LastEntrySize::Large);
         crashes += 1;
     }
     assert!(crashes > 0);
@@ -208,7 +208,7 @@ fn integers_get_the_byte_order_of_the_target_and_keys_need_not_be_text() {
 #[test]
 fn opening_waits_for_a_locked_file_and_then_fails() {
     let fs: Arc<dyn Fs> = Arc::new(SimFs::new(Profile::StrictPosix));
-    write(&fs, RedbFormat::V3, Last::Small).expect("written");
+    write(&fs, RedbFormat::V3, LastEntrySize::Small).expect("written");
     let clock = SimClock::new();
     let held = fs.lock(Path::new(TARGET), LockMode::Exclusive).expect("lock");
     let patient = OpenOptions { lock_timeout: Duration::from_secs(2), ..OpenOptions::default() };
@@ -267,7 +267,7 @@ fn outline(store: &dyn Store, group: &GroupId) -> (Vec<Option<(u64, u64)>>, u64,
 #[test]
 fn a_full_check_caches_entry_heads_unless_the_log_is_damaged() {
     let fs: Arc<dyn Fs> = Arc::new(SimFs::new(Profile::StrictPosix));
-    write(&fs, RedbFormat::V3, Last::Large).expect("written");
+    write(&fs, RedbFormat::V3, LastEntrySize::Large).expect("written");
     let groups = [GroupId::Unnamed, GroupId::named("b/c")];
     let check = |fs: &Arc<dyn Fs>| {
         let opened = opened(fs, &SimClock::default(), Path::new(TARGET)).expect("opened");
@@ -287,7 +287,7 @@ fn a_full_check_caches_entry_heads_unless_the_log_is_damaged() {
     // own, but the heads of both groups must show the damage. The payload of entry 25 is the byte
     // 25 (0x19), repeated.
     let fs: Arc<dyn Fs> = Arc::new(SimFs::new(Profile::StrictPosix));
-    write(&fs, RedbFormat::V3, Last::Small).expect("written");
+    write(&fs, RedbFormat::V3, LastEntrySize::Small).expect("written");
     let file = fs.open(Path::new(TARGET), OpenMode::ReadWrite).expect("opened");
     let mut bytes = vec![0; 1 << 20];
     let read = file.read_at(0, &mut bytes).expect("read");

@@ -111,7 +111,7 @@ impl Driver for RocksDbDriver {
             memberships: Memberships { must: &[], dialect: codec.membership_dialect() },
             terms_may_fall: false,
             purge_mark: PurgeMark::Nothing,
-            names_first_members: true,
+            log_has_initial_members: true,
         })
     }
 
@@ -156,7 +156,7 @@ impl Driver for RocksDbDriver {
             return Ok(is_lost.then(|| vec!["SOFAJRaft's meta-data, but no log".to_owned()]));
         }
         let found = match sample(fs, dir) {
-            Ok(sample) => match layouts::of(&sample) {
+            Ok(sample) => match layouts::detect_layout(&sample) {
                 None if layouts::is_unsupported_log(&sample, tikv_data_dir(dir).is_some()) => {
                     let evidence = "a RocksDB database with the column families of a Raft log";
                     return Ok(Some(vec![evidence.to_owned()]));

@@ -66,7 +66,7 @@ impl<'d> RaftLog<'d> {
 }
 
 /// A decoded entry or entry head (all fields except the payload), with its row and its faults.
-type Read<T> = (T, Row, Vec<Fault>);
+type DecodedRow<T> = (T, Row, Vec<Fault>);
 
 /// Iterates over a log's entries in an index range.
 pub struct EntryWalk<'d> {
@@ -84,7 +84,7 @@ impl<'d> EntryWalk<'d> {
     fn next_row<T>(
         &mut self,
         read: impl Fn(&RaftLog<'d>, &Row, LogIndex) -> Result<(T, DecodedHead), FaultKind>,
-    ) -> Option<Result<Read<T>, StoreError>> {
+    ) -> Option<Result<DecodedRow<T>, StoreError>> {
         let row = match self.rows.next()? {
             Ok(row) => row,
             Err(StoreError::Fault(fault)) => {

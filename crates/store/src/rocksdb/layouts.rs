@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::codec::{Encoding, Flavor, Leader, ValueCodec};
+use crate::codec::{Encoding, Flavor, LeaderIdForm, ValueCodec};
 use crate::rocksdb::database::Sample;
 use crate::rocksdb::driver::is_nacos_log;
 use crate::{Format, Holds, Profile, VoteForm};
@@ -83,8 +83,8 @@ const fn profile(schema: &'static str, many_groups: bool, index_min: u64) -> Pro
     }
 }
 
-/// The known layouts. [`of`] uses the first one that matches the column families of a database and
-/// one of its rows.
+/// The known layouts. [`detect_layout`] uses the first one that matches the column families of a
+/// database and one of its rows.
 pub static ALL: [Layout; 4] = [
     Layout {
         profile: profile("sofa-jraft", ONE_GROUP, 1),
@@ -107,12 +107,12 @@ pub static ALL: [Layout; 4] = [
         logs: "logs",
         keys: Keys::Index,
         codecs: &[
-            ValueCodec::Openraft(Encoding::Json, Leader::TermAndNode),
-            ValueCodec::Openraft(Encoding::Json, Leader::Term),
-            ValueCodec::Openraft(Encoding::Msgpack, Leader::TermAndNode),
-            ValueCodec::Openraft(Encoding::Msgpack, Leader::Term),
-            ValueCodec::Openraft(Encoding::Bincode, Leader::TermAndNode),
-            ValueCodec::Openraft(Encoding::Bincode, Leader::Term),
+            ValueCodec::Openraft(Encoding::Json, LeaderIdForm::TermAndNode),
+            ValueCodec::Openraft(Encoding::Json, LeaderIdForm::Term),
+            ValueCodec::Openraft(Encoding::Msgpack, LeaderIdForm::TermAndNode),
+            ValueCodec::Openraft(Encoding::Msgpack, LeaderIdForm::Term),
+            ValueCodec::Openraft(Encoding::Bincode, LeaderIdForm::TermAndNode),
+            ValueCodec::Openraft(Encoding::Bincode, LeaderIdForm::Term),
         ],
         state: &[StatePlace::Family("meta")],
     },
@@ -200,10 +200,11 @@ pub fn region_key(key: &[u8]) -> Option<(u64, RegionKey)> {
 /// Determines a database's layout and entry encoding. Chooses the first layout that has the
 /// database's column families and in which a sampled row is valid. Returns `None` if there is no
 /// such layout. If the sample has no rows, the column families alone decide.
-pub fn of(sample: &Sample) -> Option<(&'static Layout, ValueCodec)> {
+pub fn detect_layout(sample: &Sample) -> Option<(&'static Layout, ValueCodec)> {
     let matching = || ALL.iter().filter(|layout| layout.has_families_of(sample));
     let found_by_row = matching().find_map(|layout| {
-        let codec_of_row = |row| layout.codecs.iter().find(|codec| layout.proves(**codec, row));
+        let codec_of_row =
+            |row| layout.codecs.iter().find(|codec| layout.recognises_row(**codec, row));
         Some((layout, *sample.rows.iter().find_map(codec_of_row)?))
     });
     // Without rows, the column families decide. Every database has the `default` family, so at
@@ -257,10 +258,14 @@ impl Layout {
 
     /// Whether a row is a valid entry or state record in this layout and this encoding. Other
     /// layouts and encodings are not checked.
-    fn proves(&self, codec: ValueCodec, (family, key, value): &(String, Vec<u8>, Vec<u8>)) -> bool {
+    fn recognises_row(
+        &self,
+        codec: ValueCodec,
+        (family, key, value): &(String, Vec<u8>, Vec<u8>),
+    ) -> bool {
         if family == self.logs {
             return match (self.keys.index(key), region_key(key)) {
-                (Some(index), _) => codec.proven_term(value, index).is_some(),
+                (Some(index), _) => codec.term_if_index_matches(value, index).is_some(),
                 (None, Some((_, RegionKey::State))) => self.keys == Keys::Regions,
                 _ => false,
             };

@@ -7,7 +7,7 @@ use std::ops::ControlFlow;
 
 use crate::rocksdb::database::{Database, Part, PartKind, PartRow};
 use crate::rocksdb::layouts::{Keys, Layout, region_key};
-use crate::{Record, RecordChecksum, RecordSays, RecordStatus, StoreError};
+use crate::{Record, RecordChecksum, RecordRaftState, RecordStatus, StoreError};
 use raftlog_model::{GroupId, IndexRange, LogIndex};
 
 /// Calls `visit` for each record, and stops when it returns `Break`.
@@ -63,7 +63,7 @@ fn records(part: Part<'_>, layout: &Layout) -> Vec<Record> {
         entries: log.map_or(0, |log| log.entries),
         checksum,
         status: if is_live && is_sound { RecordStatus::Live } else { status_unless_live },
-        says: RecordSays::default(),
+        says: RecordRaftState::default(),
     };
     if logs.is_empty() {
         return vec![record(None, None, is_live)];

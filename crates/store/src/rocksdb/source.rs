@@ -10,7 +10,7 @@ use crate::codec::ValueCodec;
 use crate::d_engine::old_state_fault;
 use crate::detect::bytes_at;
 use crate::raft_engine::startup_checks::{
-    Applied, LookedUp, TikvDatabase, refusal, wrong_last_entry,
+    LookedUp, RegionMetadata, TikvDatabase, startup_fault, wrong_last_entry,
 };
 use crate::raft_engine::states::{LocalState, snapshot_of};
 use crate::redb::{describe_group, interpret, record_fault};
@@ -23,7 +23,7 @@ use crate::rocksdb::layouts::{
 use crate::rocksdb::scan;
 use crate::{
     Checked, Entries, Format, Heads, Level, LogSource, Profile, Record, RecordScan, Space, Store,
-    StoreError, StoreFile, broken, note,
+    StoreError, StoreFile, fault_with_expected, fault_with_message,
 };
 use raftlog_model::{
     Code, Fault, FaultKind, GroupId, HardState, IndexRange, LogIndex, LogState, Place, Server,
@@ -87,7 +87,7 @@ struct Group {
     /// TiKV's `RaftLocalState` of the region: its hard state and last index.
     local: Option<LocalState>,
     /// What TiKV stores about the region outside the log.
-    applied: Applied,
+    applied: RegionMetadata,
 }
 
 impl RocksDbStore {
@@ -162,7 +162,7 @@ impl RocksDbStore {
                 "a SOFAJRaft server, such as Nacos, {behaviour}. Do not start it or delete \
                  anything before you know that the log is lost for good"
             );
-            return Some(note(Code::R121, found).in_group(&GroupId::Unnamed));
+            return Some(fault_with_message(Code::R121, found).in_group(&GroupId::Unnamed));
         }
         let lost = match lost.is_empty() {
             true => "no entry that raftlog can read".to_owned(),
@@ -174,7 +174,7 @@ impl RocksDbStore {
              also forgets its vote and may vote twice. Back the directory up first, and delete it \
              only if other members have the whole log"
         );
-        let fault = note(Code::R121, found);
+        let fault = fault_with_message(Code::R121, found);
         Some(fault.in_group(&GroupId::Unnamed))
     }
 
@@ -255,7 +255,7 @@ impl RocksDbStore {
         let mut rows = self.log(NO_REGION).rows(IndexRange::single(last));
         let row = rows.find(|row| !matches!(row, Err(StoreError::Fault(_)))).transpose()?;
         let Some(row) = row else { return Ok(()) };
-        let Some(term) = self.codec.proven_term(row.value(), last) else { return Ok(()) };
+        let Some(term) = self.codec.term_if_index_matches(row.value(), last) else { return Ok(()) };
         if state.hard.term >= Some(term) {
             return Ok(());
         }
@@ -361,7 +361,7 @@ impl RocksDbStore {
                 }
                 Ok(match self.log(region).rows(IndexRange::single(index)).next() {
                     None => LookedUp::Missing,
-                    Some(Ok(row)) => match self.codec.proven_term(row.value(), index) {
+                    Some(Ok(row)) => match self.codec.term_if_index_matches(row.value(), index) {
                         Some(term) => LookedUp::Entry(term),
                         None => LookedUp::Unreadable,
                     },
@@ -370,7 +370,7 @@ impl RocksDbStore {
                 })
             };
             let last = bounds.map(|bounds| bounds.last().0);
-            let refusal = refusal(&name, (group.local.clone(), last), &applied, &look_up)?;
+            let refusal = startup_fault(&name, (group.local.clone(), last), &applied, &look_up)?;
             self.faults.extend(refusal);
             if let Some(group) = self.groups.get_mut(&name) {
                 group.state.snapshot = applied.apply.as_ref().and_then(snapshot_of);
@@ -436,7 +436,7 @@ fn missing_vote_fault(fs: &dyn Fs, dir: &Path) -> Option<Fault> {
                    and may vote twice";
     let file = Arc::from(path_beside(dir, "../meta-data/raft_meta"));
     let place = Place { file, offset_bytes: 0, len_bytes: 0 };
-    let fault = broken(Code::R113, message, "term and vote", None).at(place);
+    let fault = fault_with_expected(Code::R113, message, "term and vote", None).at(place);
     (dir.ends_with("log") && is_in_group).then(|| fault.in_group(&GroupId::Unnamed))
 }
 
@@ -459,7 +459,7 @@ fn missing_snapshot_fault(fs: &dyn Fs, dir: &Path, bounds: Option<IndexRange>) -
     );
     let place = Place { file: Arc::from(folder), offset_bytes: 0, len_bytes: 0 };
     let expected = format!("a snapshot up to {before} or later");
-    let fault = broken(Code::R107, message, expected, None).at(place);
+    let fault = fault_with_expected(Code::R107, message, expected, None).at(place);
     is_in_group.then(|| fault.in_group(&GroupId::Unnamed))
 }
 
@@ -487,7 +487,7 @@ fn leftover_files_fault(database: &Database) -> Option<Fault> {
     };
     let path = Arc::from(&*first.path);
     let place = Place { file: path, offset_bytes: 0, len_bytes: first.size_bytes };
-    let fault = note(Code::R117, found).at(place);
+    let fault = fault_with_message(Code::R117, found).at(place);
     Some(fault.as_severity(Severity::Info))
 }
 
@@ -497,7 +497,7 @@ fn leftover_files_fault(database: &Database) -> Option<Fault> {
 /// `NotFound` if the layout is unknown.
 fn layout_in(fs: &dyn Fs, dir: &Path) -> Result<(&'static Layout, ValueCodec), StoreError> {
     let sample = sample(fs, dir);
-    let found = sample.as_ref().ok().and_then(layouts::of);
+    let found = sample.as_ref().ok().and_then(layouts::detect_layout);
     if let Some(found) = found.or_else(|| layouts::of_surroundings(fs, dir)) {
         return Ok(found);
     }
@@ -604,7 +604,7 @@ impl Store for RocksDbStore {
     fn other_contents(&self) -> Vec<(String, u64)> {
         let is_known = |name: &&str| self.layout.families.contains(name);
         let others = self.database.family_names().filter(|name| !is_known(name));
-        let counted = others.map(|name| (name.to_owned(), self.database.recorded_rows(name)));
+        let counted = others.map(|name| (name.to_owned(), self.database.value_count(name)));
         counted.filter(|(_, rows)| *rows > 0).collect()
     }
 }

@@ -14,7 +14,7 @@ pub(crate) struct KnownEntries {
 
 impl KnownEntries {
     /// A completely unreadable log.
-    pub(crate) fn nothing() -> KnownEntries {
+    pub(crate) fn all_unreadable() -> KnownEntries {
         KnownEntries { runs: Vec::new(), damaged: vec![(LogIndex(0), None)] }
     }
 

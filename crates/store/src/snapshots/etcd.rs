@@ -28,6 +28,10 @@ use raftlog_model::bytes::{Field, crc32c_resumed, fields, split_varint};
 use raftlog_model::{Code, Fault, FaultKind, LogIndex, Place, Server, Severity, Suffrage, Term};
 use raftlog_vfs::{FileKind, Fs};
 
+// Earlier releases exported these names.
+#[doc(hidden)]
+pub use self::{read_without_checksum as head, verify_snap_file as prove};
+
 const SUFFIX: &str = ".snap";
 /// How many bytes are read at once.
 const PIECE_BYTES: usize = 256 << 10;
@@ -117,7 +121,10 @@ pub fn list(fs: &dyn Fs, dir: &Path) -> Result<Vec<SnapFile>, StoreError> {
 ///
 /// # Errors
 /// When the file cannot be read.
-pub fn head(fs: &dyn Fs, file: &SnapFile) -> Result<Result<Contents, FaultKind>, StoreError> {
+pub fn read_without_checksum(
+    fs: &dyn Fs,
+    file: &SnapFile,
+) -> Result<Result<Contents, FaultKind>, StoreError> {
     read(fs, file, None)
 }
 
@@ -126,7 +133,7 @@ pub fn head(fs: &dyn Fs, file: &SnapFile) -> Result<Result<Contents, FaultKind>,
 ///
 /// # Errors
 /// When the file cannot be read.
-pub fn prove(
+pub fn verify_snap_file(
     fs: &dyn Fs,
     file: &SnapFile,
     progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
@@ -389,7 +396,7 @@ pub(super) fn snapshots(
 ) -> Result<(Vec<Snapshot>, Vec<Fault>), StoreError> {
     let (mut found, mut faults) = (Vec::new(), Vec::new());
     for file in list(fs, dir)? {
-        match head(fs, &file)? {
+        match read_without_checksum(fs, &file)? {
             Ok(contents) => found.push(Snapshot {
                 id: file.name.clone(),
                 index: LogIndex(file.index),
@@ -397,7 +404,7 @@ pub(super) fn snapshots(
                 servers: members(&contents.members),
                 membership_index: LogIndex(file.index),
                 size_bytes: file.size_bytes,
-                proof: Some(super::Proof::Snap(file, severity)),
+                proof: Some(super::VerifyMethod::Snap(file, severity)),
             }),
             Err(kind) => faults.push(fault(&file, kind, severity)),
         }
@@ -425,8 +432,8 @@ impl SnapFile {
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<CheckResult, StoreError> {
         let read = match level.reads_whole(self.size_bytes) {
-            true => prove(fs, self, progress)?,
-            false => head(fs, self)?,
+            true => verify_snap_file(fs, self, progress)?,
+            false => read_without_checksum(fs, self)?,
         };
         Ok(match read {
             Ok(contents) => CheckResult {

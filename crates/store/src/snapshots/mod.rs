@@ -34,7 +34,9 @@ use crate::etcd_wal::{reads_snap_files, snap_dir};
 use crate::shell::quoted_path;
 use crate::snapshots::peers::Recovery;
 use crate::snapshots::state::{CheckResult, StateDescription};
-use crate::{Description, Format, Level, Product, StoreError, io_error, note, rejoin};
+use crate::{
+    Description, Format, Level, Product, StoreError, fault_with_message, io_error, rejoin,
+};
 pub use meta::{Meta, read as read_meta};
 use raftlog_model::{
     Code, Fault, FaultKind, LogId, LogIndex, LogState, Place, Server, Severity, SharedBytes,
@@ -72,12 +74,12 @@ pub struct Snapshot {
     /// Size of the state. For hashicorp/raft, this is the size recorded in `meta.json`.
     pub size_bytes: u64,
     /// How to verify the snapshot; `None` if raftlog cannot.
-    proof: Option<Proof>,
+    proof: Option<VerifyMethod>,
 }
 
 /// How to verify a snapshot.
 #[derive(Clone, Debug)]
-enum Proof {
+enum VerifyMethod {
     /// hashicorp/raft: compare `state.bin` with the checksum and size in `meta.json`.
     State(Box<StateDescription>),
     /// etcd: verify the checksum in the file, and report damage with this severity.
@@ -86,7 +88,7 @@ enum Proof {
     Vault(PathBuf),
 }
 
-impl Proof {
+impl VerifyMethod {
     fn check(
         &self,
         fs: &dyn Fs,
@@ -94,9 +96,9 @@ impl Proof {
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<CheckResult, StoreError> {
         match self {
-            Proof::State(description) => description.check(fs, level, progress),
-            Proof::Snap(file, severity) => file.check(*severity, fs, level, progress),
-            Proof::Vault(path) => vault::check(path, level, fs, progress),
+            VerifyMethod::State(description) => description.check(fs, level, progress),
+            VerifyMethod::Snap(file, severity) => file.check(*severity, fs, level, progress),
+            VerifyMethod::Vault(path) => vault::check(path, level, fs, progress),
         }
     }
 }
@@ -151,7 +153,7 @@ pub struct Checked {
 
 impl Checked {
     /// Records the newest snapshot in a log's `state`, unless `state` already has a newer one.
-    pub fn complete(&self, state: &mut LogState) {
+    pub fn record_newest_in(&self, state: &mut LogState) {
         let known = state.snapshot.as_ref().map(|snapshot| snapshot.index);
         if let Some(newest) = self.newest.as_ref().filter(|one| known < Some(one.index)) {
             state.snapshot = Some(newest.note());
@@ -239,7 +241,7 @@ impl Snapshots {
 
     /// Whether the server's snapshot location is known. If not, finding no snapshots proves
     /// nothing.
-    pub fn in_view(&self) -> bool {
+    pub fn is_location_known(&self) -> bool {
         self.in_view
     }
 
@@ -398,7 +400,7 @@ impl Snapshots {
             checked.faults.extend(fault);
         }
         let first = self.list.first().and_then(|first| first.proof.as_ref());
-        let is_hashicorp = matches!(first, Some(Proof::State(_)));
+        let is_hashicorp = matches!(first, Some(VerifyMethod::State(_)));
         // R109 is the code for damaged snapshots.
         let broken = checked.faults.iter_mut().find(|fault| fault.code == Code::R109);
         // If no snapshot is valid, add advice to the first fault, unless a fault already suggests a
@@ -516,7 +518,7 @@ impl Snapshots {
                 path.display(),
                 meta.id
             );
-            return Ok(Err(Box::new(note(Code::R117, found).at(place))));
+            return Ok(Err(Box::new(fault_with_message(Code::R117, found).at(place))));
         }
         let state = path.join(STATE);
         let wrong_name = (meta.id != name).then(|| {
@@ -555,7 +557,7 @@ impl Snapshots {
             servers: meta.servers,
             membership_index: meta.membership_index,
             size_bytes: meta.size_bytes,
-            proof: Some(Proof::State(Box::new(state_description))),
+            proof: Some(VerifyMethod::State(Box::new(state_description))),
         }))
     }
 }
@@ -582,7 +584,7 @@ fn renamed_directory(fs: &dyn Fs, dir: &Path) -> Option<Fault> {
         dir.display()
     );
     let place = Place { file: Arc::from(other), offset_bytes: 0, len_bytes: 0 };
-    Some(note(Code::R117, found).at(place))
+    Some(fault_with_message(Code::R117, found).at(place))
 }
 
 fn is_vault(product: Product) -> bool {
@@ -609,7 +611,11 @@ fn is_absent(error: &io::Error) -> bool {
 /// The fault for a file or directory that servers ignore (R117).
 fn ignored(path: &Path, what: &str) -> Fault {
     let found = format!("{}: {what}; servers ignore it", path.display());
-    note(Code::R117, found).at(Place { file: Arc::from(path), offset_bytes: 0, len_bytes: 0 })
+    fault_with_message(Code::R117, found).at(Place {
+        file: Arc::from(path),
+        offset_bytes: 0,
+        len_bytes: 0,
+    })
 }
 
 #[cfg(test)]

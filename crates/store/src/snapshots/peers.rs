@@ -18,7 +18,7 @@ use crate::detect::bytes_at;
 use crate::releases::PeersFile;
 use crate::snapshots::meta::Fields;
 use crate::snapshots::{JSON_BYTES_MAX, is_absent};
-use crate::{Product, StoreError, io_error, note};
+use crate::{Product, StoreError, fault_with_message, io_error};
 use raftlog_model::{Code, Fault, Place, Server, Severity, Suffrage};
 use raftlog_vfs::Fs;
 
@@ -94,7 +94,7 @@ pub(super) fn pending_recovery(
             }
         }
     };
-    let fault = note(Code::R110, found).at(place).as_severity(severity);
+    let fault = fault_with_message(Code::R110, found).at(place).as_severity(severity);
     Ok(Some(Recovery { fault, servers, is_refused }))
 }
 

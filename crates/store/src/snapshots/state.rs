@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use crate::shell::quoted_path;
 use crate::snapshots::is_absent;
-use crate::{Level, StoreError, io_error, note};
+use crate::{Level, StoreError, fault_with_message, io_error};
 use raftlog_model::bytes::Crc64;
 use raftlog_model::{Code, Fault, FaultKind, Place};
 use raftlog_vfs::{Fs, OpenMode};
@@ -87,7 +87,7 @@ impl StateDescription {
         let size_bytes = file.size().map_err(io_error("access", path))?;
         let Some(expected) = self.crc else {
             let found = format!("snapshot {} has no checksum in its meta.json", self.id);
-            let fault = Some(note(Code::R109, found).at(self.meta.clone()));
+            let fault = Some(fault_with_message(Code::R109, found).at(self.meta.clone()));
             return Ok(CheckResult { fault, ..CheckResult::default() });
         };
         if size_bytes != self.size_bytes {

@@ -106,14 +106,14 @@ fn snapshots_are_sorted_by_term_and_then_by_index() {
     assert_eq!((newest_id(&checked), codes(&checked)), (Some("3-9-1"), vec![]));
     assert_eq!((checked.count, checked.checked_bytes), (3, 3));
     let mut state = LogState::default();
-    checked.complete(&mut state);
+    checked.record_newest_in(&mut state);
     let note = state.snapshot.as_ref().expect("known");
     assert_eq!((note.index, note.term), (LogIndex(9), Term(3)));
     assert!(checked.has_membership());
     // If the log already names a newer snapshot, it keeps that one.
     let newer = SnapshotNote { index: LogIndex(99), ..note.clone() };
     state.snapshot = Some(newer.clone());
-    checked.complete(&mut state);
+    checked.record_newest_in(&mut state);
     assert_eq!(state.snapshot, Some(newer));
 }
 

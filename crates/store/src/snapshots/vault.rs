@@ -13,8 +13,8 @@ use std::sync::Arc;
 
 use crate::bolt::{Metas, Pages, Root, Visit, Walk, buckets, read_metas, survey};
 use crate::snapshots::state::CheckResult;
-use crate::snapshots::{Proof, Snapshot, is_absent};
-use crate::{Level, StoreError, io_error, note};
+use crate::snapshots::{Snapshot, VerifyMethod, is_absent};
+use crate::{Level, StoreError, fault_with_message, io_error};
 use raftlog_model::bytes::{Field, fields};
 use raftlog_model::{Code, Fault, FaultKind, LogIndex, Place, Server, Severity, Suffrage, Term};
 use raftlog_vfs::{FileKind, Fs, OpenMode};
@@ -54,7 +54,7 @@ pub(crate) fn snapshot(
         Ok(None) => Ok(None),
         Ok(Some(mut snapshot)) => {
             snapshot.size_bytes = size_bytes;
-            snapshot.proof = Some(Proof::Vault(path));
+            snapshot.proof = Some(VerifyMethod::Vault(path));
             Ok(Some(Ok(snapshot)))
         }
         Err(StoreError::Fault(fault)) => Ok(Some(Err(Box::new(unreadable(&path, &fault))))),
@@ -101,7 +101,7 @@ pub(super) fn check(
 fn unreadable(path: &Path, fault: &Fault) -> Fault {
     let found = format!("the server's state cannot be read: {fault}");
     let place = Place { file: Arc::from(path), offset_bytes: 0, len_bytes: 0 };
-    note(Code::R109, found).at(fault.place.clone().unwrap_or(place))
+    fault_with_message(Code::R109, found).at(fault.place.clone().unwrap_or(place))
 }
 
 /// Describes the last applied entry as a snapshot, leaving `size_bytes` and `proof` unset. `None`

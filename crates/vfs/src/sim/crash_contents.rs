@@ -94,7 +94,7 @@ impl Surviving {
     }
 
     /// Whether a size change survives. It always does if the journal has made it durable.
-    fn has_size(self, event: &Event) -> bool {
+    fn includes_size_change(self, event: &Event) -> bool {
         self.has(event) || event.is_durable_size()
     }
 }
@@ -234,7 +234,7 @@ impl PossibleContents {
         for event in &file.events {
             match event.change {
                 Change::Size { to_bytes, cause, .. } if cause.is_journalled() => {
-                    if !surviving.has_size(event) {
+                    if !surviving.includes_size_change(event) {
                         break;
                     }
                     sizes = vec![(Some(event.call), to_bytes)];
@@ -259,7 +259,10 @@ impl PossibleContents {
         sizes.extend(grown_sizes.into_iter().map(|(call, end)| (Some(call), end)));
         let mut possible = PossibleContents { only_grew: true, ..PossibleContents::default() };
         let data_first = profile == Profile::Ext4Ordered;
-        possible.add(possible_pages(file, |event| surviving.has_size(event), data_first), &sizes);
+        possible.add(
+            possible_pages(file, |event| surviving.includes_size_change(event), data_first),
+            &sizes,
+        );
         possible
     }
 

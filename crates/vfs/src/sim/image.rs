@@ -20,13 +20,13 @@ use super::profile::{Profile, Torn};
 use super::random::{Dice, Seed};
 use super::sample::{Draw, plan_draws, torn_page};
 
-/// An image number. For a given disk and [`Tries`], it always identifies the same image.
+/// An image number. For a given disk and [`ImageSampling`], it always identifies the same image.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ImageNo(pub u64);
 
 /// Which of the possible images are tried, and how many.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Tries {
+pub struct ImageSampling {
     /// How finely pages are torn. Only sampled images have torn pages.
     pub torn: Torn,
     /// If all images are listed, this many images with torn pages are sampled as well.
@@ -42,9 +42,9 @@ pub struct Tries {
     pub psow: bool,
 }
 
-impl Default for Tries {
-    fn default() -> Tries {
-        Tries {
+impl Default for ImageSampling {
+    fn default() -> ImageSampling {
+        ImageSampling {
             torn: Torn::default(),
             torn_more: 0,
             seed: Seed(0),
@@ -58,7 +58,7 @@ impl Default for Tries {
 /// The images to try for one disk. Listed images come first, followed by sampled images.
 pub struct Images {
     disk: Disk,
-    tries: Tries,
+    tries: ImageSampling,
     /// Every possible layout if all images are listed, otherwise none.
     layouts: Vec<Arc<Layout>>,
     /// How many images are listed.
@@ -169,13 +169,13 @@ pub enum Decision {
 
 impl Disk {
     /// The states in which a power cut may leave this disk.
-    pub fn images(&self, tries: Tries) -> Images {
+    pub fn images(&self, tries: ImageSampling) -> Images {
         Images::new(self.clone(), tries)
     }
 }
 
 impl Images {
-    fn new(disk: Disk, tries: Tries) -> Images {
+    fn new(disk: Disk, tries: ImageSampling) -> Images {
         let mut images = Images {
             disk,
             tries,

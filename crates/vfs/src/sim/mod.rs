@@ -61,7 +61,11 @@ pub use clock::SimClock;
 pub use disk::{CallNo, Disk};
 pub use fault::{Damage, Fault, FaultPlan, ReadNo, Refusal};
 pub use fs::SimFs;
-pub use image::{Choice, Decision, Image, ImageNo, Images, Tries};
+pub use image::{Choice, Decision, Image, ImageNo, ImageSampling, Images};
 pub use profile::{Profile, Torn};
 pub use random::{Dice, Seed};
 pub use trace::{Moment, Operation, TracedCall};
+
+// Earlier releases exported this name.
+#[doc(hidden)]
+pub use self::ImageSampling as Tries;

@@ -3,7 +3,7 @@
 
 use super::crash_contents::{PossibleContents, PossiblePage, Surviving};
 use super::disk::{CallNo, ChangeNo};
-use super::image::Tries;
+use super::image::ImageSampling;
 use super::page::{PAGE_BYTES, Page, SECTOR_BYTES, page_of};
 use super::profile::Torn;
 use super::random::{Dice, Seed};
@@ -29,7 +29,7 @@ pub(super) enum Draw {
 }
 
 /// One [`Draw`] for each sampled image. `calls` are the calls with pending changes.
-pub(super) fn plan_draws(calls: &[CallNo], tries: Tries) -> Vec<Draw> {
+pub(super) fn plan_draws(calls: &[CallNo], tries: ImageSampling) -> Vec<Draw> {
     let isolated = sample_calls(calls, tries.seed);
     let mut draws = vec![Draw::Eighths(0), Draw::Eighths(8)];
     draws.extend(isolated.iter().map(|call| Draw::Only(*call)));
@@ -126,10 +126,10 @@ pub(super) fn torn_page(
     page: &PossiblePage,
     chosen: usize,
     draw: Draw,
-    tries: Tries,
+    tries: ImageSampling,
     dice: &mut Dice,
 ) -> Option<Page> {
-    let Tries { torn, psow, .. } = tries;
+    let ImageSampling { torn, psow, .. } = tries;
     let probability = if draw == Draw::Torn { 8 } else { 2 };
     if !draw.can_tear()
         || torn == Torn::No

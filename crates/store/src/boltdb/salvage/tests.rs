@@ -44,7 +44,7 @@ fn rows(runs: &[LeafRun]) -> Rows {
 /// of unproven entries.
 fn add_proven(recovered: &mut Recovered, found: &[(u64, u64)]) -> (Rows, u64) {
     let mut salvaged = Salvaged::default();
-    let added = recovered.add_proven(found_entries(found), &mut salvaged);
+    let added = recovered.add_from_unused_pages(found_entries(found), &mut salvaged);
     (rows(&added), salvaged.unproven)
 }
 

@@ -6,7 +6,7 @@ use serde_json::value::RawValue;
 
 use crate::codec::framed::{ParsedEntry, range_in};
 use crate::codec::json::first_value;
-use crate::codec::openraft::{Leader, VoteRead};
+use crate::codec::openraft::{DecodedVote, LeaderIdForm};
 use raftlog_model::{Candidate, EntryKind, FaultKind, LogId, LogIndex, SharedBytes, Term};
 
 /// An entry. `L` is its leader id: a [`LeaderId`], or just the term.
@@ -69,10 +69,10 @@ impl<L: Into<u64>> From<Id<L>> for LogId {
     }
 }
 
-pub(super) fn entry(leader: Leader, value: &[u8]) -> Result<ParsedEntry, FaultKind> {
+pub(super) fn entry(leader: LeaderIdForm, value: &[u8]) -> Result<ParsedEntry, FaultKind> {
     match leader {
-        Leader::Term => entry_of::<u64>(value),
-        Leader::TermAndNode | Leader::TermAndName => entry_of::<LeaderId>(value),
+        LeaderIdForm::Term => entry_of::<u64>(value),
+        LeaderIdForm::TermAndNode | LeaderIdForm::TermAndName => entry_of::<LeaderId>(value),
     }
 }
 
@@ -89,8 +89,8 @@ fn entry_of<'v, L: Deserialize<'v> + Into<u64>>(value: &'v [u8]) -> Result<Parse
 }
 
 /// Reads a LogId. `Some(None)` means that the value is null, `None` that it is not a LogId.
-pub(super) fn log_id(leader: Leader, value: &[u8]) -> Option<Option<LogId>> {
-    if leader == Leader::Term {
+pub(super) fn log_id(leader: LeaderIdForm, value: &[u8]) -> Option<Option<LogId>> {
+    if leader == LeaderIdForm::Term {
         let id: Option<Id<u64>> = serde_json::from_slice(value).ok()?;
         return Some(id.map(LogId::from));
     }
@@ -99,9 +99,9 @@ pub(super) fn log_id(leader: Leader, value: &[u8]) -> Option<Option<LogId>> {
 }
 
 /// Reads a vote. `Some(None)` means that the value is null, `None` that it is not a vote.
-pub(super) fn vote(value: &[u8]) -> Option<Option<VoteRead>> {
+pub(super) fn vote(value: &[u8]) -> Option<Option<DecodedVote>> {
     let vote: Option<Vote> = serde_json::from_slice(value).ok()?;
-    Some(vote.map(|vote| VoteRead {
+    Some(vote.map(|vote| DecodedVote {
         term: vote.leader_id.term,
         candidate: vote.leader_id.node_id.map(|node| match node {
             Node::Number(id) => Candidate::Id(id),

@@ -43,7 +43,7 @@ pub enum Encoding {
 
 /// Form of a leader id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Leader {
+pub enum LeaderIdForm {
     /// Term and node. In postcard and bincode, the node id is a number.
     TermAndNode,
     /// Term and a node whose id is text. Only postcard and bincode need this form, because msgpack
@@ -55,7 +55,7 @@ pub enum Leader {
 
 /// A vote.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct VoteRead {
+pub struct DecodedVote {
     /// The term of the vote.
     pub term: u64,
     /// Candidate, if the vote names one.
@@ -132,7 +132,7 @@ impl<'v> Input<'v> {
     }
 
     /// Reads a value in postcard or bincode.
-    fn plain<T>(
+    fn read_postcard_or_bincode<T>(
         &mut self,
         what: &'static str,
         read: impl FnOnce(&mut Cursor<'v>) -> Option<T>,
@@ -155,12 +155,16 @@ impl<'v> Input<'v> {
                 Token::Unsigned(number) => Ok(number),
                 other => Err(FaultKind::field(what, "a non-negative number", other.describe())),
             },
-            Encoding::Bincode => self.plain(what, |cursor| cursor.u64_le(what).ok()),
-            _ => self.plain(what, |cursor| cursor.varint(what, Overlong::Refuse).ok()),
+            Encoding::Bincode => {
+                self.read_postcard_or_bincode(what, |cursor| cursor.u64_le(what).ok())
+            }
+            _ => self.read_postcard_or_bincode(what, |cursor| {
+                cursor.varint(what, Overlong::Refuse).ok()
+            }),
         }
     }
 
-    fn node(&mut self, leader: Leader) -> Result<Node<'v>, FaultKind> {
+    fn node(&mut self, leader: LeaderIdForm) -> Result<Node<'v>, FaultKind> {
         let what = "node id";
         if self.encoding == Encoding::Msgpack {
             return match self.reader.token()? {
@@ -170,10 +174,10 @@ impl<'v> Input<'v> {
             };
         }
         let number = self.number(what)?;
-        if leader != Leader::TermAndName {
+        if leader != LeaderIdForm::TermAndName {
             return Ok(Node::Number(number));
         }
-        let name = self.plain(what, |cursor| {
+        let name = self.read_postcard_or_bincode(what, |cursor| {
             let name = cursor.take_counted(what, number, usize::MAX).ok()?;
             str::from_utf8(name).ok()
         })?;
@@ -181,19 +185,19 @@ impl<'v> Input<'v> {
     }
 
     fn flag(&mut self) -> Result<bool, FaultKind> {
-        self.plain("a flag", |cursor| match cursor.u8("a flag").ok()? {
+        self.read_postcard_or_bincode("a flag", |cursor| match cursor.u8("a flag").ok()? {
             0 => Some(false),
             1 => Some(true),
             _ => None,
         })
     }
 
-    fn log_id(&mut self, leader: Leader) -> Result<LogId, FaultKind> {
+    fn log_id(&mut self, leader: LeaderIdForm) -> Result<LogId, FaultKind> {
         let (mut term, mut index) = (0, 0);
         self.fields("log id", [b"leader_id", b"index"], |input, at| {
             if at == 1 {
                 index = input.number("index")?;
-            } else if leader == Leader::Term {
+            } else if leader == LeaderIdForm::Term {
                 term = input.number("term")?;
             } else {
                 input.fields("leader id", [b"term", b"node_id"], |input, at| {
@@ -211,10 +215,10 @@ impl<'v> Input<'v> {
         Ok(LogId { term: Term(term), index: LogIndex(index) })
     }
 
-    fn vote(&mut self, leader: Leader) -> Result<VoteRead, FaultKind> {
+    fn vote(&mut self, leader: LeaderIdForm) -> Result<DecodedVote, FaultKind> {
         let is_msgpack = self.encoding == Encoding::Msgpack;
-        let node: &[u8] = if leader == Leader::Term { b"voted_for" } else { b"node_id" };
-        let mut vote = VoteRead { term: 0, candidate: None };
+        let node: &[u8] = if leader == LeaderIdForm::Term { b"voted_for" } else { b"node_id" };
+        let mut vote = DecodedVote { term: 0, candidate: None };
         self.fields("vote", [b"leader_id", b"committed"], |input, at| {
             if at == 1 {
                 return if is_msgpack {
@@ -230,7 +234,7 @@ impl<'v> Input<'v> {
                 }
                 let voted = match is_msgpack {
                     true => input.reader.skip_exact(&[MSGPACK_NIL]).is_none(),
-                    false => leader != Leader::Term || input.flag()?,
+                    false => leader != LeaderIdForm::Term || input.flag()?,
                 };
                 if voted {
                     vote.candidate = Some(match input.node(leader)? {
@@ -249,7 +253,9 @@ impl<'v> Input<'v> {
         if self.encoding != Encoding::Msgpack {
             // The number of the variant in openraft's enum EntryPayload.
             let variant = match self.encoding {
-                Encoding::Bincode => self.plain(what, |cursor| cursor.u32_le(what).ok())?,
+                Encoding::Bincode => {
+                    self.read_postcard_or_bincode(what, |cursor| cursor.u32_le(what).ok())?
+                }
                 _ => u32::try_from(self.number(what)?).unwrap_or(u32::MAX),
             };
             let kind = match variant {
@@ -290,7 +296,7 @@ impl<'v> Input<'v> {
 /// Reads an entry.
 pub(super) fn entry(
     encoding: Encoding,
-    leader: Leader,
+    leader: LeaderIdForm,
     value: &[u8],
 ) -> Result<ParsedEntry, FaultKind> {
     match encoding {
@@ -307,11 +313,11 @@ pub(super) fn entry(
 ///
 /// In msgpack, `92` begins an array of two values, `81` a map with one pair, `a5` a five-byte
 /// string, and `a6` a six-byte string.
-fn read_usual(leader: Leader, value: &[u8]) -> Option<ParsedEntry> {
+fn read_usual(leader: LeaderIdForm, value: &[u8]) -> Option<ParsedEntry> {
     let mut reader = Reader::new(value);
     let term = match leader {
-        Leader::Term => reader.skip_exact(b"\x92\x92")?.unsigned()?,
-        Leader::TermAndNode | Leader::TermAndName => {
+        LeaderIdForm::Term => reader.skip_exact(b"\x92\x92")?.unsigned()?,
+        LeaderIdForm::TermAndNode | LeaderIdForm::TermAndName => {
             let term = reader.skip_exact(b"\x92\x92\x92")?.unsigned()?;
             reader.unsigned()?;
             term
@@ -328,7 +334,11 @@ fn read_usual(leader: Leader, value: &[u8]) -> Option<ParsedEntry> {
 }
 
 /// Reads an entry in msgpack, postcard or bincode.
-fn read_any(encoding: Encoding, leader: Leader, value: &[u8]) -> Result<ParsedEntry, FaultKind> {
+fn read_any(
+    encoding: Encoding,
+    leader: LeaderIdForm,
+    value: &[u8],
+) -> Result<ParsedEntry, FaultKind> {
     let mut input = Input::new(encoding, value);
     let (mut id, mut payload) = (None, None);
     input.fields("encoded entry", [b"log_id", b"payload"], |input, at| {
@@ -370,7 +380,11 @@ fn record<T>(
 }
 
 /// Reads a LogId. `Some(None)` means that the record exists but is an empty Option.
-pub(super) fn log_id(encoding: Encoding, leader: Leader, value: &[u8]) -> Option<Option<LogId>> {
+pub(super) fn log_id(
+    encoding: Encoding,
+    leader: LeaderIdForm,
+    value: &[u8],
+) -> Option<Option<LogId>> {
     match encoding {
         Encoding::Json => json::log_id(leader, value),
         _ => record(encoding, value, |input| input.log_id(leader)),
@@ -378,7 +392,11 @@ pub(super) fn log_id(encoding: Encoding, leader: Leader, value: &[u8]) -> Option
 }
 
 /// Reads a vote. `Some(None)` means that the record exists but is an empty Option.
-pub(super) fn vote(encoding: Encoding, leader: Leader, value: &[u8]) -> Option<Option<VoteRead>> {
+pub(super) fn vote(
+    encoding: Encoding,
+    leader: LeaderIdForm,
+    value: &[u8],
+) -> Option<Option<DecodedVote>> {
     match encoding {
         Encoding::Json => json::vote(value),
         _ => record(encoding, value, |input| input.vote(leader)),

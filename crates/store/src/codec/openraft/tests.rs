@@ -1,7 +1,7 @@
 //! Tests with values that openraft 0.9 and 0.10 write.
 
-use crate::codec::openraft::VoteRead;
-use crate::codec::{Encoding, Leader, ValueCodec};
+use crate::codec::openraft::DecodedVote;
+use crate::codec::{Encoding, LeaderIdForm, ValueCodec};
 use raftlog_model::{
     Candidate, Entry, EntryKind, HardState, LogId, LogIndex, SharedBytes, Term, Vote,
 };
@@ -16,34 +16,38 @@ fn json(text: &str) -> Vec<u8> {
 }
 
 /// A Blank entry (term 3, node 1, index 7) in the given encoding.
-fn blank(encoding: Encoding, leader: Leader) -> Vec<u8> {
+fn blank(encoding: Encoding, leader: LeaderIdForm) -> Vec<u8> {
     match (encoding, leader) {
-        (Encoding::Msgpack, Leader::TermAndNode) => b"\x92\x92\x92\x03\x01\x07\xa5Blank".to_vec(),
-        (Encoding::Msgpack, Leader::Term) => b"\x92\x92\x03\x07\xa5Blank".to_vec(),
-        (Encoding::Postcard, Leader::TermAndNode) => vec![3, 1, 7, 0],
-        (Encoding::Postcard, Leader::Term) => vec![3, 7, 0],
-        (Encoding::Bincode, Leader::TermAndNode) => [bincode(&[3, 1, 7]), vec![0; 4]].concat(),
-        (Encoding::Bincode, Leader::Term) => [bincode(&[3, 7]), vec![0; 4]].concat(),
-        (Encoding::Postcard, Leader::TermAndName) => b"\x03\x02n1\x07\0".to_vec(),
-        (Encoding::Bincode, Leader::TermAndName) => {
+        (Encoding::Msgpack, LeaderIdForm::TermAndNode) => {
+            b"\x92\x92\x92\x03\x01\x07\xa5Blank".to_vec()
+        }
+        (Encoding::Msgpack, LeaderIdForm::Term) => b"\x92\x92\x03\x07\xa5Blank".to_vec(),
+        (Encoding::Postcard, LeaderIdForm::TermAndNode) => vec![3, 1, 7, 0],
+        (Encoding::Postcard, LeaderIdForm::Term) => vec![3, 7, 0],
+        (Encoding::Bincode, LeaderIdForm::TermAndNode) => {
+            [bincode(&[3, 1, 7]), vec![0; 4]].concat()
+        }
+        (Encoding::Bincode, LeaderIdForm::Term) => [bincode(&[3, 7]), vec![0; 4]].concat(),
+        (Encoding::Postcard, LeaderIdForm::TermAndName) => b"\x03\x02n1\x07\0".to_vec(),
+        (Encoding::Bincode, LeaderIdForm::TermAndName) => {
             [bincode(&[3, 2]), b"n1".to_vec(), bincode(&[7]), vec![0; 4]].concat()
         }
-        (Encoding::Msgpack | Encoding::Json, Leader::TermAndName) => {
+        (Encoding::Msgpack | Encoding::Json, LeaderIdForm::TermAndName) => {
             unreachable!(
                 "msgpack and JSON show the type of a node id, so they do not need this form"
             )
         }
-        (Encoding::Json, Leader::TermAndNode) => {
+        (Encoding::Json, LeaderIdForm::TermAndNode) => {
             json(r#"{"log_id":{"leader_id":{"term":3,"node_id":1},"index":7},"payload":"Blank"}"#)
         }
-        (Encoding::Json, Leader::Term) => {
+        (Encoding::Json, LeaderIdForm::Term) => {
             json(r#"{"log_id":{"leader_id":3,"index":7},"payload":"Blank"}"#)
         }
     }
 }
 
 /// The entry from `blank` with a command as its payload, and the bytes of that command.
-fn normal(encoding: Encoding, leader: Leader) -> (Vec<u8>, Vec<u8>) {
+fn normal(encoding: Encoding, leader: LeaderIdForm) -> (Vec<u8>, Vec<u8>) {
     let blank = blank(encoding, leader);
     // The last `cut` bytes of the entry encode the variant Blank.
     let without_last = |cut: usize| blank[..blank.len() - cut].to_vec();
@@ -66,8 +70,8 @@ const ENCODINGS: [Encoding; 4] =
 
 #[test]
 fn entries_are_read_in_every_encoding_and_written_back_byte_for_byte() {
-    let named = [Encoding::Postcard, Encoding::Bincode].map(|e| (e, Leader::TermAndName));
-    let leaders = [Leader::TermAndNode, Leader::Term];
+    let named = [Encoding::Postcard, Encoding::Bincode].map(|e| (e, LeaderIdForm::TermAndName));
+    let leaders = [LeaderIdForm::TermAndNode, LeaderIdForm::Term];
     let numbered = ENCODINGS.into_iter().flat_map(|e| leaders.map(|leader| (e, leader)));
     for (encoding, leader) in numbered.chain(named) {
         let codec = ValueCodec::Openraft(encoding, leader);
@@ -85,13 +89,13 @@ fn entries_are_read_in_every_encoding_and_written_back_byte_for_byte() {
             let mut out = b"before".to_vec();
             codec.encode(&entry, &mut out).expect("written");
             assert_eq!(out, [b"before", value.as_slice()].concat());
-            assert_eq!(codec.proven_term(&value, LogIndex(7)), Some(Term(3)));
+            assert_eq!(codec.term_if_index_matches(&value, LogIndex(7)), Some(Term(3)));
             // The key must match the index stored in the entry.
-            assert_eq!(codec.proven_term(&value, LogIndex(8)), None);
+            assert_eq!(codec.term_if_index_matches(&value, LogIndex(8)), None);
             // Some encodings cannot detect a truncated command, so test this with Blank only.
             if kind == EntryKind::Noop {
                 for len in 0..value.len() {
-                    let found = codec.proven_term(&value[..len], LogIndex(7));
+                    let found = codec.term_if_index_matches(&value[..len], LogIndex(7));
                     assert_eq!(found, None, "{encoding:?} {len}");
                 }
             }
@@ -101,7 +105,7 @@ fn entries_are_read_in_every_encoding_and_written_back_byte_for_byte() {
 
 #[test]
 fn unusual_bytes_around_a_payload_are_written_back() {
-    let codec = ValueCodec::Openraft(Encoding::Json, Leader::TermAndNode);
+    let codec = ValueCodec::Openraft(Encoding::Json, LeaderIdForm::TermAndNode);
     let texts = [
         concat!(
             r#"{ "payload":{"Normal":[1, 2] },"log_id":"#,
@@ -122,7 +126,7 @@ fn unusual_bytes_around_a_payload_are_written_back() {
 
 #[test]
 fn an_entry_that_does_not_match_its_note_is_refused() {
-    let codec = ValueCodec::Openraft(Encoding::Postcard, Leader::TermAndNode);
+    let codec = ValueCodec::Openraft(Encoding::Postcard, LeaderIdForm::TermAndNode);
     let value = SharedBytes::from(vec![3, 1, 7, 1, 9]);
     let mut entry = codec.decode_in(&value, 0..5, LogIndex(7)).expect("an entry").entry;
     // An entry's note holds the original bytes around its payload, which include the term.
@@ -155,7 +159,7 @@ fn records_are_read_with_and_without_an_option_around_them() {
         ),
         (Encoding::Json, json("{}"), None),
     ] {
-        let codec = ValueCodec::Openraft(encoding, Leader::TermAndNode);
+        let codec = ValueCodec::Openraft(encoding, LeaderIdForm::TermAndNode);
         assert_eq!(codec.log_id(&bytes), found, "{encoding:?} {bytes:?}");
     }
 }
@@ -163,27 +167,27 @@ fn records_are_read_with_and_without_an_option_around_them() {
 #[test]
 fn votes_are_read_with_both_leader_id_forms() {
     let one = Some(Candidate::Id(1));
-    let vote = |candidate| Some(Some(VoteRead { term: 3, candidate }));
+    let vote = |candidate| Some(Some(DecodedVote { term: 3, candidate }));
     for (encoding, leader, bytes, found) in [
-        (Encoding::Postcard, Leader::TermAndNode, vec![3, 1, 0], vote(one.clone())),
-        (Encoding::Postcard, Leader::Term, vec![3, 1, 1, 0], vote(one.clone())),
-        (Encoding::Postcard, Leader::Term, vec![3, 0, 0], vote(None)),
+        (Encoding::Postcard, LeaderIdForm::TermAndNode, vec![3, 1, 0], vote(one.clone())),
+        (Encoding::Postcard, LeaderIdForm::Term, vec![3, 1, 1, 0], vote(one.clone())),
+        (Encoding::Postcard, LeaderIdForm::Term, vec![3, 0, 0], vote(None)),
         (
             Encoding::Msgpack,
-            Leader::TermAndNode,
+            LeaderIdForm::TermAndNode,
             b"\x92\x92\x03\x01\xc2".to_vec(),
             vote(one.clone()),
         ),
-        (Encoding::Msgpack, Leader::Term, b"\x92\x92\x03\xc0\xc2".to_vec(), vote(None)),
+        (Encoding::Msgpack, LeaderIdForm::Term, b"\x92\x92\x03\xc0\xc2".to_vec(), vote(None)),
         (
             Encoding::Bincode,
-            Leader::Term,
+            LeaderIdForm::Term,
             [bincode(&[3]), vec![1], bincode(&[1]), vec![1]].concat(),
             vote(one.clone()),
         ),
         (
             Encoding::Json,
-            Leader::Term,
+            LeaderIdForm::Term,
             json(r#"{"leader_id":{"term":3,"voted_for":1},"committed":false}"#),
             vote(one),
         ),
@@ -197,9 +201,9 @@ fn votes_are_read_with_both_leader_id_forms() {
 fn a_generated_command_has_the_bytes_that_openraft_writes() {
     let id = LogId { term: Term(3), index: LogIndex(7) };
     for encoding in ENCODINGS {
-        let codec = ValueCodec::Openraft(encoding, Leader::TermAndNode);
+        let codec = ValueCodec::Openraft(encoding, LeaderIdForm::TermAndNode);
         let (note, payload) = codec.encoded_command(id, "x").expect("a codec with term and node");
-        let (value, command) = normal(encoding, Leader::TermAndNode);
+        let (value, command) = normal(encoding, LeaderIdForm::TermAndNode);
         // `normal` uses the string "x" as its command, except in bincode.
         if encoding != Encoding::Bincode {
             assert_eq!(*payload, command[..]);
@@ -210,14 +214,17 @@ fn a_generated_command_has_the_bytes_that_openraft_writes() {
         let mut made = Vec::new();
         let entry = Entry { payload: Some(payload), ..read };
         codec.encode(&entry, &mut made).expect("an entry");
-        assert_eq!(codec.proven_term(&made, LogIndex(7)), Some(Term(3)), "{encoding:?}");
+        assert_eq!(codec.term_if_index_matches(&made, LogIndex(7)), Some(Term(3)), "{encoding:?}");
     }
-    assert_eq!(ValueCodec::Openraft(Encoding::Json, Leader::Term).encoded_command(id, "x"), None);
+    assert_eq!(
+        ValueCodec::Openraft(Encoding::Json, LeaderIdForm::Term).encoded_command(id, "x"),
+        None
+    );
 }
 
 #[test]
 fn node_ids_may_be_strings_in_postcard_and_bincode() {
-    let codec = |encoding| ValueCodec::Openraft(encoding, Leader::TermAndName);
+    let codec = |encoding| ValueCodec::Openraft(encoding, LeaderIdForm::TermAndName);
     let named = Some(Some(HardState {
         term: Some(Term(5)),
         vote: Some(Vote {
@@ -231,7 +238,10 @@ fn node_ids_may_be_strings_in_postcard_and_bincode() {
     assert_eq!(codec(Encoding::Bincode).hard_state(&bincode_vote), named);
     // A length beyond the end of the value, and bytes that are not UTF-8.
     assert_eq!(codec(Encoding::Bincode).hard_state(&bincode(&[5, u64::MAX])), None);
-    assert_eq!(codec(Encoding::Postcard).proven_term(b"\x03\x02\xff\xfe\x07\0", LogIndex(7)), None);
+    assert_eq!(
+        codec(Encoding::Postcard).term_if_index_matches(b"\x03\x02\xff\xfe\x07\0", LogIndex(7)),
+        None
+    );
 }
 
 #[test]
@@ -253,7 +263,8 @@ fn the_fast_path_agrees_with_the_general_decoder() {
             other
         };
         for value in truncated.chain((0..entry.len() * 8).map(with_flipped_bit)) {
-            for leader in [Leader::TermAndNode, Leader::TermAndName, Leader::Term] {
+            for leader in [LeaderIdForm::TermAndNode, LeaderIdForm::TermAndName, LeaderIdForm::Term]
+            {
                 let Some(found) = super::read_usual(leader, &value) else { continue };
                 let any = super::read_any(Encoding::Msgpack, leader, &value);
                 assert_eq!(Ok(found), any, "{leader:?} {value:x?}");
@@ -266,7 +277,7 @@ fn the_fast_path_agrees_with_the_general_decoder() {
 
 #[test]
 fn an_array_of_the_wrong_length_is_reported_with_the_expected_length() {
-    let entry = super::entry(Encoding::Msgpack, Leader::Term, b"\x93\x01\x02\x03");
+    let entry = super::entry(Encoding::Msgpack, LeaderIdForm::Term, b"\x93\x01\x02\x03");
     let expected = entry.err().and_then(|fault| fault.expected());
     assert_eq!(expected.as_deref(), Some("an array of 2 values or a map"));
 }

@@ -203,7 +203,7 @@ proptest! {
             let position = FilePosition { file: 0, offset_bytes: at as u64 };
             let mut piece = Builder::default();
             for index in first..first + count {
-                piece.add(index, position, 1, EntryFacts { run: None, damage_before: None, joined: 0 });
+                piece.add(index, position, 1, EntryFacts { run: None, damage_before: None, joined_entry_count: 0 });
             }
             replay.written.extend(piece.end());
         }

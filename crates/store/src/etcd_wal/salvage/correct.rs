@@ -9,7 +9,7 @@ use crate::StoreError;
 use crate::etcd_wal::format::{CHECKSUM, Length, Record, WORD_BYTES};
 use crate::etcd_wal::frames::{Frame, Frames, Stop};
 use crate::etcd_wal::segments::open_segments;
-use crate::etcd_wal::tail::is_continued;
+use crate::etcd_wal::tail::next_checksum_chains_from;
 use crate::salvage::CorrectedView;
 use crate::window::{Source, Window};
 use raftlog_model::bytes::{crc32c_before, crc32c_resumed, crc32c_wrong_byte, put_varint, u64_at};
@@ -71,7 +71,7 @@ fn first_checksum(source: &Source, begin: &Frame) -> Result<u32, StoreError> {
     let mut frames = Frames::new(source, begin.end());
     let Ok(next) = frames.step()? else { return Ok(begin.crc) };
     let before_next = crc32c_before(next.crc, frames.bytes(&next.data)?);
-    match next.kind != CHECKSUM && is_continued(source, &next, next.crc)? {
+    match next.kind != CHECKSUM && next_checksum_chains_from(source, &next, next.crc)? {
         true => Ok(before_next),
         false => Ok(begin.crc),
     }
@@ -101,7 +101,7 @@ fn correction(
     let data = bytes.get(position(frame.data.start)..position(frame.data.end));
     let Some(data) = data else { return Ok(None) };
     let found = crc32c_resumed(checksum, data);
-    if is_continued(source, frame, found)? {
+    if next_checksum_chains_from(source, frame, found)? {
         // The data is intact, so the stored checksum must be wrong.
         let right = encoded_checksum(bytes, frame, found);
         return Ok(right.map(|(offset, bytes)| (at.saturating_add(offset as u64), bytes)));

@@ -155,7 +155,7 @@ fn an_empty_newest_segment_is_reported_as_a_loss() {
         // The empty segment once held at least a hard state, possibly with a different vote.
         let salvaged = salvage.salvaged(&GroupId::Unnamed);
         assert_eq!(salvaged.open_end, Some(Some(LogIndex(3))));
-        assert_eq!(salvaged.state, crate::salvage::StateTaken::CommitBefore);
+        assert_eq!(salvaged.state, crate::salvage::StateOrigin::CommitBefore);
         assert_eq!(salvage.entries(&GroupId::Unnamed).unwrap().count(), 3);
     }
 }

@@ -10,10 +10,10 @@ use std::path::Path;
 use crate::bolt::mend_metas;
 use crate::raft_wal::format::{FrameHeader, HEADER_BYTES};
 use crate::raft_wal::frames::{Batch, Frames, Position};
-use crate::raft_wal::meta::{State, read_meta};
+use crate::raft_wal::meta::{SegmentList, read_meta};
 use crate::salvage::CorrectedView;
 use crate::window::Source;
-use crate::{StoreError, io_error, note};
+use crate::{StoreError, fault_with_message, io_error};
 use raftlog_model::bytes::{crc32c_resumed, crc32c_wrong_byte};
 use raftlog_model::{Code, Fault, Place, Severity};
 use raftlog_vfs::OpenMode;
@@ -57,12 +57,12 @@ impl Budget {
              limit. Batches that were not searched, and may have only one wrong byte: {count}. \
              Keep the source"
         );
-        Some(note(Code::R115, found).at(place).as_severity(Severity::Warning))
+        Some(fault_with_message(Code::R115, found).at(place).as_severity(Severity::Warning))
     }
 }
 
 /// Corrects the meta pages of the `wal-meta.db` at `path`, and the segment list in it.
-pub fn mend_list(mended: &mut CorrectedView, path: &Path) -> Result<(), StoreError> {
+pub fn correct_segment_list(mended: &mut CorrectedView, path: &Path) -> Result<(), StoreError> {
     if mended.fs().symlink_metadata(path).is_err() {
         return Ok(());
     }
@@ -95,7 +95,7 @@ pub fn mend_list(mended: &mut CorrectedView, path: &Path) -> Result<(), StoreErr
 /// digit was corrupted, several replacements parse. In that case this returns the lowest digit,
 /// and the number is corrected later from the segment contents.
 fn wrong_character(list: &mut [u8]) -> Option<(usize, u8)> {
-    let error = serde_json::from_slice::<State>(list).err()?;
+    let error = serde_json::from_slice::<SegmentList>(list).err()?;
     let end = error.column().saturating_add(1).min(list.len());
     for at in end.saturating_sub(CHARACTERS_BEFORE)..end {
         let original = *list.get(at)?;
@@ -103,7 +103,7 @@ fn wrong_character(list: &mut [u8]) -> Option<(usize, u8)> {
             *list.get_mut(at)? = right;
             // A space is never the right character, because Go writes JSON without spaces.
             // Accepting one could also hide an error in the following characters.
-            if right != b' ' && serde_json::from_slice::<State>(list).is_ok() {
+            if right != b' ' && serde_json::from_slice::<SegmentList>(list).is_ok() {
                 return Some((at, right));
             }
         }
@@ -114,7 +114,7 @@ fn wrong_character(list: &mut [u8]) -> Option<(usize, u8)> {
 
 /// Corrects the batches with a single wrong byte in the segment at `path`. `progress` is called
 /// with the offset of each batch.
-pub fn mend_segment(
+pub fn correct_segment(
     mended: &mut CorrectedView,
     path: &Path,
     budget: &mut Budget,
@@ -163,13 +163,14 @@ pub fn mend_segment(
 /// Finds a single wrong byte in the frames or the checksum of a batch. Returns its offset and the
 /// bits to flip.
 fn wrong_byte(batch: &Batch) -> Option<(u64, u8)> {
-    let difference = (batch.stored ^ batch.found).to_le_bytes();
+    let difference = (batch.stored_checksum ^ batch.computed_checksum).to_le_bytes();
     let mut wrong = difference.iter().enumerate().filter(|(_, bits)| **bits != 0);
     if let (Some((at, bits)), None) = (wrong.next(), wrong.next()) {
         return Some((batch.commit_at.saturating_add(CHECKSUM_AT + at as u64), *bits));
     }
     let covered_bytes = batch.commit_at.saturating_sub(batch.start);
-    let (from_end, bits) = crc32c_wrong_byte(batch.stored ^ batch.found, covered_bytes)?;
+    let (from_end, bits) =
+        crc32c_wrong_byte(batch.stored_checksum ^ batch.computed_checksum, covered_bytes)?;
     Some((batch.commit_at.checked_sub(from_end.checked_add(1)?)?, bits))
 }
 

@@ -19,7 +19,7 @@ use crate::redb::tables::Table;
 use raftlog_model::GroupId;
 
 /// How many record tables are tried for one group. The groups of known projects have up to three.
-const OWN_RECORDS_MAX: usize = 16;
+const RECORD_TABLES_PER_GROUP_MAX: usize = 16;
 
 /// The encoding and the name pattern of several logs, if they are groups of one store: all have the
 /// same types and encoding, and their names differ in one part only.
@@ -116,7 +116,7 @@ fn pattern_by_records(
     }
     let is_one_of_many = |group: &&str| {
         let own = |name: &&str| pattern_around_group(name, |part| part == *group);
-        let own = with_term.iter().filter_map(own).take(OWN_RECORDS_MAX);
+        let own = with_term.iter().filter_map(own).take(RECORD_TABLES_PER_GROUP_MAX);
         let mut own = own.map(|names| with_unnamed_group(names, with_term.iter().copied()));
         own.any(|names| with_term.iter().filter(|name| names.group(name).is_some()).count() > 1)
     };

@@ -118,7 +118,9 @@ impl Sample {
             _ if evidence == VoteEvidence::Agrees => self.entries > 0 || self.rows == 1,
             _ => {
                 self.is_mostly_entries()
-                    && (is_named || evidence == VoteEvidence::Hidden || !codec.is_weak())
+                    && (is_named
+                        || evidence == VoteEvidence::MayBeOnDamagedPage
+                        || !codec.may_match_by_chance())
             }
         }
     }
@@ -134,7 +136,7 @@ impl Sample {
         // so in a large sample only half of the rows must be in sequence.
         let in_sequence = self.in_sequence + 1 + 2 * wrong_rows;
         let wanted = self.rows.min(ENOUGH_ROWS.max(self.rows / 2));
-        !codec.is_weak() || in_sequence >= wanted && self.may_be_damage(wrong_rows)
+        !codec.may_match_by_chance() || in_sequence >= wanted && self.may_be_damage(wrong_rows)
     }
 }
 
@@ -162,7 +164,7 @@ pub(super) enum Doubt {
 pub(super) enum VoteEvidence {
     None,
     /// A damaged page may hold a vote.
-    Hidden,
+    MayBeOnDamagedPage,
     /// There is a vote, but its term is lower than that of the log, or it does not decode.
     Contradicts,
     /// There is a vote, or an id of the last purged entry, that fits the log.
@@ -220,7 +222,7 @@ impl<'p> Examiner<'p> {
             if !sample.proves_log(codec) {
                 continue;
             }
-            if !codec.is_weak() {
+            if !codec.may_match_by_chance() {
                 return Ok(Some(Contents::Log(codec)));
             }
             // The votes are read once for each encoding and not for each log.
@@ -244,7 +246,7 @@ impl<'p> Examiner<'p> {
         }
         let doubt = |evidence| match evidence {
             VoteEvidence::Contradicts => Doubt::OtherTerm,
-            VoteEvidence::Hidden => Doubt::DamagedPage,
+            VoteEvidence::MayBeOnDamagedPage => Doubt::DamagedPage,
             VoteEvidence::None | VoteEvidence::Agrees => Doubt::NoVote,
         };
         Ok(weak.first().map(|(codec, _, evidence)| Contents::MaybeLog(*codec, doubt(*evidence))))
@@ -341,7 +343,9 @@ impl Votes {
         match self.highest_term >= Some(term) || fits_purge {
             true => VoteEvidence::Agrees,
             false if self.has_record => VoteEvidence::Contradicts,
-            false if self.damaged.iter().any(|name| name != log) => VoteEvidence::Hidden,
+            false if self.damaged.iter().any(|name| name != log) => {
+                VoteEvidence::MayBeOnDamagedPage
+            }
             false => VoteEvidence::None,
         }
     }
@@ -367,7 +371,7 @@ pub(super) fn sample_rows(
             let Some(index) = log.key.index(key) else { continue };
             let value = log.value(&leaf, row);
             let Some((term, kind)) =
-                value.and_then(|value| log.codec.proven_term_and_kind(value, index))
+                value.and_then(|value| log.codec.term_and_kind_if_index_matches(value, index))
             else {
                 continue;
             };

@@ -18,7 +18,7 @@ use crate::redb::salvage::unlisted_tables::{UnlistedTables, best_versions, liste
 use crate::redb::schema::AssignedTables;
 use crate::redb::stable;
 use crate::redb::tables::{LOG_PAGE_NAME, TABLE_TREE, Table, read_tables, tables_in};
-use crate::{RedbSchema, StoreError, note};
+use crate::{RedbSchema, StoreError, fault_with_message};
 use raftlog_model::{Code, Fault, GroupId, LogIndex};
 
 /// Read limit for finding the newest version of each table, as a multiple of the file size. The
@@ -39,7 +39,7 @@ pub struct FoundTables {
     pub renamed_groups: BTreeSet<GroupId>,
     /// The surviving subtrees of a log table whose root page is damaged. Only filled in if the file
     /// holds a single log.
-    pub parts: Vec<Table>,
+    pub surviving_subtrees: Vec<Table>,
     /// Whether the newest commit certainly uses these parts. This is known for a closed file, which
     /// records the pages that are in use.
     pub are_parts_in_use: bool,
@@ -109,7 +109,7 @@ pub fn find_tables(
             newest: own,
             faults,
             renamed_groups: BTreeSet::new(),
-            parts,
+            surviving_subtrees: parts,
             are_parts_in_use,
             missing: 0,
         });
@@ -127,7 +127,7 @@ pub fn find_tables(
         assigned: log,
         faults,
         renamed_groups: completed.renamed_groups,
-        parts: completed.parts,
+        surviving_subtrees: completed.parts,
         are_parts_in_use: unlisted.in_use.is_some(),
         missing: table_count.saturating_sub(completed.newest.len() as u64),
     })
@@ -230,7 +230,7 @@ fn find_older_log(
     // Damaged lists may have wrong names, so they are only searched if the sound lists have no log.
     for listed in [&listed_tables(pages, faults)?, &all] {
         // The longest readable version of a table is the best sample for finding its role.
-        let buffer = PageBuffer::for_reads(READS_MAX);
+        let buffer = PageBuffer::with_read_budget(READS_MAX);
         let longest = best_versions(listed, &[], |table| {
             Ok((!has_damaged_root(pages, table, buffer.clone())?, table.definition.rows))
         })?;
@@ -254,9 +254,9 @@ fn newest_versions(
     listed: &[Table],
     known: &[Table],
 ) -> Result<Vec<Table>, StoreError> {
-    let buffer = PageBuffer::for_reads(READS_MAX);
+    let buffer = PageBuffer::with_read_budget(READS_MAX);
     // Logs with large entries must not use up the read limit for finding the newest vote.
-    let log_buffer = PageBuffer::for_reads(READS_MAX);
+    let log_buffer = PageBuffer::with_read_budget(READS_MAX);
     best_versions(listed, known, |table| {
         let mut assigned =
             AssignedTables::new(like.schema, like.layout.clone(), std::slice::from_ref(table));
@@ -328,7 +328,7 @@ pub fn lost_tables_fault(count: u64) -> Fault {
         1 => "damage in the table list hides one table and its name".to_owned(),
         count => format!("damage in the table list hides {count} tables and their names"),
     };
-    note(Code::R119, found)
+    fault_with_message(Code::R119, found)
 }
 
 /// The fault for a group that was renamed because its original name is lost (R119).
@@ -336,5 +336,5 @@ pub fn lost_name_fault(group: &GroupId, layout: &Layout) -> Fault {
     let table = layout.logs.names.table(group).unwrap_or_default();
     let found =
         format!("the name of this log is lost; its table gets the name {}", table.escape_debug());
-    note(Code::R119, found).in_group(group)
+    fault_with_message(Code::R119, found).in_group(group)
 }

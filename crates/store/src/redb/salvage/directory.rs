@@ -4,22 +4,26 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use crate::redb::directory::{Beside, HOLDS_OTHER_GROUPS, all_empty, group_of, names_of};
+use crate::redb::directory::{
+    HOLDS_OTHER_GROUPS, UnrelatedFiles, all_files_empty_error, group_of, names_of,
+};
 use crate::redb::layout::Names;
 use crate::redb::note::RedbNote;
 use crate::redb::origin::{self, RedbOrigin};
 use crate::redb::salvage::RedbSalvage;
 use crate::redb::schemas::Schema;
 use crate::redb::source::{FileLayout, RedbStore, describe_group};
-use crate::salvage::{Salvage, Salvaged, StateTaken};
-use crate::{Choice, Entries, Format, LogSource, RedbSchema, StoreError, StoreFile, note};
+use crate::salvage::{Salvage, Salvaged, StateOrigin};
+use crate::{
+    Choice, Entries, Format, LogSource, RedbSchema, StoreError, StoreFile, fault_with_message,
+};
 use raftlog_model::{Code, Fault, GroupId, LogState, Place};
 use raftlog_vfs::{Fs, Held};
 
 /// A directory with one redb file for each group, some of them damaged.
 pub struct RedbDirectorySalvage {
     /// What is left of each group's file.
-    members: BTreeMap<GroupId, Contents>,
+    contents_by_group: BTreeMap<GroupId, Contents>,
     /// The layout of the files.
     layout: FileLayout,
     /// The name pattern of the files.
@@ -28,7 +32,7 @@ pub struct RedbDirectorySalvage {
     mended: Vec<Place>,
     /// Faults in headers or file sizes. A repair writes new files without them.
     renewed: Vec<Fault>,
-    beside: Beside,
+    beside: UnrelatedFiles,
     _locks: Vec<Option<Box<dyn Held>>>,
 }
 
@@ -51,7 +55,7 @@ impl RedbDirectorySalvage {
         fs: &dyn Fs,
         files: Vec<(StoreFile, Option<Box<dyn Held>>)>,
         given: &RedbSchema,
-        mut beside: Beside,
+        mut beside: UnrelatedFiles,
     ) -> Result<RedbDirectorySalvage, StoreError> {
         let (files, locks): (Vec<StoreFile>, Vec<_>) = files.into_iter().unzip();
         let paths: Vec<&Path> = files.iter().map(|file| file.path.as_path()).collect();
@@ -65,7 +69,7 @@ impl RedbDirectorySalvage {
         }
         let Some(layout) = logs.iter().map(|(_, salvage)| salvage.file_layout()).next() else {
             let first = others.into_iter().find_map(|(_, error)| error);
-            return Err(first.unwrap_or_else(|| all_empty(&files)));
+            return Err(first.unwrap_or_else(|| all_files_empty_error(&files)));
         };
         let group = |file: &StoreFile| group_of(&names, &file.path).unwrap_or(GroupId::Unnamed);
         let mended = logs.iter().flat_map(|(_, log)| log.mended().to_vec()).collect();
@@ -81,7 +85,16 @@ impl RedbDirectorySalvage {
             members.insert(group, Contents::NoEntry(Box::new(state)));
         }
         let _locks = locks;
-        Ok(RedbDirectorySalvage { members, layout, names, files, mended, renewed, beside, _locks })
+        Ok(RedbDirectorySalvage {
+            contents_by_group: members,
+            layout,
+            names,
+            files,
+            mended,
+            renewed,
+            beside,
+            _locks,
+        })
     }
 }
 
@@ -95,7 +108,7 @@ fn salvage_file(
     if file.size_bytes == 0 {
         return Ok(Err(None));
     }
-    match RedbSalvage::open(fs, &file.path, given, None).map_err(StoreError::plain) {
+    match RedbSalvage::open(fs, &file.path, given, None).map_err(StoreError::without_candidates) {
         Ok(salvage) if salvage.holds_something() => Ok(Ok(salvage)),
         Ok(_) => Ok(Err(None)),
         Err(error @ (StoreError::Fault(_) | StoreError::NotFound { .. })) => Ok(Err(Some(error))),
@@ -144,7 +157,7 @@ fn state_without_entry(
                 Ok(store) => {
                     return match error {
                         // A file with other tables and no log is another program's database.
-                        Some(error) if store.holds_others() => Err(error),
+                        Some(error) if store.has_rows_outside_log() => Err(error),
                         _ => Ok((store.state(group)?, Salvaged::default())),
                     };
                 }
@@ -154,14 +167,14 @@ fn state_without_entry(
         }
     };
     let mut salvaged = Salvaged {
-        state: StateTaken::Lost,
+        state: StateOrigin::Lost,
         open_begin: true,
         open_end: Some(None),
         ..Salvaged::default()
     };
     salvaged.add_dropped(error.in_group(group));
     let found = format!("nothing can be read from {}", file.path.display());
-    salvaged.add_dropped(note(Code::R119, found).in_group(group));
+    salvaged.add_dropped(fault_with_message(Code::R119, found).in_group(group));
     Ok((state, salvaged))
 }
 
@@ -188,7 +201,7 @@ impl Salvage for RedbDirectorySalvage {
             let others = salvage.other_contents().into_iter();
             others.map(move |(table, rows)| (format!("{group}/{table}"), rows)).collect()
         };
-        let inside = self.members.iter().flat_map(named);
+        let inside = self.contents_by_group.iter().flat_map(named);
         inside.chain(self.beside.tables.iter().cloned()).collect()
     }
 
@@ -205,11 +218,11 @@ impl Salvage for RedbDirectorySalvage {
     }
 
     fn groups(&self) -> Vec<GroupId> {
-        self.members.keys().cloned().collect()
+        self.contents_by_group.keys().cloned().collect()
     }
 
     fn state(&self, group: &GroupId) -> LogState {
-        match self.members.get(group) {
+        match self.contents_by_group.get(group) {
             Some(Contents::Log(salvage, inner_group)) => {
                 let state = salvage.state(inner_group);
                 let note = RedbNote::read(&state.note).in_files(Some(self.names.clone()));
@@ -221,7 +234,7 @@ impl Salvage for RedbDirectorySalvage {
     }
 
     fn salvaged(&self, group: &GroupId) -> &Salvaged {
-        match self.members.get(group) {
+        match self.contents_by_group.get(group) {
             Some(Contents::Log(salvage, inner_group)) => salvage.salvaged(inner_group),
             Some(Contents::NoEntry(found)) => &found.1,
             None => Salvaged::empty(),
@@ -229,7 +242,7 @@ impl Salvage for RedbDirectorySalvage {
     }
 
     fn entries(&self, group: &GroupId) -> Result<Entries<'_>, StoreError> {
-        match self.members.get(group) {
+        match self.contents_by_group.get(group) {
             Some(Contents::Log(salvage, inner_group)) => salvage.entries(inner_group),
             _ => Ok(Box::new(std::iter::empty())),
         }

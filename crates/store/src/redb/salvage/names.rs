@@ -11,7 +11,7 @@ use crate::codec::ValueCodec;
 use crate::redb::discover::as_log;
 use crate::redb::entries::{EntryWalk, bounds};
 use crate::redb::layout::{KeyForm, Layout, LogTables, Names};
-use crate::redb::salvage::unlisted_logs::{LogForm, UnlistedLog, find_logs, find_records};
+use crate::redb::salvage::unlisted_logs::{LogForm, UnlistedLog, find_logs, find_vote_table};
 use crate::redb::salvage::unlisted_tables::UnlistedTables;
 use crate::redb::schema::{AssignedTables, GroupLog};
 use crate::redb::schemas;
@@ -49,7 +49,9 @@ pub fn complete_tables(
     let (mut layout, form) = (like.layout.clone(), LogForm::of(like));
     // If the record table (term and vote) is lost, take its name from the only known project that
     // uses this encoding.
-    if let (true, Some(project)) = (layout.confs.is_empty(), schemas::told_by(form.codec)) {
+    if let (true, Some(project)) =
+        (layout.confs.is_empty(), schemas::identified_by_codec(form.codec))
+    {
         layout.confs = project.layout.confs.clone();
     }
     let (renamed_groups, parts) = Default::default();
@@ -110,7 +112,7 @@ pub fn layout_by_contents(
     let Some(LogForm { key, value, codec }) = form else { return Ok(None) };
     let named = given.schema.as_deref().and_then(schemas::named);
     let known = named.filter(|schema| schema.known && schema.codec == codec);
-    let (schema, names) = match known.or_else(|| schemas::told_by(codec)) {
+    let (schema, names) = match known.or_else(|| schemas::identified_by_codec(codec)) {
         Some(schema) => (schema, schema.layout.logs.names.clone()),
         None => (schemas::of_codec(codec), Names::one("log")),
     };
@@ -176,7 +178,7 @@ impl CompletedTables {
         let name = records.names.bare.as_deref().filter(|_| has_only_unnamed);
         let Some(name) = name else { return Ok(()) };
         if self.newest.iter().all(|table| table.name != name)
-            && let Some(table) = find_records(unlisted, &self.newest, records, codec)?
+            && let Some(table) = find_vote_table(unlisted, &self.newest, records, codec)?
         {
             let name = name.to_owned();
             self.newest.push(Table { name, ..table });

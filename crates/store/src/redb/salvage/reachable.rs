@@ -30,7 +30,7 @@ fn index_of(leaf: &Leaf, row: usize, log: &GroupLog) -> Option<LogIndex> {
 pub fn runs_in(leaf: &Leaf, log: &GroupLog) -> Vec<LeafRun> {
     let entries = (0..leaf.row_count()).filter_map(|row| {
         let index = index_of(leaf, row, log)?;
-        Some((index, log.codec.proven_term(log.value(leaf, row)?, index)?))
+        Some((index, log.codec.term_if_index_matches(log.value(leaf, row)?, index)?))
     });
     LeafRun::of_entries(entries, leaf.child())
 }
@@ -154,7 +154,9 @@ impl Search<'_> {
             for row in 0..leaf.row_count() {
                 let Some(index) = index_of(&leaf, row, log) else { continue };
                 let value = log.value(&leaf, row);
-                if let Some(term) = value.and_then(|value| log.codec.proven_term(value, index)) {
+                if let Some(term) =
+                    value.and_then(|value| log.codec.term_if_index_matches(value, index))
+                {
                     recovered.known.add_run(IndexRange::single(index), term);
                     continue;
                 }

@@ -43,7 +43,9 @@ impl LogForm {
         let given = given.codec.or(schema.map(|schema| schema.codec));
         let codecs: Vec<ValueCodec> = match given {
             Some(codec) => vec![codec],
-            None => ValueCodec::ALL.into_iter().filter(|codec| !codec.is_weak()).collect(),
+            None => {
+                ValueCodec::ALL.into_iter().filter(|codec| !codec.may_match_by_chance()).collect()
+            }
         };
         let mut forms = Vec::new();
         for key in [KeyForm::U64, KeyForm::Bytes, KeyForm::Array, KeyForm::Pair] {
@@ -123,7 +125,7 @@ pub fn find_logs(
 /// Finds the table that contains the vote, among the tables that redb's newest commit may use and
 /// that are not `listed`. The table must have the key and value types of `records`. Returns `None`
 /// unless there is exactly one such table.
-pub fn find_records(
+pub fn find_vote_table(
     unlisted: &UnlistedTables<'_>,
     listed: &[Table],
     records: &RecordTables,

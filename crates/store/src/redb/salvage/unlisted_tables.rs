@@ -30,7 +30,7 @@ pub struct UnlistedTables<'p> {
     /// Pages that a branch refers to, and that therefore cannot be roots.
     with_parent: PageSet,
     /// Checksums of long pages, for each of [`WIDTHS`].
-    long: [LongPages; WIDTHS.len()],
+    long_page_checksums: [LongPages; WIDTHS.len()],
     /// Children that need not be read again.
     recent: RecentChildren,
     /// The tables from every table list in the file, current or old.
@@ -93,8 +93,14 @@ impl<'p> UnlistedTables<'p> {
     ) -> Result<UnlistedTables<'p>, StoreError> {
         let (in_use, listed_tables) = (InUse::read(pages, newest)?, listed_tables(pages, faults)?);
         let (with_parent, long, recent) = Default::default();
-        let mut unlisted =
-            UnlistedTables { pages, in_use, with_parent, long, recent, listed_tables };
+        let mut unlisted = UnlistedTables {
+            pages,
+            in_use,
+            with_parent,
+            long_page_checksums: long,
+            recent,
+            listed_tables,
+        };
         pages.for_each_page(|offset, page| {
             if unlisted.may_use(offset) {
                 for child in children_of(page) {
@@ -117,7 +123,7 @@ impl<'p> UnlistedTables<'p> {
     }
 
     fn has_right_checksum(&mut self, child: Child) -> Result<bool, StoreError> {
-        for (width, long) in WIDTHS.into_iter().zip(&mut self.long) {
+        for (width, long) in WIDTHS.into_iter().zip(&mut self.long_page_checksums) {
             let shape = shape(width);
             if !long.is_worth_reading(self.pages, child, &shape)? {
                 continue;
@@ -193,7 +199,7 @@ mod tests {
             pages: &pages,
             in_use: None,
             with_parent,
-            long,
+            long_page_checksums: long,
             recent,
             listed_tables,
         };

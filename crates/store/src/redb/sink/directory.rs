@@ -7,7 +7,7 @@ use crate::redb::note::RedbNote;
 use crate::redb::schemas::{self, Schema};
 use crate::redb::sink::RedbSink;
 use crate::redb::sink::target_schema::TargetSchema;
-use crate::target::{Partial, Sealed, Target};
+use crate::target::{PartialTarget, Sealed, Target};
 use crate::{LogSink, Profile, RedbFormat, StoreError};
 use raftlog_model::{Entry, GroupId, LogState};
 
@@ -22,7 +22,7 @@ pub struct RedbDirectorySink {
     current: Option<(GroupId, RedbSink)>,
     files: u64,
     bytes: u64,
-    partial: Partial,
+    partial: PartialTarget,
 }
 
 impl RedbDirectorySink {
@@ -32,7 +32,7 @@ impl RedbDirectorySink {
         schema: &'static Schema,
         (names, format): (Names, Option<RedbFormat>),
     ) -> Result<RedbDirectorySink, StoreError> {
-        let partial = Partial::directory(target)?;
+        let partial = PartialTarget::directory(target)?;
         Ok(RedbDirectorySink { schema, names, format, current: None, files: 0, bytes: 0, partial })
     }
 
@@ -92,7 +92,7 @@ impl LogSink for RedbDirectorySink {
         let format = self.format.unwrap_or_else(|| note.format(self.schema));
         let inside = group_in_file(self.schema, &note, group);
         let path = self.partial.path().join(file_name(&self.names, &self.target_schema(), group)?);
-        let created = Partial::file_at(self.partial.target().clone(), path)?;
+        let created = PartialTarget::file_at(self.partial.target().clone(), path)?;
         let mut file = RedbSink::in_file(created, (self.schema, format))?;
         file.begin_group(inside, state)?;
         self.current = Some((group.clone(), file));

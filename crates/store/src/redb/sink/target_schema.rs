@@ -59,7 +59,7 @@ impl TargetSchema<'_> {
             return Err(self.other_schema_error(group, state.schema.as_deref()));
         }
         let layout = if is_same { RedbNote::read(&state.note).layout } else { None };
-        Ok(layout.unwrap_or_else(|| self.schema.layout_of_new()))
+        Ok(layout.unwrap_or_else(|| self.schema.layout_for_new_log()))
     }
 
     /// The table for a group's entries, and the group number (0 unless the keys contain one).

@@ -5,7 +5,7 @@ use std::io::Read;
 use std::ops::Range;
 
 use crate::StoreError;
-use crate::rocksdb::database::checksum::{Checksum, low};
+use crate::rocksdb::database::checksum::{Checksum, low_32_bits};
 use crate::rocksdb::database::unsupported;
 use crate::window::Source;
 use raftlog_model::bytes::{Cursor, Overlong, u32_at};
@@ -55,7 +55,9 @@ impl BlockChecksums {
         let sum = self.checksum.of_block(covered);
         match self.context {
             0 => sum,
-            context => sum.wrapping_add(context ^ low(offset).wrapping_add(low(offset >> 32))),
+            context => sum.wrapping_add(
+                context ^ low_32_bits(offset).wrapping_add(low_32_bits(offset >> 32)),
+            ),
         }
     }
 

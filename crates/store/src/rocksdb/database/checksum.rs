@@ -31,11 +31,11 @@ impl Checksum {
             Checksum::None => 0,
             Checksum::Crc32c => crc32c_masked(covered),
             Checksum::XxHash32 => xxh32(covered, 0),
-            Checksum::XxHash64 => low(xxh64(covered, 0)),
+            Checksum::XxHash64 => low_32_bits(xxh64(covered, 0)),
             Checksum::Xxh3 => match covered.split_last() {
                 Some((last, block)) => {
                     // `kRandomPrime` in RocksDB's `table/format.cc`.
-                    low(xxh3_64(block)) ^ u32::from(*last).wrapping_mul(0x6b90_83d9)
+                    low_32_bits(xxh3_64(block)) ^ u32::from(*last).wrapping_mul(0x6b90_83d9)
                 }
                 None => 0,
             },
@@ -44,7 +44,7 @@ impl Checksum {
 }
 
 /// The low 32 bits of a number.
-pub fn low(number: u64) -> u32 {
+pub fn low_32_bits(number: u64) -> u32 {
     u32::try_from(number & u64::from(u32::MAX)).unwrap_or(u32::MAX)
 }
 

@@ -97,7 +97,7 @@ impl Files {
     }
 
     /// Whether the directory has no database files at all. RocksDB then creates a new database.
-    pub fn are_missing(&self) -> bool {
+    pub fn has_no_database(&self) -> bool {
         let is_current = |file: &StoreFile| file.path.ends_with(CURRENT);
         let has_data = !self.logs.is_empty() || !self.tables.is_empty();
         !has_data && self.manifests.is_empty() && !self.live.iter().any(is_current)

@@ -37,7 +37,7 @@ use self::ranges::DeletedRanges;
 use self::records::{Ending, Stop};
 use self::row::LostRange;
 use self::table::Table;
-use crate::{StoreError, StoreFile, broken, note};
+use crate::{StoreError, StoreFile, fault_with_expected, fault_with_message};
 use raftlog_model::{Code, Fault, FaultKind, Place, Severity};
 use raftlog_vfs::Fs;
 
@@ -232,7 +232,7 @@ impl Database {
 
     /// Whether all files are missing. RocksDB then creates a new database.
     pub fn is_gone(&self) -> bool {
-        self.files.are_missing()
+        self.files.has_no_database()
     }
 
     /// Total size of the torn writes at the ends of the logs.
@@ -248,7 +248,7 @@ impl Database {
     }
 
     /// Number of values in a column family. The count may include overwritten values.
-    pub fn recorded_rows(&self, family: &str) -> u64 {
+    pub fn value_count(&self, family: &str) -> u64 {
         let Some(family) = self.families.get(family) else { return 0 };
         let tables = family.tables.iter().map(Table::value_count);
         tables.fold(family.logged.value_count(), u64::saturating_add)
@@ -391,7 +391,7 @@ fn missing_writes_fault(logs: &[Log], manifest: &Manifest) -> Option<Fault> {
             );
             let (expected, found) = (expected.to_string(), Some(first.to_string()));
             let place = log.source.place(0, log.used_bytes);
-            return Some(broken(Code::R116, message, expected, found).at(place));
+            return Some(fault_with_expected(Code::R116, message, expected, found).at(place));
         }
         previous = previous.max(last);
     }
@@ -444,7 +444,7 @@ fn logs_elsewhere_fault(dir: &Path, log_dir: &Path) -> Fault {
         log_dir.display()
     );
     let place = Place { file: Arc::from(log_dir), offset_bytes: 0, len_bytes: 0 };
-    note(Code::R128, found).at(place).as_severity(Severity::Warning)
+    fault_with_message(Code::R128, found).at(place).as_severity(Severity::Warning)
 }
 
 /// Opens a table and returns its range deletions.

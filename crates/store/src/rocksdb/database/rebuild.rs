@@ -82,7 +82,7 @@ pub fn rebuild(
         }
         let note = replacement_note(&fault, found);
         faults.splice(..0, [*fault, note]);
-    } else if !files.are_missing() {
+    } else if !files.has_no_database() {
         // If all files are missing, RocksDB creates a new database, and nothing is damaged.
         faults.push(*fault);
     }
@@ -148,7 +148,7 @@ fn number_families(
 fn replacement_note(fault: &Fault, found: String) -> Fault {
     let found =
         format!("RocksDB does not start on this database, or loses rows when it does; {found}");
-    let note = crate::note(Code::R121, found);
+    let note = crate::fault_with_message(Code::R121, found);
     match &fault.place {
         Some(place) => note.at(place.clone()),
         None => note,

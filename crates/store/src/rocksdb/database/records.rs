@@ -90,7 +90,7 @@ enum Piece {
     /// The end of the file.
     End,
     /// A stale record from an older log that used the same file.
-    Older,
+    FromOlderLog,
     /// Bytes that are not a piece.
     Broken(FaultKind),
     /// A piece that is incomplete because the file ends.
@@ -139,7 +139,7 @@ impl<'s> Records<'s> {
                     self.ending = Some(Ending::Whole);
                     return Ok(None);
                 }
-                Piece::Older if record_start.is_none() => {
+                Piece::FromOlderLog if record_start.is_none() => {
                     // A damaged record may look like one of an older log.
                     if self.has_sound_piece_after(self.offset)? {
                         let name = "a record of this log".to_owned();
@@ -152,7 +152,7 @@ impl<'s> Records<'s> {
                     self.ending = Some(Ending::Whole);
                     return Ok(None);
                 }
-                Piece::End | Piece::Older => {
+                Piece::End | Piece::FromOlderLog => {
                     let kind = FaultKind::Missing { what: "the rest of", name: "a record".into() };
                     return self.stop(record_start, kind, MISSING);
                 }
@@ -244,7 +244,7 @@ impl<'s> Records<'s> {
                 || RECYCLED_METADATA_TYPES.contains(&code));
         let header = if has_number { RECYCLED_HEADER_BYTES } else { HEADER_BYTES };
         if was_recycled && !has_number && !is_first {
-            return Ok(Piece::Older);
+            return Ok(Piece::FromOlderLog);
         }
         let mut is_older = false;
         if let (true, Some(number)) = (has_number, number) {
@@ -253,7 +253,7 @@ impl<'s> Records<'s> {
             is_older = u64::from(found) != number & u64::from(u32::MAX);
             // A piece at offset 0 only counts as part of an older log if its checksum is correct.
             if is_older && !is_first {
-                return Ok(Piece::Older);
+                return Ok(Piece::FromOlderLog);
             }
         }
         let needed = header.saturating_add(len.into());
@@ -275,7 +275,7 @@ impl<'s> Records<'s> {
             return Ok(Piece::Broken(FaultKind::Checksum { what, expected, found }));
         }
         if is_older {
-            return Ok(Piece::Older);
+            return Ok(Piece::FromOlderLog);
         }
         let code = if has_number && code <= RECYCLED + LAST { code - RECYCLED } else { code };
         if !(WHOLE..=LAST).contains(&code) && code != COMPRESSION && !METADATA_TYPES.contains(&code)

@@ -33,7 +33,7 @@ pub(super) fn describe(fs: &dyn Fs, root: &Path) -> String {
 
 /// Every image of `disk` as [`describe`] shows it, sorted.
 fn describe_images(disk: &Disk) -> Vec<String> {
-    let images = disk.images(Tries::default());
+    let images = disk.images(ImageSampling::default());
     assert!(images.is_exhaustive());
     let mut shown: Vec<String> =
         images.distinct().map(|image| describe(&SimFs::on(image.disk), Path::new("/"))).collect();

@@ -26,14 +26,14 @@ const POWER_CUTS: [Profile; 4] =
     [Profile::StrictPosix, Profile::Ext4Ordered, Profile::Xfs, Profile::NoReorder];
 
 /// The digests of all images that are tried.
-fn digests(disk: &Disk, tries: Tries) -> BTreeSet<u128> {
+fn digests(disk: &Disk, tries: ImageSampling) -> BTreeSet<u128> {
     disk.images(tries).distinct().map(|image| image.digest).collect()
 }
 
 /// The digest of the only image of `disk` under `profile`.
 fn only_digest(disk: &Disk, profile: Profile) -> u128 {
     let images: Vec<_> =
-        disk.clone().with_profile(profile).images(Tries::default()).distinct().collect();
+        disk.clone().with_profile(profile).images(ImageSampling::default()).distinct().collect();
     assert_eq!(images.len(), 1);
     images[0].digest
 }
@@ -44,7 +44,10 @@ fn describe_disk(disk: &Disk) -> String {
 }
 
 fn describe_images(disk: &Disk) -> BTreeSet<String> {
-    disk.images(Tries::default()).distinct().map(|image| describe_disk(&image.disk)).collect()
+    disk.images(ImageSampling::default())
+        .distinct()
+        .map(|image| describe_disk(&image.disk))
+        .collect()
 }
 
 fn create(fs: &SimFs, name: &str) -> Box<dyn VfsFile> {
@@ -101,7 +104,7 @@ proptest! {
                     try_call(&fs, call);
                 }
                 let disk = fs.disk();
-                let images = disk.images(Tries::default());
+                let images = disk.images(ImageSampling::default());
                 if !images.is_exhaustive() {
                     break;
                 }
@@ -123,7 +126,7 @@ proptest! {
     ) {
         for profile in POWER_CUTS {
             let fs = fs_after(&calls, profile);
-            let mut images = fs.disk().images(Tries { exhaustive_max: 300, ..Tries::default() });
+            let mut images = fs.disk().images(ImageSampling { exhaustive_max: 300, ..ImageSampling::default() });
             let mut contents_by_digest = BTreeMap::new();
             let mut digests_by_content = BTreeMap::new();
             let mut choice = Choice::default();
@@ -146,16 +149,16 @@ proptest! {
         for profile in POWER_CUTS {
             let fs = fs_after(&calls, profile);
             let disk = fs.disk();
-            if !disk.images(Tries::default()).is_exhaustive() {
+            if !disk.images(ImageSampling::default()).is_exhaustive() {
                 continue;
             }
-            let all = digests(&disk, Tries::default());
+            let all = digests(&disk, ImageSampling::default());
             let tries = untorn_samples(Seed(seed));
             let samples = digests(&disk, tries);
             prop_assert!(samples.is_subset(&all), "{}", profile);
             prop_assert!(samples.contains(&only_digest(&disk, Profile::Kill)), "{}", profile);
             prop_assert!(samples.contains(&only_digest(&disk, Profile::Drop)), "{}", profile);
-            let torn = Tries { torn: Torn::Bytes, ..tries };
+            let torn = ImageSampling { torn: Torn::Bytes, ..tries };
             let once: Vec<u128> = disk.images(torn).distinct().map(|image| image.digest).collect();
             let twice: Vec<u128> = disk.images(torn).distinct().map(|image| image.digest).collect();
             prop_assert_eq!(once, twice, "the same seed gave different samples");
@@ -166,10 +169,10 @@ proptest! {
     fn an_image_has_no_pending_changes(calls in prop::collection::vec(any_call(), 1..14)) {
         for profile in POWER_CUTS {
             let fs = fs_after(&calls, profile);
-            let tries = Tries { exhaustive_max: 40, ..Tries::default() };
+            let tries = ImageSampling { exhaustive_max: 40, ..ImageSampling::default() };
             for image in fs.disk().images(tries).distinct().take(40) {
                 // With nothing pending, a second power cut can only leave the same image.
-                let images = digests(&image.disk, Tries::default());
+                let images = digests(&image.disk, ImageSampling::default());
                 prop_assert_eq!(images, BTreeSet::from([image.digest]));
             }
         }
@@ -188,7 +191,7 @@ fn a_file_that_only_grew_has_its_largest_surviving_size() {
         for extreme in [Profile::Kill, Profile::Drop] {
             assert!(samples.contains(&only_digest(&fs.disk(), extreme)), "{profile}, {extreme}");
         }
-        assert!(samples.is_subset(&digests(&fs.disk(), Tries::default())), "{profile}");
+        assert!(samples.is_subset(&digests(&fs.disk(), ImageSampling::default())), "{profile}");
     }
 }
 
@@ -214,7 +217,7 @@ fn a_journalled_size_stays_durable_under_another_profile() {
             fs.sync_dir(Path::new(ROOT)).expect("the journal is synced");
             file.write_at(300, &[b'D'; 4000]).expect("written");
             let disk = fs.disk();
-            let all = digests(&disk, Tries::default());
+            let all = digests(&disk, ImageSampling::default());
             let samples = digests(&disk, untorn_samples(ANY_SEED));
             assert!(samples.is_subset(&all), "{profile}");
             for extreme in [Profile::Kill, Profile::Drop] {
@@ -239,7 +242,7 @@ fn many_pending_changes_are_sampled_and_each_is_tried_alone() {
         file.write_at(page * 4096, &[b'B'; 4096]).expect("written");
     }
     let disk = fs.disk();
-    let tries = Tries { torn: Torn::No, ..Tries::default() };
+    let tries = ImageSampling { torn: Torn::No, ..ImageSampling::default() };
     let images = disk.images(tries);
     assert!(!images.is_exhaustive());
     assert_eq!(images.len(), 512);
@@ -252,7 +255,7 @@ fn many_pending_changes_are_sampled_and_each_is_tried_alone() {
     assert!(seen.contains("a=A4096,.49152,B4096"), "the last write alone");
     assert!(seen.contains("a=B4096,.4096,B49152"), "all but the second");
     assert!(seen.contains("a=B53248"), "all but the last");
-    let other = digests(&disk, Tries { seed: Seed(1), ..tries });
+    let other = digests(&disk, ImageSampling { seed: Seed(1), ..tries });
     assert_ne!(digests(&disk, tries), other, "another seed, other samples");
 }
 
@@ -262,7 +265,7 @@ fn torn_pages_mix_two_versions_by_sector_or_byte() {
         let (fs, file) = fs_with_one_page(Profile::StrictPosix);
         file.write_at(0, &[b'B'; 4096]).expect("written");
         let mut shortest_run = 4096;
-        let tries = Tries { torn, exhaustive_max: 0, ..Tries::default() };
+        let tries = ImageSampling { torn, exhaustive_max: 0, ..ImageSampling::default() };
         for image in fs.disk().images(tries).distinct() {
             let fs = SimFs::on(image.disk);
             let mut bytes = [0; 4096];
@@ -285,23 +288,32 @@ fn torn_images_are_sampled_after_the_listed_images() {
     let (fs, file) = fs_with_one_page(Profile::StrictPosix);
     file.write_at(0, &[b'B'; 4096]).expect("written");
     let all = |tries| fs.disk().images(tries).distinct().map(|image| image.digest);
-    let whole: Vec<u128> = all(Tries::default()).collect();
+    let whole: Vec<u128> = all(ImageSampling::default()).collect();
     // Eight images with torn pages are tried after all others. Some of them may be the same.
-    let images = fs.disk().images(Tries { torn_more: 8, ..Tries::default() });
+    let images = fs.disk().images(ImageSampling { torn_more: 8, ..ImageSampling::default() });
     assert!(images.is_exhaustive());
     let with_torn: Vec<u128> = images.distinct().map(|image| image.digest).collect();
     assert!(with_torn.len() > whole.len() + 4, "{} and {}", whole.len(), with_torn.len());
     assert!(with_torn.starts_with(&whole), "the listed images were renumbered");
-    let never = Tries { torn: Torn::No, torn_more: 8, ..Tries::default() };
+    let never = ImageSampling { torn: Torn::No, torn_more: 8, ..ImageSampling::default() };
     assert_eq!(all(never).collect::<Vec<_>>(), whole);
     // Nothing is pending that could be torn.
     file.sync().expect("synced");
-    assert_eq!(fs.disk().images(Tries { torn_more: 8, ..Tries::default() }).len(), 1);
+    assert_eq!(
+        fs.disk().images(ImageSampling { torn_more: 8, ..ImageSampling::default() }).len(),
+        1
+    );
 }
 
 /// Settings that always sample images instead of listing them, and never tear a page.
-fn untorn_samples(seed: Seed) -> Tries {
-    Tries { torn: Torn::No, seed, exhaustive_max: 0, samples: 64, ..Tries::default() }
+fn untorn_samples(seed: Seed) -> ImageSampling {
+    ImageSampling {
+        torn: Torn::No,
+        seed,
+        exhaustive_max: 0,
+        samples: 64,
+        ..ImageSampling::default()
+    }
 }
 
 #[test]
@@ -310,7 +322,7 @@ fn without_powersafe_overwrite_a_torn_sector_may_hold_anything() {
         let (fs, file) = fs_with_one_page(Profile::StrictPosix);
         // Changes a few bytes of the third sector.
         file.write_at(1030, b"BBB").expect("written");
-        let tries = Tries { exhaustive_max: 0, psow, ..Tries::default() };
+        let tries = ImageSampling { exhaustive_max: 0, psow, ..ImageSampling::default() };
         let mut images_with_other_bytes = 0;
         for image in fs.disk().images(tries).distinct() {
             let fs = SimFs::on(image.disk);
@@ -446,7 +458,7 @@ fn a_watcher_sees_each_mutating_call_before_it_happens() {
     let seen = Arc::new(Mutex::new(Vec::new()));
     let seen_by_watcher = Arc::clone(&seen);
     fs.watch(move |moment| {
-        let images = moment.disk.images(Tries::default()).distinct().count();
+        let images = moment.disk.images(ImageSampling::default()).distinct().count();
         let call = (moment.call, moment.operation.is_sync(), images);
         seen_by_watcher.lock().expect("not poisoned").push(call);
     });
@@ -495,7 +507,7 @@ fn every_change_with_several_possible_outcomes_is_a_decision() {
     let (fs, file) = fs_with_one_page(Profile::StrictPosix);
     create(&fs, "/b");
     file.write_at(0, &[b'B'; 4097]).expect("written");
-    let mut images = fs.disk().images(Tries::default());
+    let mut images = fs.disk().images(ImageSampling::default());
     let mut choice = Choice::default();
     let mut seen = BTreeSet::new();
     for no in 0..images.len() {
