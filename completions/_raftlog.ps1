@@ -251,7 +251,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('--cluster', '--cluster', [CompletionResultType]::ParameterName, 'Also cut the power of N nodes with the same log at the same moment (3 if N is left out)')
             [CompletionResult]::new('--without', '--without', [CompletionResultType]::ParameterName, 'Skip these workload steps, counted from 0: 3,7-9')
             [CompletionResult]::new('--payload-max', '--payload-max', [CompletionResultType]::ParameterName, 'Truncate longer payloads to this many bytes')
-            [CompletionResult]::new('--shape', '--shape', [CompletionResultType]::ParameterName, 'Imitate the store that a case came from; SHAPE is printed with the case')
+            [CompletionResult]::new('--shape', '--shape', [CompletionResultType]::ParameterName, 'Replay a case without the store that its workload imitated; copy SHAPE from the printed case')
             [CompletionResult]::new('--process', '--process', [CompletionResultType]::ParameterName, 'Instead of simulating, kill N real processes that write to --dir')
             [CompletionResult]::new('--dir', '--dir', [CompletionResultType]::ParameterName, 'Directory for --process (empty or new); for --disk measured, a directory on the disk to measure')
             [CompletionResult]::new('--child', '--child', [CompletionResultType]::ParameterName, 'Run as a child process of --process, starting at this operation')

@@ -240,7 +240,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
             cand --cluster 'Also cut the power of N nodes with the same log at the same moment (3 if N is left out)'
             cand --without 'Skip these workload steps, counted from 0: 3,7-9'
             cand --payload-max 'Truncate longer payloads to this many bytes'
-            cand --shape 'Imitate the store that a case came from; SHAPE is printed with the case'
+            cand --shape 'Replay a case without the store that its workload imitated; copy SHAPE from the printed case'
             cand --process 'Instead of simulating, kill N real processes that write to --dir'
             cand --dir 'Directory for --process (empty or new); for --disk measured, a directory on the disk to measure'
             cand --child 'Run as a child process of --process, starting at this operation'

@@ -69,7 +69,7 @@ digest\t'the SHA-256'
 hex\t'all bytes in hexadecimal'
 base64\t'all bytes in base64'
 utf8\t'as text, or base64 if it is not text; etcd requests are decoded, with values but without passwords'
-auto\t'decoded if raftlog knows the program, else base64; for etcd only the method, the key and the size of the value'
+auto\t'decoded if raftlog knows the program, else base64; for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
 readable\t'for people: decoded with values, or as text; without tokens and passwords of Consul, etcd and Nomad'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
@@ -654,7 +654,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l images -d '
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l cluster -d 'Also cut the power of N nodes with the same log at the same moment (3 if N is left out)' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l without -d 'Skip these workload steps, counted from 0: 3,7-9' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l payload-max -d 'Truncate longer payloads to this many bytes' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l shape -d 'Imitate the store that a case came from; SHAPE is printed with the case' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l shape -d 'Replay a case without the store that its workload imitated; copy SHAPE from the printed case' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l process -d 'Instead of simulating, kill N real processes that write to --dir' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l dir -d 'Directory for --process (empty or new); for --disk measured, a directory on the disk to measure' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l child -d 'Run as a child process of --process, starting at this operation' -r
