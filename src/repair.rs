@@ -500,7 +500,8 @@ impl Job<'_> {
         };
         let next = covered.next().unwrap_or(covered);
         let begins_late = repair.open_begin && repair.first_index.is_some_and(|first| first > next);
-        repair.holes.iter().any(is_reached) || begins_late
+        // `repair.holes` lists at most `HOLES_MAX` holes.
+        self.salvage.salvaged(&GroupId::Unnamed).missing.iter().any(is_reached) || begins_late
     }
 
     /// Whether a snapshot covers everything that may be missing before the `first` entry of a
