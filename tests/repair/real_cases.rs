@@ -6,9 +6,11 @@ use std::fs;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
+use raftlog::model::{Entry, LogIndex, Term};
 use serde_json::{Value, json};
 
 use crate::support::codes::{DAMAGE, GAP_AFTER_SNAPSHOT};
+use crate::support::stores::{write_bolt_entries, write_snapshot};
 use crate::support::{bolt, etcd, fixtures, raft_wal, raftlog, result_of, run_json, succeed, text};
 
 /// A damaged store, unpacked into a temporary directory.
@@ -211,6 +213,25 @@ fn a_hole_that_the_snapshot_covers_does_not_stop_the_server() {
 }
 
 #[test]
+fn a_hole_after_the_snapshot_is_found_even_if_the_report_cannot_list_it() {
+    let dir = tempfile::tempdir().expect("directory");
+    let [node, out] = ["node", "new"].map(|name| dir.path().join(name));
+    write_snapshot(&node.join("raft"), (1, 4_100), &["n1"]);
+    let entry = |index| Entry::command(LogIndex(index), Term(1), &[7; 1_800]);
+    let log = node.join("raft/raft.db");
+    write_bolt_entries(&log, &(1..=4_200).map(entry).collect::<Vec<_>>(), None);
+    // Each leaf page holds two entries. Zero every other leaf.
+    let mut bytes = fs::read(&log).expect("log");
+    let leaves = bytes.chunks_mut(4096).filter(|page| page[1_000..1_100] == [7; 100]);
+    leaves.skip(1).step_by(2).for_each(|page| page.fill(0));
+    fs::write(&log, bytes).expect("damaged");
+    let (_, report) = run_json(&["repair", text(&node), "--out", text(&out), "--dry-run"]);
+    let result = &report["result"];
+    assert_eq!(result["holes"][999], json!({"first": 3_999, "last": 4_000}));
+    assert_eq!(result["rejoin"], true);
+}
+
+#[test]
 fn a_node_with_a_hole_and_no_snapshot_is_told_to_join_again() {
     let case = Case::unpack("hole-below-snapshot", "hole-below-snapshot");
     let snapshots = case.path().join("raft/snapshots");
@@ -286,6 +307,48 @@ fn a_wrong_bit_in_an_etcd_segment_before_the_snapshot_is_corrected() {
     assert_eq!((code, &report["result"]["holes"]), (3, &json!([])), "{report}");
     let (code, out, err) = result_of(&raftlog(["verify", text(&case.out())]));
     assert!([0, 3].contains(&code), "{out}{err}");
+}
+
+/// Unpacks an etcd log of three segments into `dir`, and removes all but the segments at the
+/// positions `kept`. Flips a bit of byte `at` in the first remaining segment, and repairs the log
+/// into `dir/new`. Returns the result of `repair`, and the name and original bytes of that segment.
+fn repair_etcd_segments(dir: &Path, kept: &[usize], at: usize) -> (Value, String, Vec<u8>) {
+    etcd::unpack(etcd::WRITTEN_BY_WAL_PACKAGE, dir);
+    let log = dir.join(etcd::WRITTEN_BY_WAL_PACKAGE).join("wal");
+    let names = crate::support::names_in(&log);
+    for (_, name) in names.iter().enumerate().filter(|(position, _)| !kept.contains(position)) {
+        fs::remove_file(log.join(name)).expect("removed");
+    }
+    let name = names[kept[0]].clone();
+    let original = fs::read(log.join(&name)).expect("segment");
+    let mut damaged = original.clone();
+    damaged[at] ^= 2;
+    fs::write(log.join(&name), damaged).expect("damaged");
+    let (_, report) = run_json(&["repair", text(&log), "--out", text(&dir.join("new"))]);
+    (report["result"].clone(), name, original)
+}
+
+/// In segment 1, byte 12 belongs to the initial checksum and byte 35 is the node id. In segment 0,
+/// they are bytes 11 and 35.
+#[test]
+fn a_wrong_initial_etcd_checksum_is_told_apart_from_wrong_metadata() {
+    for (kept, at) in [(&[1, 2][..], 12), (&[1, 2], 35), (&[0], 11), (&[0], 35)] {
+        let dir = tempfile::tempdir().expect("directory");
+        let (result, name, original) = repair_etcd_segments(dir.path(), kept, at);
+        assert_eq!(result["mended"][0]["offset_bytes"], at, "{kept:?}: {result}");
+        assert!(fs::read(dir.path().join("new").join(name)).expect("copy") == original, "{at}");
+        assert!(kept.len() == 1 || result["last_index"] == 199, "{result}");
+    }
+}
+
+/// Without a second segment, either correction would satisfy all checksums.
+#[test]
+fn the_node_id_in_the_only_etcd_segment_is_not_guessed() {
+    for at in [12, 35] {
+        let dir = tempfile::tempdir().expect("directory");
+        let (result, ..) = repair_etcd_segments(dir.path(), &[1], at);
+        assert!(result.is_null() && !dir.path().join("new").exists(), "{result}");
+    }
 }
 
 /// Runs `repair`. Returns its exit code, and stdout followed by stderr.

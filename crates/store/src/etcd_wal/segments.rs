@@ -71,13 +71,19 @@ pub fn open_segments(
 /// The member and the cluster that a segment names in its second record. `None` if the segment
 /// names none, or if the record is damaged.
 fn owner_of(source: &Source) -> Result<Option<Metadata>, StoreError> {
+    let owner = intact_metadata(source)?.and_then(|data| Metadata::read(&data).ok());
+    Ok(owner.filter(|owner| owner.node != 0 && owner.cluster != 0))
+}
+
+/// The data of a segment's metadata record, if it matches the segment's initial checksum.
+pub(super) fn intact_metadata(source: &Source) -> Result<Option<Vec<u8>>, StoreError> {
     let mut frames = Frames::new(source, 0);
     let Ok(begin) = frames.step()? else { return Ok(None) };
     let Ok(frame) = frames.step()? else { return Ok(None) };
     let data = frames.bytes(&frame.data)?;
-    let is_sound = (begin.kind, frame.kind) == (CHECKSUM, METADATA)
+    let is_intact = (begin.kind, frame.kind) == (CHECKSUM, METADATA)
         && crc32c_resumed(begin.crc, data) == frame.crc;
-    Ok(Metadata::read(data).ok().filter(|owner| is_sound && owner.node != 0 && owner.cluster != 0))
+    Ok(is_intact.then(|| data.to_vec()))
 }
 
 /// Decides which of the `owners` named in the segments owns the log in `dir`. A member that the

@@ -8,7 +8,7 @@ use std::path::Path;
 use crate::StoreError;
 use crate::etcd_wal::format::{CHECKSUM, Length, Record, WORD_BYTES};
 use crate::etcd_wal::frames::{Frame, Frames, Stop};
-use crate::etcd_wal::segments::open_segments;
+use crate::etcd_wal::segments::{intact_metadata, open_segments};
 use crate::etcd_wal::tail::next_checksum_chains_from;
 use crate::salvage::CorrectedView;
 use crate::window::{Source, Window};
@@ -25,7 +25,8 @@ const HEAD_BYTES: usize = 8 + 2 + 6 + 6;
 pub fn mend_records(mended: &mut CorrectedView, dir: &Path) -> Result<(), StoreError> {
     // The checksum up to the previous record; `None` before the first one.
     let mut checksum: Option<u32> = None;
-    for segment in open_segments(mended.view(), dir)?.0 {
+    let segments = open_segments(mended.view(), dir)?.0;
+    for segment in &segments {
         let source = &segment.source;
         let mut frames = Frames::new(source, 0);
         loop {
@@ -38,7 +39,12 @@ pub fn mend_records(mended: &mut CorrectedView, dir: &Path) -> Result<(), StoreE
                 }
                 (Ok(frame), None) if frame.kind == CHECKSUM => {
                     // The initial checksum can only be verified against the records after it.
-                    let first = first_checksum(source, frame)?;
+                    let sources = segments.iter().map(|segment| &segment.source);
+                    let Some(first) = first_checksum(source, frame, sources)? else {
+                        // Skip the metadata record too, because correcting it would be a guess.
+                        checksum = frames.step()?.ok().map(|metadata| metadata.crc);
+                        continue;
+                    };
                     checksum = Some(first);
                     first == frame.crc
                 }
@@ -65,16 +71,41 @@ pub fn mend_records(mended: &mut CorrectedView, dir: &Path) -> Result<(), StoreE
     Ok(())
 }
 
-/// The initial checksum of a log. `begin` is the checksum record at its start. The stored value is
-/// used unless the next two records prove that it is wrong.
-fn first_checksum(source: &Source, begin: &Frame) -> Result<u32, StoreError> {
+/// The initial checksum of a log. `begin` is the checksum record at the start of `source`, and the
+/// metadata record follows it. If the two disagree, either may be damaged: later checksums are
+/// valid in both cases, so the evidence must come from elsewhere, such as the log's other
+/// `segments`. Returns `None` if there is no such evidence.
+fn first_checksum<'s>(
+    source: &Source,
+    begin: &Frame,
+    segments: impl Iterator<Item = &'s Source>,
+) -> Result<Option<u32>, StoreError> {
     let mut frames = Frames::new(source, begin.end());
-    let Ok(next) = frames.step()? else { return Ok(begin.crc) };
-    let before_next = crc32c_before(next.crc, frames.bytes(&next.data)?);
-    match next.kind != CHECKSUM && next_checksum_chains_from(source, &next, next.crc)? {
-        true => Ok(before_next),
-        false => Ok(begin.crc),
+    let Ok(next) = frames.step()? else { return Ok(Some(begin.crc)) };
+    let data = frames.bytes(&next.data)?;
+    let (stored, computed) = (begin.crc, crc32c_before(next.crc, data));
+    if stored == computed
+        || next.kind == CHECKSUM
+        || !next_checksum_chains_from(source, &next, next.crc)?
+    {
+        return Ok(Some(stored));
     }
+    // Until its first segment is purged, a log begins with checksum 0.
+    if stored == 0 || computed == 0 {
+        return Ok(Some(0));
+    }
+    // Every segment repeats the metadata.
+    for segment in segments {
+        let proven = intact_metadata(segment)?.map(|metadata| crc32c_before(next.crc, &metadata));
+        if proven == Some(stored) || proven == Some(computed) {
+            return Ok(proven);
+        }
+    }
+    // A wrong byte among the first four bytes of the metadata has the same effect as a wrong byte
+    // in the initial checksum. Only a later one is unambiguous.
+    let len_bytes = data.len() as u64;
+    let wrong = crc32c_wrong_byte(next.crc ^ crc32c_resumed(stored, data), len_bytes);
+    Ok(wrong.filter(|(from_end, _)| from_end.saturating_add(4) < len_bytes).map(|_| stored))
 }
 
 /// Finds the wrong bytes of the record at `at`, which does not match the running checksum.
