@@ -293,18 +293,19 @@ impl Session {
         Some(chown_command(owner, target))
     }
 
-    /// The exit code after writing to standard output. If writing succeeded, this is `exit`. If it
-    /// failed, the error is printed and its exit code is returned. If the reader left early, as
-    /// `head` does, the result is `Exit::Ok`, unless `exit` reports a failure or a signal.
+    /// The exit code after writing to standard output. If writing failed, the error is printed and
+    /// its exit code is returned. Otherwise the result is `exit`, even if the reader left early, as
+    /// `head` does: a script may rely on the code of a finding or a failure.
     pub fn exit_after(&self, written: Result<(), Stopped>, exit: Exit) -> Exit {
         match written {
-            Ok(()) => exit,
-            // A failure stays a failure if the reader goes away: a backup whose stream was closed
-            // is not complete.
-            Err(Stopped::Closed) if exit.is_failure() || self.interruption.exit() == Some(exit) => {
-                exit
+            // Without a signal, it was the closed pipe that cancelled the command.
+            Err(Stopped::Closed)
+                if matches!(exit, Exit::Interrupted | Exit::Terminated)
+                    && self.interruption.exit() != Some(exit) =>
+            {
+                Exit::Ok
             }
-            Err(Stopped::Closed) => Exit::Ok,
+            Ok(()) | Err(Stopped::Closed) => exit,
             Err(Stopped::Failed(error)) => {
                 let failure =
                     Failure::new(Kind::Io, "cannot write to standard output").cause(error);
