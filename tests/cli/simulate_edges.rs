@@ -90,6 +90,30 @@ fn a_closed_output_pipe_ends_the_simulation_silently() {
 }
 
 #[test]
+fn a_closed_output_pipe_does_not_hide_a_broken_guarantee() {
+    let (reader, writer) = std::io::pipe().expect("a pipe");
+    drop(reader);
+    let arguments = format!("{SMALL} --engine raft-fastlog --durability 1");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_raftlog"));
+    let output = command.args(arguments.split_whitespace()).stdout(writer).output().expect("runs");
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
+}
+
+#[test]
+fn a_child_that_fails_before_its_first_message_is_not_counted_as_killed() {
+    // The file size limit makes the child fail. Repeated, because its exit races with the parent.
+    let script = "ulimit -f 0; exec \"$0\" simulate --process 1 --dir log";
+    for _ in 0..10 {
+        let dir = tempfile::tempdir().expect("a directory");
+        let mut shell = Command::new("sh");
+        shell.args(["-c", script, env!("CARGO_BIN_EXE_raftlog")]).current_dir(dir.path());
+        let (code, stdout, stderr) = result_of(&shell.output().expect("runs"));
+        let message = "exited before it was killed: exit status: 14, error: cannot write";
+        assert!(code == 1 && stdout.contains(message), "{stdout}{stderr}");
+    }
+}
+
+#[test]
 fn a_report_that_cannot_be_written_is_refused_before_anything_is_tried() {
     let (code, stdout, stderr) = run(&format!("{SMALL} --report /no/such/crash.html --json"));
     let value: Value = serde_json::from_str(&stdout).expect("one object");

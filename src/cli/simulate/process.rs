@@ -3,9 +3,8 @@
 
 use std::io::{ErrorKind, Read, Write};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::{Command, Output, Stdio};
 use std::sync::Arc;
-use std::time::Duration;
 
 use crate::cli::advice;
 use crate::cli::failure::{Failure, Kind, Result};
@@ -98,6 +97,13 @@ enum Ended {
     ByItself(String),
 }
 
+impl Ended {
+    fn by_itself(output: &Output) -> Ended {
+        let message = String::from_utf8_lossy(&output.stderr);
+        Ended::ByItself(format!("{}, {}", output.status, message.trim()))
+    }
+}
+
 /// Starts a child, and kills it after `round.after`.
 fn start_and_kill(session: &Session, round: &Round, dir: &Path) -> Result<Ended, IoError> {
     let program = std::env::current_exe().map_err(|error| IoError::new("find", dir, error))?;
@@ -121,9 +127,10 @@ fn start_and_kill(session: &Session, round: &Round, dir: &Path) -> Result<Ended,
     let mut messages = vec![0; process::TOLD_BYTES];
     let began = child.stdout.as_mut().is_some_and(|out| out.read_exact(&mut messages).is_ok());
     if !began {
-        messages.clear();
+        // The child has closed its pipe, so it is exiting, but `try_wait` may not report that yet.
+        return Ok(Ended::by_itself(&child.wait_with_output().map_err(failed("wait for"))?));
     }
-    session.clock.sleep(if began { round.after } else { Duration::ZERO });
+    session.clock.sleep(round.after);
     let ended = child.try_wait().map_err(failed("wait for"))?;
     child.kill().map_err(failed("kill"))?;
     if let Some(out) = child.stdout.as_mut() {
@@ -131,10 +138,7 @@ fn start_and_kill(session: &Session, round: &Round, dir: &Path) -> Result<Ended,
     }
     let output = child.wait_with_output().map_err(failed("wait for"))?;
     Ok(match ended {
-        Some(status) if !began || !status.success() => {
-            let message = String::from_utf8_lossy(&output.stderr);
-            Ended::ByItself(format!("{status}, {}", message.trim()))
-        }
+        Some(status) if !status.success() => Ended::by_itself(&output),
         _ => Ended::Killed(Message::decode_all(&messages)),
     })
 }
