@@ -368,10 +368,8 @@ pub fn unreadable(
     let mut damaged = region.slots.unreadable().peekable();
     while let Some((first, slot)) = damaged.next().filter(|_| faults.len() < max) {
         let mut last = first;
-        while damaged
-            .next_if(|(index, next)| *index == last + 1 && next.batch_at == slot.batch_at)
-            .is_some()
-        {
+        let is_same_batch = |next: &Slot| (next.file, next.batch_at) == (slot.file, slot.batch_at);
+        while damaged.next_if(|(index, next)| *index == last + 1 && is_same_batch(next)).is_some() {
             last += 1;
         }
         let fault = match reader.entry(first, &slot) {

@@ -254,6 +254,23 @@ fn unreadable_entries_are_reported_with_their_region() {
 }
 
 #[test]
+fn damaged_batches_at_the_same_offset_of_two_files_are_separate_faults() {
+    let dir = Dir::new(&[
+        ("1.raftlog", &[batch().entries(3, 1..=4, 1)]),
+        ("2.raftlog", &[batch().entries(3, 5..=8, 1)]),
+        ("3.raftlog", &[batch().entries(3, 9..=9, 1)]),
+    ]);
+    for name in ["1.raftlog", "2.raftlog"] {
+        dir.change(name, |bytes| bytes[MAGIC.len() + 16 + 30] ^= 4);
+    }
+    let reported: Vec<_> = dir.open().opening_faults().iter().map(ToString::to_string).collect();
+    assert!(
+        matches!(&reported[..], [one, two] if one.contains("1 to 4") && two.contains("5 to 8")),
+        "{reported:?}"
+    );
+}
+
+#[test]
 fn only_the_newest_file_may_end_in_a_torn_batch() {
     let dir = Dir::new(&[
         ("1.raftlog", &[batch().entries(1, 1..=4, 1)]),
