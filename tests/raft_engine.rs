@@ -369,6 +369,20 @@ fn a_newer_version_of_the_format_is_not_reported_as_damage() {
 }
 
 #[test]
+fn version_0_is_reported_as_a_damaged_version_field() {
+    let dir = tempfile::tempdir().expect("directory");
+    let log = unpacked("rotated", dir.path());
+    let files = contents(&log).into_iter().filter(|(_, bytes)| bytes.starts_with(b"RAFT-LOG-FILE"));
+    for (path, mut bytes) in files {
+        // Change the last byte of the version. Even if all files agree, 0 is not a newer version.
+        bytes[60] = 0;
+        fs::write(path, bytes).expect("written");
+        let output = expect_exit(1, &["verify", text(&log)]);
+        assert!(output.contains("version of the file") && !output.contains("cut off"), "{output}");
+    }
+}
+
+#[test]
 fn a_truncated_or_missing_rewrite_file_is_an_error() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("rewritten", dir.path());

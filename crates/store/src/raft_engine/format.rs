@@ -118,7 +118,7 @@ impl Header {
         match (number(0), number(8)) {
             (Some(1), _) => Ok(Header { version: 1, alignment: 0 }),
             (Some(2), Some(alignment)) => Ok(Header { version: 2, alignment }),
-            (Some(version), _) if version > 2 => invalid(VERSION, "1 or 2", version.to_string()),
+            (Some(version), _) if version != 2 => invalid(VERSION, "1 or 2", version.to_string()),
             _ => invalid("header of the file", "version and alignment", "cut off".to_owned()),
         }
     }

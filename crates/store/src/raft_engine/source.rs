@@ -357,7 +357,7 @@ pub(crate) fn missing_log(dir: &Path) -> Fault {
 fn newer_version(files: &[LogFile]) -> Option<&str> {
     fn newer(file: &LogFile) -> Option<&str> {
         match &file.header {
-            Err(FaultKind::Field { what: VERSION, found, .. }) => Some(found),
+            Err(FaultKind::Field { what: VERSION, found, .. }) if found != "0" => Some(found),
             _ => None,
         }
     }
