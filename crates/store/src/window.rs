@@ -306,9 +306,10 @@ impl<'s> Window<'s> {
         };
         let rest = bytes.get_mut(kept..).unwrap_or_default();
         let rest_bytes = rest.len();
-        let read = self.source.file.read_at(from, rest).map_err(failed)?;
-        if read < rest_bytes {
-            bytes.truncate(kept.saturating_add(read));
+        let read = self.source.file.read_at(from, rest);
+        // The part that was not filled holds stale bytes, which must not pass for file data.
+        bytes.truncate(kept.saturating_add(*read.as_ref().unwrap_or(&0)));
+        if read.map_err(failed)? < rest_bytes {
             return Err(failed(io::ErrorKind::UnexpectedEof.into()).into());
         }
         Ok(())
@@ -399,6 +400,29 @@ mod tests {
         assert!(window.ahead.is_some(), "nothing is read ahead");
         assert!(window.at(0, 4096).unwrap()[..4096] == bytes[..4096]);
         assert!(window.ahead.is_none(), "the thread still runs");
+    }
+
+    /// A file of ones whose second mebibyte is unreadable.
+    struct BadSectors;
+
+    impl ReadAt for BadSectors {
+        fn read_at(&self, offset: u64, buf: &mut [u8]) -> io::Result<usize> {
+            if offset >= 1 << 20 {
+                return Err(io::Error::other("bad sector"));
+            }
+            buf.fill(1);
+            Ok(buf.len())
+        }
+    }
+
+    #[test]
+    fn a_failed_read_leaves_no_stale_bytes_in_the_buffer() {
+        let (file, path) = (Arc::new(BadSectors), Arc::from(Path::new("file")));
+        let source = Source { file, path, size_bytes: 2 << 20 };
+        let mut window = Window::new(&source);
+        assert!(window.at(0, 8).is_ok());
+        assert!(window.at(1 << 20, 8).is_err());
+        assert!(window.at(1 << 20, 8).is_err(), "stale bytes were returned as file data");
     }
 
     /// A file that is nothing but a hole.
