@@ -3,4 +3,5 @@
 
 pub mod archive;
 mod file_format;
+mod groups;
 mod power_cuts;

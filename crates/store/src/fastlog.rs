@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use crate::detect::{SEGMENTS_PROBED, has_bytes_at};
 use crate::follow::{Follow, FollowVisit, PollOutcome};
+use crate::redb::describe_group;
 use crate::target::{PartialTarget, Sealed, Target};
 use crate::{
     Checked, Entries, Format, HASHICORP_MEMBERSHIPS, HeadPiece, HeadRuns, Heads, Holds, Level,
@@ -235,7 +236,7 @@ impl FastLogStore {
         self.view.state(group).ok_or_else(|| StoreError::NotFound {
             path: self.dir.clone(),
             reason: "no such group".to_owned(),
-            seen: self.view.groups().iter().map(|id| format!("{:?}", id.name())).collect(),
+            seen: self.view.groups().iter().map(describe_group).collect(),
         })
     }
 }

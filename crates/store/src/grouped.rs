@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
+use crate::redb::describe_group;
 use crate::{
     Checked, Entries, Format, HeadRuns, Heads, Level, LogSource, Profile, Record, RecordScan,
     Space, Store, StoreError, StoreFile,
@@ -80,7 +81,7 @@ impl GroupedStore {
         found.ok_or_else(|| StoreError::NotFound {
             path: self.files.first().map_or_else(Default::default, |file| file.path.clone()),
             reason: "no such group".to_owned(),
-            seen: listed().map(|group| format!("{:?}", group.name())).collect(),
+            seen: listed().map(describe_group).collect(),
         })
     }
 }
