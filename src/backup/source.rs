@@ -328,7 +328,9 @@ fn check_complete(fs: &dyn Fs, list: &FileList, description: &Description) -> Re
                 what: "this file belongs to the store, but is reached through a symbolic link, \
                        which backup does not follow"
                     .to_owned(),
-                way_out: "back up the directory that the link points to".to_owned(),
+                way_out: "copy the source with cp -aL, which replaces each link with its target, \
+                          and back up the copy"
+                    .to_owned(),
             }));
         }
     }
