@@ -153,6 +153,17 @@ fn an_empty_alpha_log_next_to_data_is_reported_with_a_likely_cause() {
 }
 
 #[test]
+fn an_empty_zero_directory_next_to_alpha_data_is_not_a_lost_log() {
+    let dir = tempfile::tempdir().expect("directory");
+    let [log, data] = ["zw", "p"].map(|name| dir.path().join(name));
+    fs::create_dir(&log).expect("directory");
+    fs::create_dir(&data).expect("directory");
+    fs::write(data.join("MANIFEST"), b"Bdgr").expect("written");
+    let (code, report) = run_json(&["verify", text(&log)]);
+    assert_eq!(code, 10, "{report}");
+}
+
+#[test]
 fn a_missing_alpha_log_directory_is_reported_with_a_remedy() {
     let dir = tempfile::tempdir().expect("directory");
     let (root, log) = (dir.path().join("alpha"), dir.path().join("alpha/w"));
@@ -243,4 +254,5 @@ fn a_linked_entry_file_is_listed_and_a_backup_without_it_is_refused() {
     let archive = dir.path().join("backup.tar.gz");
     let (code, _, err) = result_of(&raftlog(["backup", text(&path), text(&archive)]));
     assert!(code == 12 && err.contains("symbolic link") && !archive.exists(), "{code}: {err}");
+    assert!(err.contains("cp -aL"), "{err}");
 }

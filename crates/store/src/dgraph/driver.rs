@@ -70,7 +70,7 @@ impl Driver for DgraphDriver {
             }
             // An Alpha with data must have had a log, so an empty directory is recognised as a log.
             // This lets raftlog report the loss.
-            None if names.is_empty() && self.has_usual_name(dir) => {
+            None if names.is_empty() && dir.ends_with(LOG_OF_ALPHA) => {
                 let data = fs.list(&parent_of(dir).join("p")).unwrap_or_default();
                 let evidence = || vec!["an empty directory next to an Alpha's data".to_owned()];
                 Ok((!data.is_empty()).then(evidence))
