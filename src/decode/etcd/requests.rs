@@ -290,8 +290,9 @@ fn decode_v2(message: &[u8], values: Values) -> Result<Map<String, Value>, Inval
     let values = if is_secret { Values::Sizes } else { values };
     let depth = 0;
     add_fields(message, V2_FIELDS, (depth, values), &mut decoded)?;
-    // Flags whose value is false are left out.
-    decoded.retain(|_, value| *value != Value::Bool(false));
+    // False flags are left out, except for `prev_exist`: it is optional, and false means that the
+    // request may only create the key.
+    decoded.retain(|name, value| name == "prev_exist" || *value != Value::Bool(false));
     if is_secret {
         decoded.insert("redacted".to_owned(), true.into());
     }

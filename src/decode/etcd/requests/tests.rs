@@ -45,6 +45,14 @@ fn v2_requests_are_named_by_their_method() {
     assert_eq!(decode_with_values(&put)["value"], "3.4.0");
 }
 
+#[test]
+fn prev_exist_is_the_only_v2_flag_that_is_shown_if_false() {
+    let (dir, prev_exist) = (vec![5 << 3, 0], vec![8 << 3, 0]);
+    let create = [field(2, b"PUT"), field(3, b"/1/a"), dir, prev_exist].concat();
+    let wanted = json!({ "method": "PUT", "path": "/1/a", "prev_exist": false });
+    assert_eq!(decode_with_sizes(&create), Some(wanted));
+}
+
 /// Every request that can hold a password, in etcd's encoding, paired with the user it names.
 fn requests_with_password() -> Vec<(Vec<u8>, &'static str)> {
     let header = field(HEADER, &[&[8, 77][..], &field(2, b"alice")].concat());
