@@ -119,7 +119,18 @@ fn replace_in_place(
         return Err(failure.hint(format!("rm {}", quoted_path(&old))));
     }
     let source = migrate.source.as_deref().unwrap_or(&store);
-    copy(session, migrate, opened, (source, &old), answer)?;
+    let identity = |path: &Path| fs.symlink_metadata(path).ok().map(|found| found.identity);
+    let original = identity(&store);
+    if let Err(mut failure) = copy(session, migrate, opened, (source, &old), answer) {
+        // If the sync after its rename failed, the copy remains under a name that suggests the old
+        // log. The identities rule out that another process has swapped the files meanwhile.
+        if identity(&old).is_some() && identity(&store) == original {
+            let note = format!("; the log is unchanged, and {} is the new copy", words::path(&old));
+            failure.message.push_str(&note);
+            failure.hints.push(format!("rm {}", quoted_path(&old)));
+        }
+        return Err(failure);
+    }
     if migrate.target_args.dry_run {
         return Ok(());
     }

@@ -66,6 +66,18 @@ fn in_place_replaces_the_log_and_keeps_the_old_file() {
 }
 
 #[test]
+fn a_failed_sync_before_the_swap_names_the_leftover_copy() {
+    let (_temp, dir, log) = openbao();
+    let (before, old) = (fs::read(&log).expect("log"), dir.join("raft/raft.db.old"));
+    // The second sync of the directory follows the rename of the copy.
+    let arguments = ["compact", text(&dir), "--in-place"];
+    let Some(output) = strace::with_failing_sync(&dir.join("raft"), 2, &arguments) else { return };
+    let (code, _, err) = result_of(&output);
+    assert!(code == 14 && fs::read(&log).expect("log") == before && size(&old) < 200_000, "{err}");
+    assert!(err.contains("the log is unchanged") && err.contains(&format!("rm {}", text(&old))));
+}
+
+#[test]
 fn a_failed_sync_after_the_swap_says_that_the_log_was_replaced() {
     let (_temp, dir, log) = openbao();
     let (before, old) = (fs::read(&log).expect("log"), dir.join("raft/raft.db.old"));
