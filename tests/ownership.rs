@@ -94,6 +94,18 @@ fn files_written_by_root_belong_to_the_owner_of_the_source() {
 }
 
 #[test]
+fn an_archive_is_not_readable_by_a_group_that_cannot_read_the_source() {
+    if !is_root() {
+        return;
+    }
+    let dir = temp_with_node();
+    let script = ["-c", "umask 022; exec \"$0\" backup node a.tgz", RAFTLOG];
+    let output = Command::new("sh").args(script).current_dir(dir.path()).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    assert_eq!(owner_and_mode(&dir.path().join("a.tgz")).2, 0o600);
+}
+
+#[test]
 fn a_user_who_cannot_set_the_owner_is_shown_the_chown_command() {
     // The test also checks that this user's primary group gets no access to the new files.
     if !is_root() {

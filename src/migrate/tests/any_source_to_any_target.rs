@@ -120,9 +120,8 @@ proptest! {
         cases: 200, failure_persistence: None, ..Default::default()
     })]
 
-    /// If nothing is lost, source and target must have the same state and the same number of
-    /// entries, and a target that holds notes must have equal entries too. If something is lost,
-    /// nothing may be written until the loss is accepted.
+    /// If nothing is lost, source and target must have the same state and the same entries. If
+    /// something is lost, nothing may be written until the loss is accepted.
     #[test]
     fn plan_copy_and_comparison_agree(
         log in entries(),
@@ -143,12 +142,12 @@ proptest! {
                 let mut fields = crate::model::EntryFields::EXACT;
                 fields.nil_payload = target.holds.nil_payload;
                 fields.appended_at = target.holds.appended_at;
+                // The source's encoding of a time survives only in a target that holds notes.
+                fields.time_form = target.holds.notes;
                 for (original, copy) in log.iter().zip(written_log) {
                     let (Ok(original), Ok(copy)) = (original, copy) else { panic!("damage") };
-                    // The source's encoding details survive only in a target that holds notes.
-                    if target.holds.notes {
-                        prop_assert_eq!(original.entry.difference(&copy.entry, &fields), None);
-                    }
+                    prop_assert_eq!(original.entry.index, copy.entry.index);
+                    prop_assert_eq!(original.entry.difference(&copy.entry, &fields), None);
                 }
                 prop_assert_eq!(log.len(), written_log.len());
                 prop_assert_eq!(&state.stable, &written_state.stable);
