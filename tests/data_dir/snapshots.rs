@@ -168,8 +168,10 @@ fn the_printed_command_puts_renamed_snapshots_back() {
         run(&hide);
         let (code, report) = run_json(&["verify", text(&dir)]);
         let found = report["findings"].as_array().expect("findings");
-        let put_back =
-            found.iter().find_map(|one| one["message"].as_str()?.split_once("Put it back: "));
+        let put_back = found.iter().find_map(|one| {
+            let message = one["message"].as_str()?;
+            message.split_once("Put it back: ").or(message.split_once("Decompress it: "))
+        });
         assert_eq!(code, 1, "{hide}: {report}");
         run(put_back.unwrap_or_else(|| panic!("{hide}: {report}")).1);
         assert_eq!(run_json(&["verify", text(&dir)]).0, 0, "{hide}");
