@@ -4,30 +4,31 @@
 //! implementation. The new store is written under a temporary name, compared with the saved data,
 //! and then renamed. The damaged store is never changed.
 
+mod outcome;
 mod rule_check;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-
-use schemars::JsonSchema;
-use serde::Serialize;
 
 use crate::copy::{BatchWriter, Rejection, compare_entries};
 use crate::decode;
 use crate::event::{Meter, Observer, Phase, Stopped};
 use crate::model::{
-    Code, Entry, EntryFields, EntryHead, EntryKind, Fault, Findings, GroupId, IndexRange, LogIndex,
-    Place, Severity, StateFields,
+    Code, EntryFields, EntryHead, EntryKind, Fault, Findings, GroupId, IndexRange, LogIndex,
+    Severity, StateFields,
 };
 use crate::node::{Cluster, HeadVisitor, Membership, Node, Source, check_snapshots};
+use crate::repair::outcome::state_word;
 use crate::repair::rule_check::RuleCheck;
 use crate::store::open::{OpenOptions, SinkOptions, create_sink, memberships, open, profile};
-use crate::store::salvage::{Salvage, Salvaged, StateOrigin};
+use crate::store::salvage::{Salvage, StateOrigin};
 use crate::store::snapshots::Checked as CheckedSnapshots;
 use crate::store::target::{Sealed, Target};
 use crate::store::{Format, Level, RedbSchema, Snapshots, Store, StoreError};
 use crate::vfs::{Clock, Fs};
+
+pub use outcome::{Dropped, GroupRepair, Repair, Wholeness};
 
 /// Maximum number of holes that the report lists. A hole is a range of missing indexes. Further
 /// holes are only counted.
@@ -49,241 +50,6 @@ pub struct Job<'j> {
     pub fs: &'j Arc<dyn Fs>,
     /// The clock used to wait for locks.
     pub clock: &'j dyn Clock,
-}
-
-/// The `result` field in the JSON output of `repair`.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]
-pub struct Repair {
-    /// Path of the new store; null after a dry run.
-    pub out: Option<String>,
-    /// Format of both stores.
-    pub format: String,
-    /// Number of entries in the new store.
-    pub entries: u64,
-    /// First index.
-    pub first_index: Option<LogIndex>,
-    /// Last index.
-    pub last_index: Option<LogIndex>,
-    /// Total payload size of these entries.
-    pub payload_bytes: u64,
-    /// The first 1,000 holes (ranges of missing indexes).
-    pub holes: Vec<IndexRange>,
-    /// Total number of holes.
-    pub holes_total: u64,
-    /// Whether entries before the first one may have been lost.
-    pub open_begin: bool,
-    /// Whether entries after the last one may have been lost.
-    pub open_end: bool,
-    /// Whether the source's newest snapshot covers everything that is missing.
-    pub covered_by_snapshot: bool,
-    /// Whether the node must rejoin its cluster with an empty directory, because its server cannot
-    /// use the new store. This happens if a hashicorp/raft log has a hole that no snapshot covers,
-    /// or if etcd's key-value store is ahead of the log.
-    pub rejoin: bool,
-    /// Number of voters in the cluster, if the source records it.
-    pub voters: Option<u64>,
-    /// Entries that are still readable in the source but were not copied, because the format cannot
-    /// hold entries after a hole. At most 1,000 ranges, and only for a single-log store.
-    pub left_in_source: Vec<IndexRange>,
-    /// etcd snapshots that must be moved away, because the new log does not continue from them.
-    pub set_aside: Vec<String>,
-    /// Number of entries recovered from the previous commit of the database that holds the log.
-    /// This is a database commit, not a Raft commit.
-    pub from_commit_before: u64,
-    /// Number of entries recovered from orphaned pages, which no sound page of the newest commit
-    /// refers to.
-    pub from_orphans: u64,
-    /// Number of copies of missing entries that were found, but not used because they may be wrong.
-    pub unproven: u64,
-    /// Number of entries in the new store that could not be checked, because the checksum of their
-    /// page is lost.
-    pub unchecked: u64,
-    /// Where the term, vote and other stable keys come from: `newest`, `unproven` (the newest ones,
-    /// but they could not be checked), `commit-before` (an older state) or `lost`.
-    pub state: String,
-    /// Number of errors that `verify` would find in the new store: Raft rule violations, and stable
-    /// values that are invalid for their keys. The findings list them.
-    pub broken_rules: u64,
-    /// The result for each Raft group.
-    pub groups: Vec<GroupRepair>,
-    /// A description of each file of the source that is missing or misnamed.
-    pub lost_files: Vec<String>,
-    /// Locations where wrong bytes were corrected.
-    pub mended: Vec<Place>,
-    /// Damage outside the log, for example in a header. It cost no entries, and the new store is
-    /// free of it.
-    pub renewed: Vec<Dropped>,
-    /// The damaged parts that were not copied. At most 1,000 are listed for each group.
-    pub dropped: Vec<Dropped>,
-    /// Total number of damaged parts.
-    pub dropped_total: u64,
-    /// Tables of the source that are not part of a Raft log, with their row counts. They are not
-    /// copied.
-    pub other_contents: BTreeMap<String, u64>,
-    /// The last index of a snapshot that covers every hole. The term, the vote or later entries may
-    /// still be lost.
-    #[serde(skip)]
-    pub holes_covered_to: Option<LogIndex>,
-    /// The `--redb-` flags that other commands need to find the log in the new store.
-    #[serde(skip)]
-    pub told: RedbSchema,
-    /// The findings that `broken_rules` counts.
-    #[serde(skip)]
-    pub broken: Vec<Fault>,
-    /// Errors in files next to the log that keep the server from starting, such as a damaged
-    /// snapshot.
-    #[serde(skip)]
-    pub beside: Vec<Fault>,
-    /// Whether `verify` finds nothing wrong with the log in the source.
-    #[serde(skip)]
-    pub is_source_sound: bool,
-    /// Other logs in the same data directory.
-    #[serde(skip)]
-    pub other_logs: Vec<PathBuf>,
-}
-
-/// The repair result for one Raft group.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]
-pub struct GroupRepair {
-    /// The group name; null for the unnamed group.
-    pub group: Option<String>,
-    /// Number of entries in the new store.
-    pub entries: u64,
-    /// First index.
-    pub first_index: Option<LogIndex>,
-    /// Last index.
-    pub last_index: Option<LogIndex>,
-    /// Ranges of missing indexes. At most 1,000 are listed across all groups.
-    pub holes: Vec<IndexRange>,
-    /// Total number of holes.
-    pub holes_total: u64,
-    /// Whether entries before the first one may have been lost.
-    pub open_begin: bool,
-    /// Whether entries after the last one may have been lost.
-    pub open_end: bool,
-    /// Number of entries that could not be checked, because their page checksum is lost.
-    pub unchecked: u64,
-    /// Where the term, vote and other stable keys come from. Same values as the store's `state`.
-    pub state: String,
-}
-
-impl GroupRepair {
-    fn new(group: &GroupId, salvaged: &Salvaged, holes_max: usize) -> GroupRepair {
-        GroupRepair {
-            group: group.name().map(str::to_owned),
-            holes: salvaged.missing.iter().take(holes_max).copied().collect(),
-            holes_total: salvaged.missing.len() as u64,
-            open_begin: salvaged.open_begin,
-            open_end: salvaged.open_end.is_some(),
-            unchecked: salvaged.unchecked,
-            state: state_word(salvaged.state).to_owned(),
-            ..GroupRepair::default()
-        }
-    }
-
-    fn count(&mut self, index: LogIndex) {
-        self.entries += 1;
-        self.first_index.get_or_insert(index);
-        self.last_index = Some(index);
-    }
-}
-
-fn state_word(state: StateOrigin) -> &'static str {
-    match state {
-        StateOrigin::Newest => "newest",
-        StateOrigin::Unproven => "unproven",
-        StateOrigin::CommitBefore => "commit-before",
-        StateOrigin::Lost => "lost",
-    }
-}
-
-/// A damaged part of the source.
-#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
-pub struct Dropped {
-    /// Its file, offset and length.
-    pub place: Option<Place>,
-    /// What is wrong with it.
-    pub reason: String,
-}
-
-impl Dropped {
-    fn of(fault: &Fault) -> Dropped {
-        Dropped { place: fault.place.clone(), reason: fault.to_string() }
-    }
-}
-
-/// How complete a new store is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Wholeness {
-    /// Nothing is missing.
-    Whole,
-    /// Nothing is missing, but the source was damaged, or held other data besides the log.
-    Noted,
-    /// Nothing is known to be missing, but a part could not be checked.
-    Unproven,
-    /// Nothing is known to be missing, but the log breaks Raft rules, as it did in the source.
-    Unsound,
-    /// Entries or state are missing.
-    Holes,
-}
-
-impl Repair {
-    /// Whether entries are missing, or may be.
-    pub fn misses_entries(&self) -> bool {
-        let missing = self.holes_total > 0 || self.open_begin || self.open_end;
-        missing || !self.lost_files.is_empty()
-    }
-
-    /// Merges the origin of a group's state into `self.state`, which keeps the worst of all groups.
-    fn worsen_state(&mut self, taken: StateOrigin) {
-        match taken {
-            StateOrigin::Newest => {}
-            StateOrigin::Unproven if self.state != "newest" => {}
-            StateOrigin::CommitBefore if self.state == "lost" => {}
-            taken => state_word(taken).clone_into(&mut self.state),
-        }
-    }
-
-    /// Counts an entry of the group at `position` in `groups`. Returns the size of its payload.
-    fn count(&mut self, position: usize, entry: &Entry) -> u64 {
-        let (index, bytes) = (entry.index, entry.payload_bytes().len() as u64);
-        self.entries += 1;
-        self.payload_bytes = self.payload_bytes.saturating_add(bytes);
-        self.first_index = Some(self.first_index.map_or(index, |first| first.min(index)));
-        self.last_index = self.last_index.max(Some(index));
-        if let Some(group) = self.groups.get_mut(position) {
-            group.count(index);
-        }
-        bytes
-    }
-
-    /// Whether the source was undamaged and held nothing but the log.
-    pub fn is_exact(&self) -> bool {
-        let recovered = self.from_commit_before + self.from_orphans;
-        let damaged = self.dropped_total + self.mended.len() as u64;
-        recovered + damaged == 0 && self.other_contents.is_empty()
-    }
-
-    /// Whether the source has to be replaced by the new store. False if the source is sound, or if
-    /// the only errors are in files next to the log.
-    pub fn is_needed(&self) -> bool {
-        self.wholeness() != Wholeness::Whole || !self.is_source_sound
-    }
-
-    /// How complete the new store is.
-    pub fn wholeness(&self) -> Wholeness {
-        if self.misses_entries() || !matches!(&*self.state, "newest" | "unproven") {
-            Wholeness::Holes
-        } else if self.broken_rules > 0 {
-            Wholeness::Unsound
-        } else if self.unchecked > 0 || self.state == "unproven" {
-            Wholeness::Unproven
-        } else if !self.is_exact() || !self.renewed.is_empty() {
-            Wholeness::Noted
-        } else {
-            Wholeness::Whole
-        }
-    }
 }
 
 /// Why a repair failed. No new store is published in that case.

@@ -15,58 +15,11 @@ use crate::bench::job_limits::{
 };
 use crate::bench::jobs::list::{Job, Limit, PeerTarget, archive_path, choose_jobs};
 use crate::bench::rounds::{Measured, check_free_space, notify, repeat};
-use crate::bench::{BenchResult, JobRow, LogShape, Machine, Pace, Peer, Spread};
+use crate::bench::{BenchResult, Error, JobRow, LogShape, Machine, Pace, Peer, Spread};
 use crate::event::{Event, Observer};
-use crate::model::IoError;
+use crate::store::Format;
 use crate::store::target::remove_tree;
-use crate::store::{Format, StoreError};
 use crate::vfs::{Clock, Fs};
-
-/// Why the measurement ended early.
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    /// An I/O operation failed.
-    #[error(transparent)]
-    Io(#[from] IoError),
-    /// A log could not be created.
-    #[error(transparent)]
-    Store(#[from] StoreError),
-    /// A benchmarked job failed.
-    #[error("`{job}` failed: {message}")]
-    Job {
-        /// The job.
-        job: String,
-        /// What it printed.
-        message: String,
-    },
-    /// A benchmarked engine failed.
-    #[error("{engine} failed: {message}")]
-    Engine {
-        /// The engine.
-        engine: &'static str,
-        /// Its message.
-        message: String,
-    },
-    /// There is not enough free disk space to measure.
-    #[error("{} has too little free space to measure", path.display())]
-    NoSpace {
-        /// The directory.
-        path: PathBuf,
-        /// Bytes that the measurement may need.
-        needed_bytes: u64,
-        /// Bytes that are free.
-        free_bytes: u64,
-    },
-    /// No job has one of these words in its name.
-    #[error("no job has {} in its name", words.join(" or "))]
-    NoJob {
-        /// The words that were given.
-        words: Vec<String>,
-    },
-    /// The operator stopped the measurement.
-    #[error("the benchmark was stopped")]
-    Cancelled,
-}
 
 /// What to measure.
 #[derive(Clone, Debug)]

@@ -16,6 +16,7 @@ mod batches;
 pub mod cell;
 pub mod choice;
 mod engines;
+mod error;
 mod etcd_log;
 mod job_limits;
 mod jobs;
@@ -27,9 +28,10 @@ mod row;
 use serde::Serialize;
 
 pub use crate::fastlog::policy::{Flush, Strategy};
+pub use error::Error;
 #[doc(hidden)]
 pub use etcd_log::SegmentWriter;
-pub use jobs::{CommandCost, Error, JobsOptions, Launch, run_jobs};
+pub use jobs::{CommandCost, JobsOptions, Launch, run_jobs};
 pub use logs::LogShape;
 pub use row::{FlushNote, Latency, Row};
 

@@ -1,20 +1,20 @@
-//! `compact`: rewrites a log in its own format, without the free space in its file. Other commands
-//! also use this module to tell the operator how to replace a log with its copy.
+//! `compact`: rewrites a log in its own format, without the free space in its file. Also suggests
+//! this command when most of a file is free space.
 
-use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use crate::cli::arguments::{Compact, Migrate};
 use crate::cli::failure::{Failure, Kind, Result};
 use crate::cli::migrate::copy;
 use crate::cli::quote::{new_path, quoted_path};
+use crate::cli::replacement::{resolve_link, steps_to_replace};
 use crate::cli::session::{Answer, Session};
 use crate::migrate::Migration;
 use crate::model::Severity;
 use crate::report::{Exit, migration, words};
 use crate::store::target::remove_tree;
-use crate::store::{Description, Format, Opened, Product, with_suffix};
-use crate::vfs::{FileKind, Fs, Writers, parent_of};
+use crate::store::{Format, Opened, Product, with_suffix};
+use crate::vfs::{Fs, Writers, parent_of};
 
 pub fn run(session: &Session, arguments: &Compact) -> Result<Exit> {
     session.run("compact", |answer| compact(session, arguments, answer))
@@ -185,87 +185,6 @@ fn exchange(session: &Session, store: &Path, copy: &Path, source: &Path) -> Resu
         after_swap(failure)
             .hint("a power cut may undo the swap, so check the disk before you start the server")
     })
-}
-
-/// Resolves `store` if it is a symbolic link. Callers replace the link's target, which may be on
-/// another disk, and keep the link, because the server finds the log through it.
-pub fn resolve_link(fs: &dyn Fs, store: &Path) -> io::Result<PathBuf> {
-    // Strip any trailing slash, which would make the OS follow the link.
-    let store = store.components().as_path();
-    let is_link = fs.symlink_metadata(store).is_ok_and(|found| found.kind == FileKind::Link);
-    if is_link { fs.canonicalize(store) } else { Ok(store.to_owned()) }
-}
-
-/// Instructions for replacing the log with its copy `out`. Empty if `out` is already where the
-/// server looks for its log, if the log is a stale copy, or if its path cannot be resolved.
-pub fn steps_to_replace(fs: &dyn Fs, opened: &Opened, out: &Path) -> Vec<String> {
-    let description = &opened.description;
-    if is_at_server_log_path(fs, description, out) || is_old_copy(description) {
-        return Vec::new();
-    }
-    let Ok(store) = resolve_link(fs, &description.store) else { return Vec::new() };
-    let commands = replacement_commands(fs, (&store, out), parent_of(&store), ".old");
-    let mut steps = vec!["stop the server, and then run this:".to_owned(), commands];
-    steps.extend(steps_to_move_back(description));
-    steps
-}
-
-/// Whether `new` was written where the server looks for its log, while the source log is elsewhere.
-pub fn is_at_server_log_path(fs: &dyn Fs, description: &Description, new: &Path) -> bool {
-    let place = description.server_place.as_ref().and_then(|place| fs.canonicalize(place).ok());
-    place.is_some() && place == fs.canonicalize(new).ok()
-}
-
-/// Whether the log is a stale copy, which no server should use.
-pub fn is_old_copy(description: &Description) -> bool {
-    description.server_place.is_some() && description.move_back.is_none()
-}
-
-/// The steps that move a misplaced log to the path at which its server expects it.
-pub fn steps_to_move_back(description: &Description) -> Vec<String> {
-    let Some(command) = &description.move_back else { return Vec::new() };
-    let condition = "if the log was only moved, move it back to where the server looks for it:";
-    vec![condition.to_owned(), command.clone()]
-}
-
-/// The commands that replace the log `store` (not a symbolic link) with `new`. The old log is kept
-/// with `suffix` appended to its name.
-///
-/// If both logs are on one disk, the commands rename them with `mv`, and keep the old log in the
-/// directory `old_dir`.
-///
-/// Across disks, `mv` would copy without a sync and then delete, so a power cut could destroy both
-/// logs. The commands copy and sync instead. If the log is a file, its disk may have no room for a
-/// second one, so the old log is first saved to the new log's disk and then overwritten. A mount
-/// point cannot be renamed, so its contents are replaced in the same way.
-pub fn replacement_commands(
-    fs: &dyn Fs,
-    (store, new): (&Path, &Path),
-    old_dir: &Path,
-    suffix: &str,
-) -> String {
-    let metadata = |path: &Path| fs.metadata(path).ok();
-    let disk = |path: &Path| metadata(path).map(|found| found.identity.0);
-    let is_directory = metadata(store).is_some_and(|found| found.kind == FileKind::Dir);
-    let kept_in = |dir: &Path| new_path(&dir.join(store.file_name().unwrap_or_default()), suffix);
-    let [log, copy] = [store, new].map(quoted_path);
-    let is_mount_point = disk(store) != disk(parent_of(store));
-    // `&&` stops the sequence at the first failure.
-    if disk(store) == disk(new) && !is_mount_point {
-        return format!("mv {log} {} && mv {copy} {log}", kept_in(old_dir));
-    }
-    if is_directory && !is_mount_point {
-        let old = kept_in(parent_of(store));
-        return format!("mv {log} {old} && cp -a {copy} {log} && sync -f {log}");
-    }
-    let old = kept_in(parent_of(new));
-    if is_directory {
-        return format!(
-            "cp -a {log} {old} && sync -f {old} && find {log} -mindepth 1 -delete && \
-             cp -a {copy}/. {log} && sync -f {log}"
-        );
-    }
-    format!("cp -p {log} {old} && sync {old} && cp {copy} {log} && sync {log}")
 }
 
 /// Suggests a `compact` command if more than half of the file is free space. `None` if the server

@@ -9,10 +9,10 @@ use std::path::Path;
 
 use crate::cli::advice;
 use crate::cli::arguments::Migrate;
-use crate::cli::compact::steps_to_replace;
 use crate::cli::failure::{Failure, Kind, Result};
 use crate::cli::opening::source_of;
 use crate::cli::quote::{group_flag, new_path, quoted_path, redb_flags};
+use crate::cli::replacement::steps_to_replace;
 use crate::cli::session::{Answer, Session};
 use crate::migrate::{self, Migration, Options, Outcome, RealTargets};
 use crate::model::{Fault, GroupId, Severity, TimeForm};

@@ -19,6 +19,7 @@ mod quote;
 mod recover;
 mod reference;
 mod repair;
+mod replacement;
 mod runbook;
 mod session;
 mod simulate;

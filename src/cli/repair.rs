@@ -3,12 +3,12 @@
 
 use crate::cli::advice;
 use crate::cli::arguments::Repair as Arguments;
-use crate::cli::compact::{
-    is_at_server_log_path, is_old_copy, replacement_commands, resolve_link, steps_to_move_back,
-};
 use crate::cli::failure::{Kind, Result};
 use crate::cli::opening::{is_locked, source_of};
 use crate::cli::quote::{new_path, quoted_path, redb_flags};
+use crate::cli::replacement::{
+    is_at_server_log_path, is_old_copy, replacement_commands, resolve_link, steps_to_move_back,
+};
 use crate::cli::session::{Answer, Session};
 use crate::model::Severity;
 use crate::repair::{self, Job, Repair, Wholeness};

@@ -4,7 +4,8 @@
 use crate::model::{
     Code, Entry, Fault, Findings, GroupId, IndexRange, LogIndex, LogState, Severity,
 };
-use crate::repair::{GroupRepair, HOLES_MAX, Job, Repair, state_word};
+use crate::repair::outcome::state_word;
+use crate::repair::{GroupRepair, HOLES_MAX, Job, Repair};
 use crate::rules::{Checker, Surroundings};
 use crate::store::open::{SinkOptions, profile, terms_may_fall};
 use crate::store::salvage::{Salvage, Salvaged, StateOrigin};

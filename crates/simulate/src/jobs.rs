@@ -2,7 +2,8 @@
 //! disk. A job reads a source and creates a new file or directory, its target. Check S18 requires
 //! that a power cut leaves the target either missing or complete, and the source unchanged.
 //!
-//! The caller passes in the jobs as functions that work on a file system.
+//! The caller passes in the jobs as functions that work on a file system. This module also copies
+//! file trees out of a simulated disk, to compare them or to save them on another disk.
 
 use std::collections::{BTreeMap, HashSet};
 use std::ops::ControlFlow;

@@ -1,5 +1,6 @@
 //! Accumulates a run's per-image results, and turns them into figures and findings. An image is one
-//! state of the disk that a crash may leave.
+//! state of the disk that a crash may leave. A [`Histogram`] counts how often each value occurs,
+//! and gives the quantiles for the figures.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::time::Duration;

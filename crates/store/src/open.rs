@@ -1,4 +1,7 @@
 //! Opens sources and creates targets of any format. The format's driver does the work.
+//!
+//! Also answers questions that depend on the format: what a target can hold, and which rules the
+//! program that wrote a log follows.
 
 use std::collections::BTreeSet;
 use std::path::Path;

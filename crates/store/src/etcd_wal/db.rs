@@ -1,5 +1,6 @@
 //! etcd's key-value store, the BoltDB file `snap/db`. raftlog checks its pages and compares the
 //! last applied entry with the log. etcd reads the members from this file when it starts.
+//! A backup made by `etcdctl snapshot save` is a copy of this file, so it is read here too.
 //!
 //! | bucket | key | value |
 //! |---|---|---|

@@ -4,9 +4,8 @@ use std::path::{Path, PathBuf};
 
 use crate::detect::{Content, usual_layout};
 use crate::driver::{Driver, FileStart, Opening};
-use crate::fastlog::{
-    ANCHOR_FILE, FastLogSalvage, FastLogSink, FastLogStore, PROFILE, evidence_in, is_part,
-};
+use crate::fastlog::recognise::evidence_in;
+use crate::fastlog::{ANCHOR_FILE, FastLogSalvage, FastLogSink, FastLogStore, PROFILE, is_part};
 use crate::salvage::Salvage;
 use crate::target::Target;
 use crate::{Format, Layout, LogSink, Product, Profile, SinkOptions, Store, StoreError};

@@ -1,14 +1,21 @@
 //! Writes FastLog directories and reads them back.
 
+use std::ops::ControlFlow;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::*;
+use crate::target::Target;
+use crate::{LogSink, LogSource, OpeningStep, RecordChecksum, RecordScan, RecordStatus, Store};
 use raftlog_fastlog::FastLog;
+use raftlog_fastlog::Options;
 use raftlog_model::{
     AppendInstant, AppendTime, ByteOrder, Candidate, EntryExtra, HardState, LogId, LogIndex,
     SharedBytes, SnapshotNote, StableValue, Term, TimeForm, Vote, Zone,
 };
+use raftlog_model::{Durability, Entry, GroupId, IndexRange, LogState};
 use raftlog_vfs::os::{OsClock, OsFs};
+use raftlog_vfs::{Fs, Vfs};
 
 /// An entry whose fields depend on its index, so that a log contains every kind and option.
 fn entry(index: u64) -> Entry {

@@ -2,6 +2,8 @@
 //!
 //! Each TiKV region (shard) has its own Raft log. The files form two queues: new entries go to
 //! append files, and old entries that are still needed are moved to rewrite files.
+//!
+//! Also reports a TiKV data directory that has a log but no database, or a database but no log.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;

@@ -1,6 +1,9 @@
 //! Reads `wal-meta.db`, the BoltDB file in every hashicorp/raft-wal directory. Its `wal-meta`
 //! bucket lists the segments (the files that hold the entries) as JSON under the key `m`. Its
 //! `stable` bucket contains the stable keys, such as the current term and the vote.
+//!
+//! The list has no checksum. [`MetaDb::correct_list`] corrects it where the segments prove it
+//! wrong.
 
 use std::path::Path;
 use std::sync::Arc;

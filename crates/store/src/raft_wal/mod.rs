@@ -15,6 +15,7 @@ mod entries;
 mod follow;
 mod format;
 mod frames;
+mod list_checks;
 mod meta;
 mod salvage;
 mod scan;

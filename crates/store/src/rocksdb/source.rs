@@ -1,5 +1,8 @@
 //! Reads a RocksDB database that holds one or more Raft logs as a [`Store`]. TiKV has one log per
 //! region, which is its term for a Raft group.
+//!
+//! SOFAJRaft keeps its vote and its snapshots next to the database. If they are missing, that is
+//! reported here too.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;

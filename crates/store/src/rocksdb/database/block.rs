@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use crate::StoreError;
 use crate::rocksdb::database::checksum::{Checksum, low_32_bits};
-use crate::rocksdb::database::unsupported;
+use crate::rocksdb::database::faults::unsupported;
 use crate::window::Source;
 use raftlog_model::bytes::{Cursor, Overlong, u32_at};
 use raftlog_model::{Code, Fault, FaultKind, IoError, Place, SharedBytes};

@@ -8,10 +8,10 @@ use std::path::Path;
 
 use crate::StoreError;
 use crate::rocksdb::database::batch::{Kind, Operation, Unreadable, operations};
+use crate::rocksdb::database::faults::unsupported;
 use crate::rocksdb::database::ranges::Deletion;
 use crate::rocksdb::database::records::{BLOCK_BYTES, Ending, Records, Stop};
 use crate::rocksdb::database::row::{LoggedValue, StoredValue, Version};
-use crate::rocksdb::database::unsupported;
 use crate::window::Source;
 use raftlog_model::{FaultKind, IoError, Place, SharedBytes};
 use raftlog_vfs::Fs;

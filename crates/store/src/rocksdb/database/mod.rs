@@ -13,6 +13,7 @@
 mod batch;
 mod block;
 mod checksum;
+mod faults;
 mod files;
 mod logs;
 mod manifest;
@@ -30,15 +31,19 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 
+use self::faults::{
+    log_faults, logs_elsewhere_fault, missing_logs_fault, size_fault, unsupported_blob_files,
+    unsupported_key_order,
+};
 use self::files::{Files, LogDir};
 use self::logs::{Log, LoggedRows};
 use self::manifest::{Family, Manifest, TableFile};
 use self::ranges::DeletedRanges;
-use self::records::{Ending, Stop};
+use self::records::Ending;
 use self::row::LostRange;
 use self::table::Table;
-use crate::{StoreError, StoreFile, fault_with_expected, fault_with_message};
-use raftlog_model::{Code, Fault, FaultKind, Place, Severity};
+use crate::{StoreError, StoreFile};
+use raftlog_model::{Code, Fault, FaultKind, Place};
 use raftlog_vfs::Fs;
 
 pub use self::manifest::{CURRENT, MANIFEST};
@@ -325,128 +330,6 @@ fn read_logs(
     Ok(logs)
 }
 
-/// The faults of the logs, and whether RocksDB refuses to open the database because of them.
-fn log_faults(logs: &[Log], manifest: &Manifest) -> (Vec<Fault>, bool) {
-    // `last_read` is the damaged log at which RocksDB stops reading.
-    let (mut faults, mut last_read) = (Vec::new(), None);
-    for (at, log) in logs.iter().enumerate() {
-        let Some(stop) = log.stop() else { continue };
-        // RocksDB reads a later log only if its sequence numbers continue those of this log.
-        let mut later = logs.get(at + 1..).unwrap_or_default().iter();
-        let is_resumed = later.clone().any(|log| log.sequences.is_some());
-        let loses_later_log = later.any(|log| log.sequences.is_none() && log.source.size_bytes > 0);
-        // R114 is a torn write, which is normal after a crash. R115 is damage.
-        let code = match &log.ending {
-            Ending::Torn(_) if !loses_later_log => Code::R114,
-            _ => Code::R115,
-        };
-        let kind = match code {
-            Code::R114 => stop.kind.clone(),
-            _ => describe_damage(stop),
-        };
-        faults.push(Fault::new(code, kind).at(stop.place.clone()));
-        last_read = last_read.or((!is_resumed).then_some((log.number, stop.place.clone())));
-    }
-    faults.extend(missing_writes_fault(logs, manifest));
-    let Some((number, place)) = last_read else { return (faults, false) };
-    let is_ahead = |family: &&Family| family.log_number > number && !family.tables.is_empty();
-    let ahead = manifest.families.values().find(is_ahead);
-    if let Some(family) = ahead {
-        let found = format!(
-            "tables of the column family {} are newer than this damaged log: RocksDB does not \
-             start (\"SST file is ahead of WALs\")",
-            family.name.escape_debug()
-        );
-        let expected = "no table that is newer than a damaged log".to_owned();
-        faults.push(Fault::new(Code::R115, FaultKind::Rule { expected, found }).at(place));
-    }
-    (faults, ahead.is_some())
-}
-
-/// Describes damage to a log and how RocksDB reacts to it.
-fn describe_damage(stop: &Stop) -> FaultKind {
-    FaultKind::Broken {
-        message: format!(
-            "{}; RocksDB reads the log up to here, drops the next {} bytes and reports nothing: \
-             copy the directory before its server starts",
-            stop.kind, stop.place.len_bytes
-        ),
-        expected: stop.kind.expected().unwrap_or_else(|| "a sound record".to_owned()),
-        found: stop.kind.found(),
-    }
-}
-
-/// The fault for a log whose sequence numbers do not continue those of the previous log. Either
-/// another log is missing, or the MANIFEST was truncated and lacks the table that has these writes.
-fn missing_writes_fault(logs: &[Log], manifest: &Manifest) -> Option<Fault> {
-    let mut previous = manifest.sequence;
-    for log in logs {
-        let Some((first, last)) = log.sequences else { continue };
-        let expected = previous.saturating_add(1);
-        if first > expected {
-            let message = format!(
-                "number of missing writes before this log: {}. Another log is gone, or the \
-                 MANIFEST is older than the tables",
-                first - expected
-            );
-            let (expected, found) = (expected.to_string(), Some(first.to_string()));
-            let place = log.source.place(0, log.used_bytes);
-            return Some(fault_with_expected(Code::R116, message, expected, found).at(place));
-        }
-        previous = previous.max(last);
-    }
-    None
-}
-
-/// The fault for a database without a write-ahead log. RocksDB always keeps one.
-fn missing_logs_fault(manifest: &Manifest, files: &Files) -> Fault {
-    let has_tables = manifest.families.values().any(|family| !family.tables.is_empty());
-    let named_dir = files.log_dir.as_ref().filter(|dir| !matches!(dir, LogDir::Used(_)));
-    let found = match (named_dir, has_tables) {
-        (Some(LogDir::OtherDatabase(dir)), _) => format!(
-            "the write-ahead log is missing: the OPTIONS file says that it is in {}, but that is \
-             another database, probably the original of this copy. The newest entries are \
-             missing: copy the directory again, with its *.log files",
-            dir.display()
-        ),
-        (Some(LogDir::Empty(dir)), _) => format!(
-            "the write-ahead log is missing: the OPTIONS file says that it is in {}, but no \
-             log is there. The newest entries are missing",
-            dir.display()
-        ),
-        (_, true) => {
-            "no write-ahead log (*.log) next to the tables. That is normal for a checkpoint; \
-             otherwise the newest entries are missing"
-                .to_owned()
-        }
-        (_, false) => "no write-ahead log (*.log) and no table: all entries are missing. If the \
-                       files are on another disk, mount it before the server starts. If somebody \
-                       deleted the .log files, restore them from a copy: they contain the entries, \
-                       not diagnostic messages"
-            .to_owned(),
-    };
-    let expected = "a write-ahead log".to_owned();
-    let severity =
-        if has_tables && named_dir.is_none() { Severity::Warning } else { Severity::Error };
-    let place = Place { file: Arc::clone(&manifest.path), offset_bytes: 0, len_bytes: 0 };
-    Fault::new(Code::R116, FaultKind::Rule { expected, found }).as_severity(severity).at(place)
-}
-
-/// The warning for a database in `dir` whose logs were read from `log_dir`. If only `dir` is
-/// copied, the OPTIONS file of the copy still points to the logs of the original. The copy then
-/// looks complete, but only as long as those logs exist.
-fn logs_elsewhere_fault(dir: &Path, log_dir: &Path) -> Fault {
-    let found = format!(
-        "the newest entries are not in {}: raftlog read the write-ahead logs in {}, which the \
-         OPTIONS file names, and cannot check that they belong to this database. A copy or backup \
-         needs both directories",
-        dir.display(),
-        log_dir.display()
-    );
-    let place = Place { file: Arc::from(log_dir), offset_bytes: 0, len_bytes: 0 };
-    fault_with_message(Code::R128, found).at(place).as_severity(Severity::Warning)
-}
-
 /// Opens a table and returns its range deletions.
 fn open_table(
     fs: &dyn Fs,
@@ -466,54 +349,6 @@ fn open_table(
             Err(Fault::new(Code::R119, kind).at(place).into())
         }
         opened => opened,
-    }
-}
-
-/// The fault for a table whose size differs from the one in the MANIFEST. RocksDB refuses to open
-/// such a database.
-fn size_fault(table: &Table) -> Option<Fault> {
-    let (expected, found) = (table.file.size_bytes, table.size_bytes);
-    let kind = FaultKind::Count { what: "bytes of a table", expected, found };
-    let place = Place { file: Arc::from(&*table.path), offset_bytes: 0, len_bytes: found };
-    (expected != found).then(|| Fault::new(Code::R119, kind).at(place))
-}
-
-/// The error for an unsupported feature, found in data whose checksum is valid.
-fn unsupported(place: &Place, what: &str, expected: &str, found: &str) -> StoreError {
-    StoreError::Unsupported {
-        path: place.file.to_path_buf(),
-        what: format!(
-            "unsupported {what} at byte {}: expected {expected}, found {found}",
-            place.offset_bytes
-        ),
-        way_out: "the checksum is valid, so this is not damage. Read this database with the \
-                  program that wrote it"
-            .to_owned(),
-    }
-}
-
-fn unsupported_key_order(dir: &Path, family: &Family) -> StoreError {
-    StoreError::Unsupported {
-        path: dir.to_owned(),
-        what: format!(
-            "the keys of the column family {} use the custom comparator {}",
-            family.name.escape_debug(),
-            family.comparator.as_deref().unwrap_or_default().escape_debug()
-        ),
-        way_out: "raftlog reads only databases whose keys are sorted bytewise. Read \
-                  this one with the program that wrote it"
-            .to_owned(),
-    }
-}
-
-fn unsupported_blob_files(dir: &Path, family: &Family) -> StoreError {
-    let name = family.name.escape_debug();
-    StoreError::Unsupported {
-        path: dir.to_owned(),
-        what: format!("the column family {name} keeps values in blob files"),
-        way_out: "raftlog does not read blob files. Read this database with the program that \
-                  wrote it"
-            .to_owned(),
     }
 }
 

@@ -6,10 +6,11 @@ use std::cmp::Reverse;
 
 use crate::StoreError;
 use crate::rocksdb::database::batch::Kind;
+use crate::rocksdb::database::faults::unsupported;
 use crate::rocksdb::database::logs::LoggedRange;
 use crate::rocksdb::database::row::{Found, LostRange, Row, StoredValue, Version};
 use crate::rocksdb::database::table::{Table, TableRows};
-use crate::rocksdb::database::{Database, OpenFamily, unsupported};
+use crate::rocksdb::database::{Database, OpenFamily};
 
 /// Iterates over the live rows of a column family.
 ///
