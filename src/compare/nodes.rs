@@ -25,7 +25,8 @@ use crate::compare::nodes::verdict::judge;
 use crate::compare::{Error, chosen_groups};
 use crate::event::{EntryCount, Meter, Observer, Phase, Stopped};
 use crate::model::{
-    Code, Fault, Findings, GroupId, HardStateView, IndexRange, LogIndex, SnapshotView, Term,
+    Code, Fault, FaultKind, Findings, GroupId, HardStateView, IndexRange, LogIndex, SnapshotView,
+    Term,
 };
 use crate::node::{self, Source};
 use crate::store::{Format, Level, Opened, Snapshots, Store, StoreError};
@@ -495,7 +496,22 @@ fn compare_logs(
             findings.add(fault);
         }
     }
+    for node in nodes {
+        let logs = groups.iter().filter_map(|group| node.content.log(group));
+        findings.extend(logs.filter_map(|log| outdated_voters_warning(node.path, log)));
+    }
     Ok((Outcome { cluster, findings, unreadable }, joint_groups))
+}
+
+/// The warning for a log whose membership changes cannot all be applied.
+fn outdated_voters_warning(path: &str, log: &node::Log) -> Option<Fault> {
+    let known = log.last_known_membership().filter(|_| log.membership.is_none())?;
+    let found = format!(
+        "{path}: raftlog cannot follow the membership changes after entry {}, so the list of \
+         voters may be outdated",
+        known.since.index
+    );
+    Some(Fault::new(Code::R110, FaultKind::Note { found }).in_group(&log.group))
 }
 
 #[cfg(test)]

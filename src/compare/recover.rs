@@ -274,7 +274,7 @@ pub fn plan(
 /// that the operator gave.
 fn own_server((node, best): (&Node, &NodeView), member: Option<&str>) -> Result<Server, Refusal> {
     let log = node.log(&best.group);
-    let membership = log.and_then(|log| log.membership.as_ref());
+    let membership = log.and_then(|log| log.last_known_membership());
     let servers = membership.map(|known| known.servers.as_slice()).unwrap_or_default();
     let mut members: Vec<String> = servers.iter().map(|one| one.id.clone()).collect();
     members.sort();

@@ -488,12 +488,12 @@ fn term_of_lost_vote(log: &Log) -> Option<Term> {
 /// is newer than all others, however long their logs are.
 fn newest_membership<'n>(logs: impl Iterator<Item = &'n Log> + Clone) -> Option<Membership> {
     let order = |log: &&Log| {
-        let since = log.membership.as_ref().map(|known| (known.since.term, known.since.index));
+        let since = log.last_known_membership().map(|known| (known.since.term, known.since.index));
         let is_recovered = logs.clone().any(|other| is_recovered(log, other));
         (is_recovered, log.recency(), since)
     };
-    let with_members = logs.clone().filter(|log| log.membership.is_some());
-    with_members.max_by_key(order)?.membership.clone()
+    let with_members = logs.clone().filter(|log| log.last_known_membership().is_some());
+    with_members.max_by_key(order)?.last_known_membership().cloned()
 }
 
 /// Whether a `peers.json` replaced the members of `log`. hashicorp/raft writes the new members into

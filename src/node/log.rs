@@ -56,6 +56,12 @@ pub struct Log {
 }
 
 impl Log {
+    /// The newest membership that could be read. Unlike [`Log::membership`], it may be outdated,
+    /// because a later membership change may be unreadable.
+    pub(crate) fn last_known_membership(&self) -> Option<&Membership> {
+        self.membership.as_ref().or(self.earlier.first())
+    }
+
     /// Term and index of the last entry, by which an election compares logs. If the snapshot is
     /// ahead of the log, the snapshot's last entry is used. `None` if there is neither an entry nor
     /// a snapshot.

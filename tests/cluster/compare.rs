@@ -519,13 +519,15 @@ fn the_members_in_a_snapshot_are_outdated_after_an_unreadable_change() {
         log.write(temp.path());
         write_snap(temp.path(), 5, 1);
         let (_, inspected) = support::run_json(&["inspect", text(temp.path())]);
-        let (_, compared, _) = compare(&[temp.path()]);
+        let (_, compared, shown) = compare(&[temp.path()]);
         let membership = &inspected["result"]["groups"][0]["membership"];
-        json!([membership["servers"][0]["id"], compared["result"]["groups"][0]["voters"]])
+        let voters = &compared["result"]["groups"][0]["voters"];
+        json!([membership["servers"][0]["id"], voters, shown.contains("may be outdated")])
     };
-    assert_eq!(members_and_voters(6), json!([null, null]));
+    // `inspect` shows no members. `compare` counts the last known voters, and warns about it.
+    assert_eq!(members_and_voters(6), json!([null, 1, true]));
     // An uncommitted change has no effect yet.
-    assert_eq!(members_and_voters(5), json!(["1111", 1]));
+    assert_eq!(members_and_voters(5), json!(["1111", 1, false]));
 }
 
 /// Edits `node`'s log so that n3 is a non-voter.

@@ -50,7 +50,7 @@ pub(super) fn left_out(nodes: &[Option<Node>], given: &[Given<'_>]) -> Vec<Optio
             return Some(LeftOut { kind: LeftOutKind::Copy, reason });
         }
         let equal = given.get(at)?.same_as?;
-        let has_members = node.logs.iter().any(|log| log.membership.is_some());
+        let has_members = node.logs.iter().any(|log| log.last_known_membership().is_some());
         let are_two_nodes = have_different_ids(node, nodes.get(equal)?.as_ref()?);
         let is_copy = has_members && (given.get(at)?.is_clone || !are_two_nodes);
         if !is_copy || !chosen.contains(&equal) {
