@@ -256,3 +256,15 @@ fn a_linked_entry_file_is_listed_and_a_backup_without_it_is_refused() {
     assert!(code == 12 && err.contains("symbolic link") && !archive.exists(), "{code}: {err}");
     assert!(err.contains("cp -aL"), "{err}");
 }
+
+/// The archive would have the file's bytes, but not under the name at which the server looks.
+#[test]
+fn a_backup_is_refused_even_if_the_linked_entry_file_is_inside_the_source() {
+    let dir = tempfile::tempdir().expect("directory");
+    let path = unpacked("dgraph", "plain", dir.path());
+    fs::rename(path.join("00001.wal"), path.join("moved")).expect("moved");
+    symlink("moved", path.join("00001.wal")).expect("linked");
+    let archive = dir.path().join("backup.tar.gz");
+    let (code, _, err) = result_of(&raftlog(["backup", text(&path), text(&archive)]));
+    assert!(code == 12 && err.contains("cp -aL") && !archive.exists(), "{code}: {err}");
+}

@@ -315,14 +315,19 @@ fn follow_link(fs: &dyn Fs, path: &Path) -> Result<PathBuf, Error> {
     Ok(path.to_owned())
 }
 
-/// Checks that every file of the store is packed. A file could be missed if it is reached through a
-/// symbolic link that leads out of the source.
+/// Checks that every file of the store is packed under its own name. A file that is reached through
+/// a symbolic link would be missing from the archive, or be packed only under the name of the
+/// link's target.
 fn check_complete(fs: &dyn Fs, list: &FileList, description: &Description) -> Result<(), Error> {
     let packed: HashSet<(u64, u64)> =
         list.files.iter().map(|file| file.metadata.identity).collect();
+    let links = list.others.iter().filter_map(|(path, _)| fs.symlink_metadata(path).ok());
+    let links: HashSet<(u64, u64)> = links.map(|link| link.identity).collect();
     for file in &description.files {
+        let link = fs.symlink_metadata(&file.path).map_err(io_error("access", &file.path))?;
         let metadata = fs.metadata(&file.path).map_err(io_error("access", &file.path))?;
-        if metadata.kind == FileKind::File && !packed.contains(&metadata.identity) {
+        let is_left_out = !packed.contains(&metadata.identity) || links.contains(&link.identity);
+        if metadata.kind == FileKind::File && is_left_out {
             return Err(Error::Store(StoreError::Refused {
                 path: file.path.clone(),
                 what: "this file belongs to the store, but is reached through a symbolic link, \
