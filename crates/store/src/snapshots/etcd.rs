@@ -128,7 +128,7 @@ pub fn read_without_checksum(
     read(fs, file, None)
 }
 
-/// Like [`head`], but also computes the checksum. `progress` is called with the number of bytes
+/// Like [`read_without_checksum`], but also computes the checksum. `progress` is called with the number of bytes
 /// read so far, and can stop the read.
 ///
 /// # Errors
