@@ -16,7 +16,8 @@ use raftlog::vfs::os::{OsClock, OsFs};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
-use crate::support::bolt::{DUMPED, Dump, dump, file, unpack};
+use crate::support::archives::unpack;
+use crate::support::bolt::{DUMPED, Dump, dump, file};
 use crate::support::{is_tested, json, quick_or_ci, raftlog, result_of, succeed, text};
 
 /// Normalises a dumped entry for comparison. Dumps from different raft-boltdb versions have

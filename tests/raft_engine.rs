@@ -18,23 +18,17 @@ use raftlog::vfs::os::OsFs;
 use rustix::fs::{FlockOperation, flock};
 use serde_json::{Value, json};
 
-use crate::rocksdb;
-use crate::support;
 use crate::support::codes::{DAMAGE, STATE_MACHINE_DIFFERS, UNKNOWN_TYPE};
 use crate::support::etcd::contents;
 use crate::support::etcd_builder::{bytes, numbers};
 use crate::support::raft_engine::{DUMPED, batches, dumped, inspected, unpacked};
-use crate::support::{ci_or_deep, fixtures, migrate, peak_kib, raftlog, result_of, run_json, text};
+use crate::support::{
+    ci_or_deep, fixtures, migrate, peak_kib, printed_by, raftlog, result_of, rocksdb, run_json,
+    text,
+};
 
 /// The length of a log file's header.
 const HEADER_BYTES: usize = 69;
-
-/// Runs a command that must exit with `code`. Returns stdout followed by stderr.
-#[track_caller]
-pub fn expect_exit(code: i32, arguments: &[&str]) -> String {
-    let (out, err) = support::expect_exit(code, arguments);
-    out + &err
-}
 
 #[test]
 fn every_bundled_store_matches_the_dump_of_its_library() {
@@ -46,7 +40,7 @@ fn every_bundled_store_matches_the_dump_of_its_library() {
         assert_eq!(inspected(&path), dumped(name), "{name}");
         // An incomplete write at the end is a warning.
         let code = if name == "torn-entries" { 3 } else { 0 };
-        expect_exit(code, &["verify", text(&path)]);
+        printed_by(code, &["verify", text(&path)]);
         assert!(contents(&path) == before, "{name} was changed");
     }
 }
@@ -60,7 +54,7 @@ fn regions_survive_a_conversion_to_fastlog_and_back() {
         assert_eq!(inspected(&log), dumped(name), "{name}");
         let back = migrate(&log, dir.path().join(format!("{name}.back")), "raft-engine", &[]);
         assert_eq!(inspected(&back), dumped(name), "{name}");
-        expect_exit(0, &["diff", text(&path), text(&back)]);
+        printed_by(0, &["diff", text(&path), text(&back)]);
     }
 }
 
@@ -71,11 +65,11 @@ fn a_log_of_another_program_can_be_converted_to_a_region() {
     let path = dir.path().join("log");
     let command = ["migrate", text(&from), text(&path), "--to", "raft-engine"];
     // raft-engine cannot hold everything in this log, so the losses have to be accepted.
-    expect_exit(12, &command);
+    printed_by(12, &command);
     let losses = ["--allow-loss", "appended-at,vote-candidate,entry-kind"];
-    expect_exit(0, &[&command[..], &losses].concat());
+    printed_by(0, &[&command[..], &losses].concat());
     // TiKV does not know the type of hashicorp/raft's configuration entries.
-    assert!(expect_exit(3, &["verify", text(&path)]).contains(UNKNOWN_TYPE));
+    assert!(printed_by(3, &["verify", text(&path)]).contains(UNKNOWN_TYPE));
     let (_, seen) = run_json(&["inspect", text(&path)]);
     assert_eq!(seen["result"]["groups"][0]["last_index"], 613);
 }
@@ -84,12 +78,12 @@ fn a_log_of_another_program_can_be_converted_to_a_region() {
 fn a_damaged_batch_is_reported_and_corrected() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("damaged-footer", dir.path());
-    let output = expect_exit(1, &["verify", text(&path)]);
+    let output = printed_by(1, &["verify", text(&path)]);
     assert!(output.contains(DAMAGE) && output.contains("the server refuses to start"), "{output}");
     let repaired = dir.path().join("repaired");
-    expect_exit(3, &["repair", text(&path), "--out", text(&repaired)]);
+    printed_by(3, &["repair", text(&path), "--out", text(&repaired)]);
     assert_eq!(inspected(&repaired), dumped("rotated"));
-    expect_exit(0, &["verify", text(&repaired)]);
+    printed_by(0, &["verify", text(&repaired)]);
 }
 
 #[test]
@@ -101,7 +95,7 @@ fn a_damaged_file_header_is_corrected_and_reported_once() {
     bytes[..16].fill(0);
     fs::write(&newest, bytes).expect("damaged");
     let repaired = dir.path().join("repaired");
-    let output = expect_exit(3, &["repair", text(&path), "--out", text(&repaired)]);
+    let output = printed_by(3, &["repair", text(&path), "--out", text(&repaired)]);
     assert!(
         output.contains("1 location had wrong bytes, which are fixed in the new log"),
         "{output}"
@@ -118,7 +112,7 @@ fn a_log_whose_newest_file_is_zeroed_is_not_reported_as_complete() {
     let len = fs::read(&newest).expect("the newest file").len();
     fs::write(&newest, vec![0; len]).expect("damaged");
     let repaired = dir.path().join("repaired");
-    let output = expect_exit(4, &["repair", text(&path), "--out", text(&repaired)]);
+    let output = printed_by(4, &["repair", text(&path), "--out", text(&repaired)]);
     assert!(output.contains("NOT PROVEN"), "{output}");
     assert!(output.contains("compare with another node's log"), "{output}");
     // raftlog must not suggest replacing the log with the result.
@@ -141,7 +135,7 @@ fn a_tikv_data_directory_is_recognised() {
     for (file, _) in contents(&engine) {
         fs::write(file, b"an encrypted file").expect("written");
     }
-    assert!(expect_exit(15, &["verify", text(&path)]).contains("encrypted"));
+    assert!(printed_by(15, &["verify", text(&path)]).contains("encrypted"));
 }
 
 /// Starts writing a raft-engine store at `path`.
@@ -188,18 +182,18 @@ fn a_region_that_stops_tikv_from_starting_is_reported() {
         (1, vec![(&json!(STATE_MACHINE_DIFFERS), &json!("14"), &json!(52))]),
         "{output:#}"
     );
-    let seen = expect_exit(1, &["inspect", text(&path)]);
+    let seen = printed_by(1, &["inspect", text(&path)]);
     assert!(seen.contains("this region stops TiKV from starting"), "{seen}");
     let (_, states) = run_json(&["inspect", text(&path), "--state"]);
     let regions = states["result"]["groups"].as_array().expect("groups").iter();
     let snapshots: Vec<_> = regions.map(|one| &one["snapshot"]["index"]).collect();
     assert_eq!(snapshots, [&json!(null), &json!(20), &json!(5), &json!(5), &json!(5)]);
     // The logs of the other regions are sound.
-    expect_exit(0, &["verify", text(&path), "--group", "2"]);
+    printed_by(0, &["verify", text(&path), "--group", "2"]);
     let target = dir.path().join("two");
-    expect_exit(0, &["migrate", text(&path), text(&target), "--to", "fastlog", "--group", "2"]);
+    printed_by(0, &["migrate", text(&path), text(&target), "--to", "fastlog", "--group", "2"]);
     // Without TiKV's key-value database next to it, the log looks sound.
-    expect_exit(0, &["verify", "--alone", text(&path.join("raft-engine"))]);
+    printed_by(0, &["verify", "--alone", text(&path.join("raft-engine"))]);
 }
 
 /// The test removes the last three batches of the log, as if they had been in a newer file that is
@@ -216,7 +210,7 @@ fn only_tikvs_database_shows_that_the_newest_log_file_is_missing() {
     let findings = output["findings"].as_array().expect("findings");
     let is_reported = findings.iter().any(|one| one["group"] == "2" && one["index"] == 60);
     assert!(code == 1 && is_reported, "{output:#}");
-    expect_exit(0, &["verify", "--alone", text(&path.join("raft-engine"))]);
+    printed_by(0, &["verify", "--alone", text(&path.join("raft-engine"))]);
 }
 
 /// Before 6.1, TiKV stored its log in `raft`, a RocksDB database.
@@ -226,7 +220,7 @@ fn region_states_are_also_read_if_the_tikv_log_is_in_rocksdb() {
     let path = unpacked("tikv-store", dir.path());
     let log = rocksdb::unpack(rocksdb::TIKV, dir.path());
     fs::rename(log, path.join("raft")).expect("moved");
-    let output = expect_exit(12, &["inspect", text(&path)]);
+    let output = printed_by(12, &["inspect", text(&path)]);
     assert!(output.contains("Found multiple raft data sets"), "{output}");
     fs::remove_dir_all(path.join("raft-engine")).expect("removed");
     let (code, output) = run_json(&["inspect", text(&path), "--state"]);
@@ -237,7 +231,7 @@ fn region_states_are_also_read_if_the_tikv_log_is_in_rocksdb() {
     // The key-value database and this log come from two different fixtures, so they contradict each
     // other.
     assert!(
-        expect_exit(1, &["verify", text(&path)]).contains("this region stops TiKV from starting")
+        printed_by(1, &["verify", text(&path)]).contains("this region stops TiKV from starting")
     );
 }
 
@@ -260,7 +254,7 @@ fn the_regions_of_two_stores_are_combined_into_one_log() {
     let mut command = vec!["migrate", "--to", "fastlog"];
     command.extend(sources.iter().map(String::as_str));
     command.push(text(&log));
-    expect_exit(0, &command);
+    printed_by(0, &command);
     assert!(expected.len() > 2);
     assert_eq!(regions(&log), expected);
 }
@@ -271,7 +265,7 @@ fn a_store_in_use_is_not_touched() {
     let path = unpacked("v1-files", dir.path());
     let lock = fs::File::open(path.join("LOCK")).expect("a lock file");
     flock(&lock, FlockOperation::NonBlockingLockExclusive).expect("locked");
-    assert!(expect_exit(11, &["verify", text(&path)]).contains("in use"));
+    assert!(printed_by(11, &["verify", text(&path)]).contains("in use"));
 }
 
 /// A new TiKV node starts with a log that has no regions.
@@ -300,7 +294,7 @@ fn the_suggested_command_for_a_store_without_its_log_has_no_group_option() {
             fs::remove_file(path).expect("removed");
         }
     }
-    let output = expect_exit(1, &["verify", text(&store)]);
+    let output = printed_by(1, &["verify", text(&store)]);
     assert!(output.contains(STATE_MACHINE_DIFFERS) && !output.contains("--group"), "{output}");
     assert!(output.contains(&format!("next: raftlog inspect {}\n", store.display())), "{output}");
 }
@@ -313,7 +307,7 @@ fn verify_says_why_a_tikv_without_its_log_does_not_start() {
     fs::remove_dir_all(&log).expect("removed");
     fs::create_dir(&log).expect("directory");
     for path in [&log, &store] {
-        let output = expect_exit(1, &["verify", text(path)]);
+        let output = printed_by(1, &["verify", text(path)]);
         assert!(
             output.contains("Cannot find raft data set") && output.contains("mount it"),
             "{output}"
@@ -321,7 +315,7 @@ fn verify_says_why_a_tikv_without_its_log_does_not_start() {
         assert!(!output.contains("raftlog repair"), "{output}");
     }
     fs::remove_dir(&log).expect("removed");
-    let output = expect_exit(1, &["inspect", text(&store)]);
+    let output = printed_by(1, &["inspect", text(&store)]);
     assert!(output.contains("Cannot find raft data set"), "{output}");
 }
 
@@ -332,7 +326,7 @@ fn a_moved_tikv_log_is_found() {
         let store = unpacked("tikv-store", dir.path());
         let (log, moved) = (store.join("raft-engine"), store.join(name));
         fs::rename(&log, &moved).expect("moved");
-        let output = expect_exit(1, &["verify", text(&store)]);
+        let output = printed_by(1, &["verify", text(&store)]);
         assert!(output.contains(&format!("mv {} {}. ", text(&moved), text(&log))), "{output}");
     }
 }
@@ -344,7 +338,7 @@ fn repair_reports_a_moved_tikv_log_even_if_it_lost_files() {
     fs::remove_dir_all(store.join("raft-engine")).expect("removed");
     fs::remove_file(log.join("0000000000000001.rewrite")).expect("removed");
     fs::rename(&log, store.join("raft-engine.old")).expect("moved");
-    let output = expect_exit(4, &["repair", text(&store), "--out", text(&dir.path().join("new"))]);
+    let output = printed_by(4, &["repair", text(&store), "--out", text(&dir.path().join("new"))]);
     for words in ["the .rewrite files are missing", "the server looks here for its log"] {
         assert!(output.contains(words), "{words}: {output}");
     }
@@ -361,10 +355,10 @@ fn a_newer_version_of_the_format_is_not_reported_as_damage() {
         fs::write(path, bytes).expect("written");
         // If only one file has a different version, raftlog treats that as damage.
         if number == 0 {
-            assert!(expect_exit(1, &["verify", text(&log)]).contains("version of the file"));
+            assert!(printed_by(1, &["verify", text(&log)]).contains("version of the file"));
         }
     }
-    let output = expect_exit(15, &["verify", text(&log)]);
+    let output = printed_by(15, &["verify", text(&log)]);
     assert!(output.contains("version 3 of raft-engine's format"), "{output}");
 }
 
@@ -377,7 +371,7 @@ fn version_0_is_reported_as_a_damaged_version_field() {
         // Change the last byte of the version. Even if all files agree, 0 is not a newer version.
         bytes[60] = 0;
         fs::write(path, bytes).expect("written");
-        let output = expect_exit(1, &["verify", text(&log)]);
+        let output = printed_by(1, &["verify", text(&log)]);
         assert!(output.contains("version of the file") && !output.contains("cut off"), "{output}");
     }
 }
@@ -392,12 +386,12 @@ fn a_truncated_or_missing_rewrite_file_is_an_error() {
     // batch, then everything.
     for len in [whole.len() - 40, HEADER_BYTES, 0] {
         fs::write(&file, &whole[..len]).expect("written");
-        let output = expect_exit(1, &["verify", text(&path)]);
+        let output = printed_by(1, &["verify", text(&path)]);
         assert!(output.contains("entries are lost"), "{output}");
     }
     fs::remove_file(&file).expect("removed");
-    assert!(expect_exit(1, &["verify", text(&path)]).contains("the .rewrite files are missing"));
-    expect_exit(4, &["repair", text(&path), "--out", text(&dir.path().join("new"))]);
+    assert!(printed_by(1, &["verify", text(&path)]).contains("the .rewrite files are missing"));
+    printed_by(4, &["repair", text(&path), "--out", text(&dir.path().join("new"))]);
 }
 
 #[test]
@@ -406,8 +400,7 @@ fn a_tikv_without_its_database_is_an_error() {
     let store = unpacked("tikv-store", dir.path());
     fs::remove_dir_all(store.join("db")).expect("removed");
     assert!(
-        expect_exit(1, &["verify", text(&store)])
-            .contains("Found raft data set when it should not")
+        printed_by(1, &["verify", text(&store)]).contains("Found raft data set when it should not")
     );
 }
 
@@ -490,7 +483,7 @@ fn repair_lists_rewritten_entries_that_it_drops_before_a_hole() {
         bytes[at] = 0xf1;
         fs::write(&file, bytes).expect("written");
         let output =
-            expect_exit(4, &["repair", text(&path), "--out", text(&dir.path().join("new"))]);
+            printed_by(4, &["repair", text(&path), "--out", text(&dir.path().join("new"))]);
         assert!(output.contains(missing), "{output}");
     }
 }

@@ -16,8 +16,8 @@ use crate::support::codes::{
 };
 use crate::support::raft_fastlog::{ALL, dumped, inspected, named, unpacked};
 use crate::support::{
-    bolt, expect_exit, inspect_records, is_tested, json, migrate_with_warnings, quick_or_ci,
-    result_of, run_json, succeed, text,
+    archives, bolt, expect_exit, inspect_records, is_tested, json, migrate_with_warnings,
+    quick_or_ci, result_of, run_json, succeed, text,
 };
 
 /// Index and message of all findings with this code.
@@ -263,7 +263,7 @@ fn a_log_can_be_migrated_with_its_ghosts_if_it_is_valid_with_them() {
 #[test]
 fn an_empty_log_is_written_so_that_it_is_recognised() {
     let dir = tempfile::tempdir().expect("directory");
-    bolt::unpack("small", dir.path());
+    archives::unpack("small", dir.path());
     let target = dir.path().join("empty");
     succeed(&[
         "migrate",

@@ -22,37 +22,8 @@ use serde_json::Value;
 use sha2::{Digest, Sha256};
 
 use crate::support::codes::{IMPOSSIBLE_VALUE, TORN_TAIL};
+use crate::support::rocksdb::{ALL, Bundled, D_ENGINE, JRAFT, JRAFT_CUT, OPENRAFT, TIKV, unpack};
 use crate::support::{expect_exit, fixtures, migrate, raftlog, result_of, run_json, succeed, text};
-
-/// The name of an archive, and the path of the store in it.
-type Bundled = (&'static str, &'static str);
-
-/// A Nacos group with entries 1 to 70.
-const JRAFT: Bundled = ("jraft-full", "rocksdb-jraft-full/log");
-/// A Nacos group whose first entries were deleted after a snapshot.
-const JRAFT_CUT: Bundled = ("jraft-cut", "rocksdb-jraft-cut/log");
-const OPENRAFT: Bundled = ("openraft", "rocksdb-openraft");
-pub const TIKV: Bundled = ("tikv-raftdb", "rocksdb-tikv-raftdb");
-const D_ENGINE: Bundled = ("d-engine-node", "node-rocksdb/storage");
-
-/// All bundled stores.
-pub const ALL: [Bundled; 7] = [
-    JRAFT,
-    JRAFT_CUT,
-    OPENRAFT,
-    TIKV,
-    ("tikv-raftdb-compacted", "rocksdb-tikv-raftdb-compacted"),
-    ("d-engine-plain", "rocksdb-plain"),
-    D_ENGINE,
-];
-
-/// Unpacks a store into `dir` and returns its path.
-pub fn unpack((archive, path): (&str, &str), dir: &Path) -> PathBuf {
-    let packed = fixtures().join("rocksdb").join(format!("{archive}.tar.gz"));
-    let packed = fs::File::open(packed).expect("an archive");
-    tar::Archive::new(flate2::read::GzDecoder::new(packed)).unpack(dir).expect("unpacked");
-    dir.join(path)
-}
 
 /// The lines of a dump: one for the store, one for each group and one for each entry.
 fn dump(archive: &str) -> Vec<Value> {

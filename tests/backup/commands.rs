@@ -44,7 +44,7 @@ fn a_script_backs_up_verifies_and_restores() {
 #[test]
 fn restore_prints_a_working_inspect_command_for_each_log() {
     let dir = tempfile::tempdir().unwrap();
-    support::bolt::unpack("dkron-3node", dir.path());
+    support::archives::unpack("dkron-3node", dir.path());
     let logs = ["n1", "n2", "n3"].map(|node| format!("all/{node}/raft/raft.db"));
     // If the source is a single node, the printed command names the directory instead of the log.
     for (source, again, logs) in
@@ -225,7 +225,7 @@ fn an_archive_whose_store_was_not_verified_is_not_called_sound() {
 #[test]
 fn the_printed_commands_save_entries_from_a_truncated_archive() {
     let dir = tempfile::tempdir().unwrap();
-    support::bolt::unpack("dkron-3node", dir.path());
+    support::archives::unpack("dkron-3node", dir.path());
     assert_eq!(raftlog_in(dir.path(), &["backup", "dkron-3node/n1", "a.tgz"]).0, 0);
     let archive = fs::OpenOptions::new().write(true).open(dir.path().join("a.tgz")).unwrap();
     archive.set_len(archive.metadata().unwrap().len() * 3 / 4).unwrap();
@@ -427,7 +427,7 @@ fn an_interrupted_backup_leaves_no_archive() {
 #[test]
 fn backing_up_an_unreadable_store_does_not_hold_a_descriptor_per_file() {
     let dir = tempfile::tempdir().unwrap();
-    let store = crate::rocksdb::unpack(("blobs", "blobs"), dir.path());
+    let store = support::rocksdb::unpack(("blobs", "blobs"), dir.path());
     for number in 1_000..1_100 {
         fs::write(store.join(format!("00{number}.sst")), b"").unwrap();
     }
@@ -449,7 +449,7 @@ fn each_directory_store_reports_the_one_file_that_its_server_locks() {
     let newest = names.iter().filter(|name| name.ends_with(".wal")).max().unwrap();
     let fs: std::sync::Arc<dyn raftlog::vfs::Fs> = std::sync::Arc::new(raftlog::vfs::os::OsFs);
     for (store, name) in [
-        (crate::rocksdb::unpack(crate::rocksdb::TIKV, dir.path()), "LOCK"),
+        (support::rocksdb::unpack(support::rocksdb::TIKV, dir.path()), "LOCK"),
         (raft_engine::unpacked("replay-order", dir.path()), "LOCK"),
         (raft_wal::unpacked(&raft_wal::TWO_SEGMENTS, dir.path()), "wal-meta.db"),
         (segments, newest.as_str()),

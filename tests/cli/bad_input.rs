@@ -8,9 +8,10 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::support::{bolt, copied_binary, raftlog, redb, result_of};
+use crate::support::{archives, copied_binary, raftlog, redb, result_of, text};
 
 /// A temporary directory with the files of one test.
 struct Files {
@@ -131,7 +132,7 @@ fn the_error_for_an_unsupported_database_names_a_tool_that_reads_it() {
     let files = Files::new();
     let cockroach = files.path("cockroach-mixed");
     let message = "`cockroach debug raft-log";
-    bolt::unpack("cockroach-mixed", files.dir.path());
+    archives::unpack("cockroach-mixed", files.dir.path());
     check_commands(&files, &cockroach, [15; 3], message);
     // A single file is enough to recognise the database. It can be the options file, the manifest
     // or a table file.
@@ -345,4 +346,32 @@ fn a_target_inside_its_own_source_is_refused() {
     let output = raftlog([Path::new("backup"), &source, &archive]);
     assert_eq!(result_of(&output).0, 12, "{:?}", result_of(&output));
     assert_eq!(files.contents(), before);
+}
+
+#[test]
+fn inspect_prints_no_items_for_a_missing_group() {
+    let source = redb("redb-twins", "twin-dkron-single");
+    for items in ["--entries", "--records"] {
+        for form in ["text", "csv"] {
+            let arguments = ["inspect", text(&source), items, "--group", "nope", "--format", form];
+            let (code, stdout, stderr) = result_of(&raftlog(arguments));
+            assert_eq!((code, stdout.as_str()), (10, ""), "{items} {form}: {stderr}");
+        }
+        let arguments = ["inspect", text(&source), items, "--group", "nope", "--json"];
+        let (code, stdout, _) = result_of(&raftlog(arguments));
+        let lines: Vec<Value> =
+            stdout.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect();
+        assert_eq!((code, lines.len()), (10, 2), "{stdout}");
+        assert_eq!(lines[0]["format"], "redb");
+        assert_eq!(lines[1]["error"]["kind"], "no-such-group");
+    }
+}
+
+#[test]
+fn a_missing_path_gives_a_hint_to_list_its_directory() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let missing = dir.path().join("missing");
+    let (code, _, stderr) = result_of(&raftlog(["inspect", text(&missing)]));
+    assert_eq!(code, 10);
+    assert!(stderr.contains(&format!("hint: ls -la {}\n", dir.path().display())), "{stderr}");
 }

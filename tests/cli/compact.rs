@@ -5,13 +5,13 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::support::redb_builder::{openraft_json, write_redb_format_2};
-use crate::support::{bolt, fixtures, raftlog, result_of, run_json, strace, text};
+use crate::support::{archives, fixtures, raftlog, result_of, run_json, strace, text};
 
 /// Unpacks OpenBao's data directory, whose log uses 16 MiB for 64 entries. Returns the enclosing
 /// temporary directory, the data directory and the log.
 fn openbao() -> (tempfile::TempDir, PathBuf, PathBuf) {
     let temp = tempfile::tempdir().expect("directory");
-    bolt::unpack("openbao-raft", temp.path());
+    archives::unpack("openbao-raft", temp.path());
     let dir = temp.path().join("openbao-raft");
     let log = dir.join("raft/raft.db");
     (temp, dir, log)

@@ -490,7 +490,7 @@ fn a_locked_log_is_refused_unless_a_lock_timeout_is_given() {
 fn backup_of_a_locked_log_explains_how_to_back_up_a_running_server() {
     let temp = tempfile::tempdir().expect("directory");
     let back_up_locked = |archive: &str, dir: &str, log: &str| {
-        support::bolt::unpack(archive, temp.path());
+        support::archives::unpack(archive, temp.path());
         let held = fs::File::open(temp.path().join(log)).expect("open");
         held.lock().expect("a lock");
         let dir = temp.path().join(dir);

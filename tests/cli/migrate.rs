@@ -126,34 +126,6 @@ fn a_wrong_source_format_is_refused_and_the_error_names_the_right_one() {
     }
 }
 
-#[test]
-fn inspect_prints_no_items_for_a_missing_group() {
-    let source = redb("redb-twins", "twin-dkron-single");
-    for items in ["--entries", "--records"] {
-        for form in ["text", "csv"] {
-            let arguments = ["inspect", text(&source), items, "--group", "nope", "--format", form];
-            let (code, stdout, stderr) = result_of(&raftlog(arguments));
-            assert_eq!((code, stdout.as_str()), (10, ""), "{items} {form}: {stderr}");
-        }
-        let arguments = ["inspect", text(&source), items, "--group", "nope", "--json"];
-        let (code, stdout, _) = result_of(&raftlog(arguments));
-        let lines: Vec<Value> =
-            stdout.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect();
-        assert_eq!((code, lines.len()), (10, 2), "{stdout}");
-        assert_eq!(lines[0]["format"], "redb");
-        assert_eq!(lines[1]["error"]["kind"], "no-such-group");
-    }
-}
-
-#[test]
-fn a_missing_path_gives_a_hint_to_list_its_directory() {
-    let dir = tempfile::tempdir().expect("a directory");
-    let missing = dir.path().join("missing");
-    let (code, _, stderr) = result_of(&raftlog(["inspect", text(&missing)]));
-    assert_eq!(code, 10);
-    assert!(stderr.contains(&format!("hint: ls -la {}\n", dir.path().display())), "{stderr}");
-}
-
 /// Corrupts one byte of the partial target while raftlog is paused with SIGSTOP.
 #[test]
 fn a_target_that_does_not_read_back_as_written_is_set_aside() {

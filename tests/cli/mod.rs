@@ -9,4 +9,3 @@ mod json;
 mod migrate;
 mod signals;
 mod simulate;
-mod simulate_edges;

@@ -8,7 +8,7 @@ use raftlog::store::Format;
 use serde_json::{Value, json};
 
 use crate::support;
-use crate::support::bolt::unpack;
+use crate::support::archives::unpack;
 use crate::support::etcd::{BASIC, INSTALLED, OVERWRITE};
 use crate::support::etcd_builder::{WalBuilder, bytes, numbers, write_snap};
 use crate::support::stores::write_bolt_log;
@@ -790,17 +790,6 @@ fn equal_logs_that_may_be_copies_are_mentioned() {
     let (_, report, shown) = compare(&[&n1, &n2, &n3]);
     assert!(left_out(&report).is_empty(), "{shown}");
     assert!(shown.contains("n2: its log has the same bytes as that of "), "{shown}");
-}
-
-#[test]
-fn diff_reports_that_snapshots_are_not_compared() {
-    let temp = tempfile::tempdir().expect("directory");
-    unpack("nomad-bolt", temp.path());
-    let node = temp.path().join("nomad-bolt");
-    let (code, out, err) = result_of(&raftlog(["diff", text(&node), text(&node)]));
-    assert_eq!(code, 0, "{out}{err}");
-    assert!(out.contains("not compared: snapshots stored outside the logs"), "{out}");
-    assert!(!out.contains("does not store it: state:commit, snapshot"), "{out}");
 }
 
 #[test]

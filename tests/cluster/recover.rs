@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::support::bolt::unpack;
+use crate::support::archives::unpack;
 use crate::support::codes::NO_TERM;
 use crate::support::etcd_builder::{WalBuilder, change_members};
 use crate::support::{self, raftlog, result_of, run_json, strace, text};

@@ -13,12 +13,11 @@ use super::{
     Case, DAMAGE, DAMAGED_SNAPSHOT, FormatRules, Kind, MISSING_FILES, TORN_TAIL, WITH_CHECKSUMS,
     damage,
 };
-use crate::rocksdb;
 use crate::support::dumps::unpacked;
 use crate::support::etcd::{self, Frame, frames};
 use crate::support::{
     bolt, ci_or_deep, is_tested, quick_or_ci, raft_engine, raft_fastlog, raft_wal, raftlog, redb,
-    redb_names, result_of, text, used_len,
+    redb_names, result_of, rocksdb, text, used_len,
 };
 
 const BOLTDB: FormatRules = FormatRules {

@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
-use crate::support::bolt::unpack;
+use crate::support::archives::unpack;
 use crate::support::codes::{DAMAGE, GAP_AFTER_SNAPSHOT};
 use crate::support::etcd;
 use crate::support::{migrate, raftlog, result_of, run_json, text};

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use crate::support::bolt::unpack;
+use crate::support::archives::unpack;
 use crate::support::codes::{LEFTOVER, SERVER_REFUSES, UNKNOWN_MEMBERS};
 use crate::support::{copy_tree, problem_codes, raftlog, redb, result_of, run_json, text};
 

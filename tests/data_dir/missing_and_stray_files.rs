@@ -14,7 +14,7 @@ use raftlog::store::{OpenOptions, StoreError};
 use raftlog::vfs::Fs;
 use raftlog::vfs::os::{OsClock, OsFs};
 
-use crate::support::bolt::unpack;
+use crate::support::archives::unpack;
 use crate::support::codes::{
     DAMAGED_DATABASE, DAMAGED_SNAPSHOT, GAP_AFTER_SNAPSHOT, LEFTOVER, MISSING_FILES, NO_SNAPSHOT,
     NO_TERM, OLDER_DATABASE_COMMIT, SERVER_REFUSES, UNKNOWN_MEMBERS,

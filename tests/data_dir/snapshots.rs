@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use crate::support::bolt::unpack;
+use crate::support::archives::unpack;
 use crate::support::codes::{
     DAMAGED_SNAPSHOT, FALLING_TERM, GAP_AFTER_SNAPSHOT, HOLE, LEFTOVER, TERM_MISMATCH,
     UNKNOWN_MEMBERS, WRONG_HARD_STATE,
@@ -346,4 +346,15 @@ fn verify_warns_about_a_peers_json_that_is_not_utf_8() {
     assert_eq!((code, findings(&report)), (3, pairs(&[(UNKNOWN_MEMBERS, "warning")])), "{report}");
     let message = report["findings"][0]["message"].as_str().expect("words");
     assert!(message.contains("takes its membership") && message.contains("not UTF-8"), "{message}");
+}
+
+#[test]
+fn diff_reports_that_snapshots_are_not_compared() {
+    let temp = tempfile::tempdir().expect("directory");
+    unpack("nomad-bolt", temp.path());
+    let node = temp.path().join("nomad-bolt");
+    let (code, out, err) = result_of(&raftlog(["diff", text(&node), text(&node)]));
+    assert_eq!(code, 0, "{out}{err}");
+    assert!(out.contains("not compared: snapshots stored outside the logs"), "{out}");
+    assert!(!out.contains("does not store it: state:commit, snapshot"), "{out}");
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::docs::readme::{blocks, without_time};
-use crate::support::{bolt, result_of};
+use crate::support::{archives, result_of};
 
 const PAGES: [&str; 6] = ["backup", "clusters", "inspect", "migrate", "repair", "trouble"];
 
@@ -15,21 +15,21 @@ fn example_data() -> tempfile::TempDir {
     let path = |name: &str| temp.path().join(name);
     let names = [("dkron-single", "dkron"), ("nomad-bolt", "nomad"), ("openbao-raft", "openbao")];
     for (fixture, name) in names {
-        bolt::unpack(fixture, temp.path());
+        archives::unpack(fixture, temp.path());
         fs::rename(path(fixture), path(name)).expect("renamed");
     }
-    bolt::unpack("dkron-3node", temp.path());
+    archives::unpack("dkron-3node", temp.path());
     for node in ["n1", "n2", "n3"] {
         fs::rename(path("dkron-3node").join(node), path(node)).expect("renamed");
     }
-    bolt::unpack("nomad-3node-tailcut", temp.path());
+    archives::unpack("nomad-3node-tailcut", temp.path());
     for (node, name) in [("s1", "s1"), ("s2", "s2"), ("before-s3", "s3")] {
         fs::rename(path("nomad-3node-wal-tailcut").join(node), path(name)).expect("renamed");
     }
     fs::copy(path("dkron/raft/raft.db"), path("raft.db")).expect("copied");
     fs::copy(path("n1/raft/raft.db"), path("damaged.db")).expect("copied");
     zero_page(&path("damaged.db"), 5);
-    bolt::unpack("nomad-bolt", temp.path());
+    archives::unpack("nomad-bolt", temp.path());
     fs::rename(path("nomad-bolt"), path("data")).expect("renamed");
     zero_page(&path("data/server/raft/raft.db"), 10);
     temp

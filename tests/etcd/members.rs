@@ -1,66 +1,11 @@
-//! Tests the findings for faulty etcd data directories, and checks that following the printed
-//! advice makes the directories sound again. `fixtures/README.md` describes each etcd member used
-//! here under `etcd-troubles`.
+//! Tests which members raftlog finds for an etcd cluster, and how it shows their ids and the vote.
 
-use std::fs;
-use std::path::{Path, PathBuf};
+use serde_json::{Value, json};
 
-use serde_json::Value;
-
-use crate::support::codes::{
-    DAMAGE, SERVER_REFUSES, STATE_MACHINE_DIFFERS, TORN_TAIL, UNKNOWN_MEMBERS,
-};
-use crate::support::etcd::{BASIC, SNAP, TORN, contents, unpack, unpacked};
-use crate::support::{copy_tree, fixtures, pairs, raftlog, result_of, run_json, text};
-
-const TROUBLES: &str = "etcd-troubles";
-
-/// Returns a member's data directory. Tests share it, so never write to it.
-fn member(name: &str) -> PathBuf {
-    unpacked(TROUBLES).join(name)
-}
-
-/// Copies a member, so that a test may change it. Returns the new directory.
-fn copy(name: &str, to: PathBuf) -> PathBuf {
-    copy_tree(&member(name), &to);
-    to
-}
-
-/// The errors and warnings in a report.
-fn problems(report: &Value) -> Vec<&Value> {
-    let findings = report["findings"].as_array().expect("findings").iter();
-    findings.filter(|one| one["severity"] != "info").collect()
-}
-
-/// Runs `verify`, which must report exactly one problem. Returns all fields of the problem as text.
-fn expect_problem(path: &Path, exit_code: i32, code: &str, severity: &str) -> String {
-    let (found_exit_code, report) = run_json(&["verify", text(path)]);
-    let problems = problems(&report);
-    assert_eq!((found_exit_code, problems.len()), (exit_code, 1), "{report:#}");
-    assert_eq!(problems[0]["code"], code, "{report:#}");
-    assert_eq!(problems[0]["severity"], severity, "{report:#}");
-    problems[0].to_string()
-}
-
-/// Returns the id and suffrage (voter or not) of each member that `inspect` shows, sorted.
-fn members(path: &Path) -> Vec<(String, String)> {
-    let (_, report) = run_json(&["inspect", text(path)]);
-    let servers = &report["result"]["groups"][0]["membership"]["servers"];
-    let word = |one: &Value, name: &str| one[name].as_str().expect("text").to_owned();
-    let servers = servers.as_array().unwrap_or_else(|| panic!("{report:#}")).iter();
-    let mut members: Vec<_> = servers.map(|one| (word(one, "id"), word(one, "suffrage"))).collect();
-    members.sort();
-    members
-}
-
-/// Removes the files in a directory whose names end with `suffix`. An empty suffix matches all.
-fn remove_files(dir: &Path, suffix: &str) {
-    for (path, _) in contents(dir) {
-        if text(&path).ends_with(suffix) {
-            fs::remove_file(path).expect("removed");
-        }
-    }
-}
+use super::{member, members, verify, write_log_with_vote};
+use crate::support::etcd::{BASIC, unpacked};
+use crate::support::etcd_builder::{WalBuilder, change_members, numbers, write_snap_with_members};
+use crate::support::{json, pairs, raftlog, result_of, run_json, stdout_of, text};
 
 #[test]
 fn members_are_read_from_the_key_value_store_as_in_etcd() {
@@ -75,217 +20,114 @@ fn members_are_read_from_the_key_value_store_as_in_etcd() {
 }
 
 #[test]
-fn etcd_needs_no_snap_files_from_3_7_on() {
-    let dir = tempfile::tempdir().expect("directory");
-    let root = copy("learner", dir.path().join("new"));
-    let before = members(&root);
-    remove_files(&root.join("member/snap"), ".snap");
-    let (code, report) = run_json(&["verify", text(&root)]);
-    assert_eq!((code, problems(&report)), (0, vec![]), "{report:#}");
-    assert!(report.to_string().contains("etcd needs this file only through 3.6"), "{report:#}");
-    assert_eq!(members(&root), before);
+fn without_a_snapshot_the_members_are_derived_from_membership_changes() {
+    let report = json(0, &["inspect", "--json", text(&unpacked(BASIC))]);
+    let servers = &report["result"]["groups"][0]["membership"]["servers"];
+    assert_eq!(servers.as_array().map(Vec::len), Some(1), "{report:#}");
+    assert!(servers[0]["address"].as_str().is_some_and(|at| at.starts_with("http")), "{report:#}");
 }
 
 #[test]
-fn a_key_value_store_older_than_the_newest_marker_is_an_error() {
-    let problem = expect_problem(&member("older-store"), 1, STATE_MACHINE_DIFFERS, "error");
-    assert!(problem.contains("failed to recover v3 backend from snapshot"), "{problem}");
-    let (code, report) = run_json(&["inspect", text(&member("older-store"))]);
-    assert_eq!((code, problems(&report).len()), (1, 1), "`inspect` reports it too: {report:#}");
-    // The whole directory with the snapshots and the key-value store is missing.
-    let dir = tempfile::tempdir().expect("directory");
-    let root = copy("older-store", dir.path().join("data"));
-    fs::remove_dir_all(root.join("member/snap")).expect("removed");
-    let problem = expect_problem(&root, 1, STATE_MACHINE_DIFFERS, "error");
-    assert!(problem.contains("is missing"), "{problem}");
-}
-
-#[test]
-fn the_snap_files_newer_than_the_key_value_store_have_to_be_moved_away() {
-    let dir = tempfile::tempdir().expect("directory");
-    let root = copy("older-than-snap", dir.path().join("data"));
-    let problem = expect_problem(&root, 1, STATE_MACHINE_DIFFERS, "error");
-    // The message lists three files. Without them, the member is sound.
-    let (_, advice) = problem
-        .split_once("applies these entries again. The .snap files to move are ")
-        .expect("advice");
-    let mut files = contents(&root.join("member/snap"));
-    files.retain(|(path, _)| {
-        let name = path.file_name().and_then(|name| name.to_str()).expect("a name");
-        name.ends_with(".snap") && advice.contains(name)
-    });
-    assert_eq!(files.len(), 3, "{problem}");
-    files.iter().for_each(|(path, _)| fs::remove_file(path).expect("moved"));
-    let (code, report) = run_json(&["verify", text(&root)]);
-    assert_eq!((code, problems(&report)), (0, vec![]), "{report:#}");
-    assert_eq!(report["result"]["stores"][0]["entries"], 354);
-    let (_, out, _) = result_of(&raftlog(["explain", STATE_MACHINE_DIFFERS]));
-    let words: Vec<&str> = out.split_whitespace().collect();
-    assert!(words.join(" ").contains("already compacted out of the log"), "{out}");
-    assert!(out.contains(".snap"), "{out}");
-}
-
-#[test]
-fn with_a_complete_log_but_no_key_value_store_the_snap_files_have_to_be_moved_away() {
-    let dir = tempfile::tempdir().expect("directory");
-    let root = copy("older-than-snap", dir.path().join("member"));
-    let snap = root.join("member/snap");
-    fs::remove_file(snap.join("db")).expect("removed");
-    let problem = expect_problem(&root, 1, STATE_MACHINE_DIFFERS, "error");
-    assert!(problem.contains("all entries from 1 on: move the .snap files out of"), "{problem}");
-    let out = dir.path().join("out");
-    let (code, shown, _) = result_of(&raftlog(["repair", text(&root), "--out", text(&out)]));
-    assert_eq!(code, 1, "{shown}");
-    assert!(shown.contains("all entries from 1 on: move the .snap files out of"), "{shown}");
-    assert!(shown.contains("  the .snap files stay in") && !shown.contains("store db"), "{shown}");
-    remove_files(&snap, "");
-    let (code, report) = run_json(&["verify", text(&root)]);
-    assert_eq!((code, problems(&report)), (0, vec![]), "{report:#}");
-}
-
-#[test]
-fn a_damaged_key_value_store_is_moved_away_if_the_log_is_complete() {
-    for (name, advice) in
-        [(BASIC, "move this file out of"), (SNAP, "move db and the .snap files out of")]
-    {
-        let dir = tempfile::tempdir().expect("directory");
-        unpack(name, dir.path());
-        let root = dir.path().join(name);
-        let snap = root.join("member/snap");
-        let sound = fs::read(snap.join("db")).expect("the store");
-        let mut wiped = sound.clone();
-        wiped[..16_384].fill(0);
-        for bytes in [&sound[..9_000], &wiped[..]] {
-            fs::write(snap.join("db"), bytes).expect("written");
-            let (code, out, err) = result_of(&raftlog(["verify", text(&root)]));
-            assert!(code == 1 && out.contains(advice), "{name}: {out}{err}");
-            assert!(!out.contains("is empty"), "{name}: {out}{err}");
+fn old_voters_count_until_the_log_leaves_joint_consensus() {
+    // Transition 0 is automatic, and 2 is explicit. Each step is a transition and its changes.
+    let members_after = |steps: &[(u64, &[(u64, u64)])]| {
+        let mut log = WalBuilder::new();
+        (1..=3).for_each(|node| change_members(&mut log, node, 0, &[(0, node)]));
+        for (index, (transition, changes)) in (4..).zip(steps) {
+            change_members(&mut log, index, *transition, changes);
         }
-        remove_files(&snap, "");
-        let (code, report) = run_json(&["verify", text(&root)]);
-        assert_eq!((code, problems(&report)), (0, vec![]), "{report:#}");
-    }
-}
-
-#[test]
-fn a_key_value_store_of_another_cluster_is_reported_and_ignored() {
-    let dir = tempfile::tempdir().expect("directory");
-    let (one, two) = (copy("five-m1", dir.path().join("m1")), member("five-m2"));
-    let replace_store = |from: &str| {
-        fs::copy(member(from).join("member/snap/db"), one.join("member/snap/db")).expect("copied");
+        log.state(1, 1, 3 + steps.len() as u64);
+        let temp = tempfile::tempdir().expect("directory");
+        log.write(temp.path());
+        let (_, report) = run_json(&["inspect", text(temp.path())]);
+        let membership = &report["result"]["groups"][0]["membership"];
+        let servers = membership["servers"].as_array().expect("servers").iter();
+        let voters = servers.filter(|server| server["suffrage"] == "voter");
+        let mut voters: Vec<&str> = voters.filter_map(|server| server["id"].as_str()).collect();
+        voters.sort_unstable();
+        (voters.join(" "), membership["joint"].clone())
     };
-    // Both stores come from other clusters, and both must be reported. The first has applied more
-    // entries than this log contains, and the second has not.
-    for from in ["learner", "older-than-snap"] {
-        replace_store(from);
-        let problem = expect_problem(&one, 1, UNKNOWN_MEMBERS, "error");
-        assert!(problem.contains("belongs to another cluster"), "{problem}");
-    }
-    replace_store("learner");
-    // `compare` ignores the applied index of the other cluster's store.
-    let (_, out, err) = result_of(&raftlog(["compare", text(&one), text(&two)]));
-    assert!(!out.contains("lacks 33") && out.contains("belongs to another cluster"), "{out}{err}");
-    // A store from another member of the same cluster is accepted, because it lists the same
-    // members.
-    replace_store("five-m2");
-    let (code, report) = run_json(&["verify", text(&one)]);
-    assert_eq!((code, problems(&report)), (0, vec![]), "{report:#}");
+    let replace: (u64, &[(u64, u64)]) = (0, &[(0, 4), (1, 2), (3, 3)]);
+    let joint = json!([["1", "2", "3"], ["1", "4"]]);
+    assert_eq!(members_after(&[replace]), ("1 2 3 4".to_owned(), joint));
+    assert_eq!(members_after(&[replace, (0, &[])]), ("1 4".to_owned(), json!([])));
+    // A single change enters joint consensus only if its transition asks for that.
+    assert_eq!(members_after(&[(0, &[(1, 3)])]), ("1 2".to_owned(), json!([])));
+    let joint = json!([["1", "2", "3"], ["1", "2"]]);
+    assert_eq!(members_after(&[(2, &[(1, 3)])]), ("1 2 3".to_owned(), joint));
 }
 
 #[test]
-fn a_last_record_that_some_releases_refuse_is_reported_with_advice() {
-    for (name, releases) in
-        [("early-end", "etcd from 3.7 on"), ("past-the-end", "etcd 3.5.5 to 3.5.6")]
-    {
-        let (code, out, err) = result_of(&raftlog(["verify", text(&member(name))]));
-        assert_eq!(code, 3, "{out}{err}");
-        assert!(out.contains(SERVER_REFUSES) && out.contains(releases), "{out}");
-        assert!(err.contains("next: raftlog repair "), "{err}");
-    }
-    // Every release removes the incomplete record of an ordinary interrupted write.
-    let (_, out, _) = result_of(&raftlog(["verify", text(&unpacked(TORN))]));
-    assert!(out.contains(TORN_TAIL) && !out.contains("raftlog repair"), "{out}");
-}
-
-#[test]
-fn etcd_does_not_start_with_damage_that_a_snapshot_covers() {
-    let problem = expect_problem(&member("damage-before-snapshot"), 1, DAMAGE, "error");
-    assert!(problem.contains("from 3.4.8 on etcd reads every segment"), "{problem}");
-}
-
-#[test]
-fn trailing_zeros_in_an_older_segment_lose_no_entries() {
-    let zeros = member("zeros-behind");
-    let problem = expect_problem(&zeros, 3, DAMAGE, "warning");
-    assert!(problem.contains("an older segment; etcd ignores them"), "{problem}");
-    let dir = tempfile::tempdir().expect("directory");
-    let target = dir.path().join("copy");
-    let words = ["migrate", "--to", "fastlog", text(&zeros), text(&target)];
-    let (code, out, err) = result_of(&raftlog(words));
-    assert!(code == 3 && out.contains("199 entries"), "{out}{err}");
-    // If the next segment is missing, its entries are lost.
-    let lost = copy("zeros-behind", dir.path().join("lost"));
-    let second = lost.join("0000000000000001-000000000000005d.wal");
-    fs::remove_file(second).expect("removed");
-    let (code, report) = run_json(&["verify", text(&lost)]);
-    assert_eq!(code, 1);
-    assert!(report.to_string().contains("with entries 93 to 180"), "{report:#}");
-}
-
-#[test]
-fn renamed_segments_are_reported_with_their_proper_names() {
-    let dir = tempfile::tempdir().expect("directory");
-    let renames: [fn(&str) -> String; 4] = [
-        |name| name.replace(".wal", ".WAL"),
-        |name| name.replace(".wal", " (1).wal"),
-        |name| name.to_uppercase(),
-        // Nothing of the original name is left, and the order is reversed.
-        |name| format!("part{}", b'9' - name.as_bytes()[15]),
-    ];
-    for (at, rename) in renames.into_iter().enumerate() {
-        let renamed = dir.path().join(at.to_string());
-        fs::create_dir(&renamed).expect("directory");
-        let mut lines = Vec::new();
-        for (path, bytes) in contents(&member("zeros-behind")) {
-            let name = path.file_name().expect("a name").to_str().expect("UTF-8").to_owned();
-            let new = renamed.join(rename(&name));
-            fs::write(&new, bytes).expect("copied");
-            lines.push(format!("{} -> {name}", new.display()));
+fn a_snapshot_may_be_taken_during_joint_consensus() {
+    let membership = |leaves: bool| {
+        let mut log = WalBuilder::with_entries(5, 1);
+        log.marker(5, 1);
+        if leaves {
+            change_members(&mut log, 6, 0, &[]);
+            log.state(1, 1, 6);
         }
-        let (code, _, err) = result_of(&raftlog(["inspect", text(&renamed)]));
-        assert_eq!(code, 10, "{err}");
-        assert!(err.contains("renamed etcd WAL segments"), "{err}");
-        assert!(lines.iter().all(|line| err.contains(line)), "{lines:?}: {err}");
-    }
-    // If there are two copies of a segment, only one may be given the proper name.
-    let copies = dir.path().join("copies");
-    fs::create_dir(&copies).expect("directory");
-    let name = "0000000000000000-0000000000000000";
-    let segment = fs::read(member("zeros-behind").join(format!("{name}.wal"))).expect("read");
-    for number in 1..=2 {
-        fs::write(copies.join(format!("{name} ({number}).wal")), &segment).expect("copied");
-    }
-    let (code, _, err) = result_of(&raftlog(["inspect", text(&copies)]));
-    let arrows = err.matches(&format!("-> {name}.wal")).count();
-    assert_eq!((code, arrows), (10, 1), "{err}");
-    assert!(err.contains("rename only one of them"), "{err}");
-    // Only one of the segments is renamed.
-    let wal = copy("zeros-behind", dir.path().join("some"));
-    let name = "0000000000000001-000000000000005d.wal";
-    fs::rename(wal.join(name), wal.join(format!("{name}.1"))).expect("renamed");
-    let (_, report) = run_json(&["verify", text(&wal)]);
-    assert!(report.to_string().contains(&format!("if it is the segment {name}")), "{report:#}");
+        let temp = tempfile::tempdir().expect("directory");
+        log.write(temp.path());
+        // Field 1 has the new voters, 3 the old ones, and 4 those that become learners.
+        let members = numbers(&[(1, 1), (1, 4), (3, 1), (3, 2), (3, 3), (4, 3)]);
+        write_snap_with_members(temp.path(), 5, 1, &members);
+        let (_, report) = run_json(&["inspect", text(temp.path())]);
+        let membership = &report["result"]["groups"][0]["membership"];
+        let servers = membership["servers"].as_array().expect("servers").iter();
+        let servers = servers.map(|server| json!([server["id"], server["suffrage"]]));
+        (servers.collect::<Value>(), membership["joint"].clone())
+    };
+    let left = json!([["1", "voter"], ["4", "voter"], ["3", "nonvoter"]]);
+    assert_eq!(membership(true), (left, json!([])));
+    assert_eq!(membership(false).1, json!([["1", "2", "3"], ["1", "4"]]));
 }
 
 #[test]
-fn a_learner_that_raft_rs_adds_is_shown_as_a_learner() {
-    let dir = tempfile::tempdir().expect("directory");
-    let packed = fs::File::open(fixtures().join("redb/raft-rs-learner.redb.gz")).expect("fixture");
-    let path = dir.path().join("learner.redb");
-    let mut file = fs::File::create(&path).expect("created");
-    std::io::copy(&mut flate2::read::GzDecoder::new(packed), &mut file).expect("unpacked");
-    let words = ["inspect", text(&path), "--entries", "--payload", "auto", "--index", "43"];
-    let (code, out, err) = result_of(&raftlog(words));
-    assert_eq!(code, 0, "{err}");
-    assert!(out.contains(r#""change":"add-learner""#), "{out}");
+fn member_ids_are_hexadecimal_in_every_table() {
+    let temp = tempfile::tempdir().expect("directory");
+    let data = temp.path().join("data");
+    let mut log = WalBuilder::with_entries(8, 1);
+    log.state(2, 0x8e9e, 8);
+    log.write(&data);
+    let groups = temp.path().join("groups.fl");
+    let group_of = format!("--group-of=a={}", text(&data));
+    stdout_of(0, &["migrate", "--to", "fastlog", &group_of, text(&groups)]);
+    let outputs = [
+        stdout_of(0, &["inspect", text(&data)]),
+        stdout_of(0, &["inspect", text(&groups)]),
+        stdout_of(0, &["inspect", "--records", text(&data)]),
+        // `compare` warns that both logs belong to the same node.
+        stdout_of(3, &["compare", text(&data), text(&groups)]),
+    ];
+    for out in outputs {
+        assert!(out.contains("8e9e"), "{out}");
+        assert!(!out.contains("36510"), "0x8e9e as a decimal number: {out}");
+    }
+    let records = stdout_of(0, &["inspect", "--records", text(&data)]);
+    assert!(records.contains("vote 8e9e, commit 8"), "{records}");
+}
+
+#[test]
+fn a_vote_is_shown_in_hexadecimal_like_member_ids() {
+    let temp = tempfile::tempdir().expect("directory");
+    let (segment, ..) = write_log_with_vote(&temp.path().join("data"));
+    for path in [temp.path().join("data").as_path(), segment.parent().expect("a directory")] {
+        let (_, out, _) = result_of(&raftlog(["inspect", text(path)]));
+        assert!(out.contains("vote 1234 in term 7"), "{out}");
+    }
+}
+
+#[test]
+fn a_vote_for_decimal_16_is_not_mistaken_for_member_0x16() {
+    let report_on_vote = |vote: u64| {
+        let mut log = WalBuilder::new();
+        change_members(&mut log, 1, 0, &[(0, 0x16)]);
+        log.state(1, vote, 1);
+        let temp = tempfile::tempdir().expect("directory");
+        log.write(temp.path());
+        verify(temp.path()).2
+    };
+    let report = report_on_vote(16);
+    assert!(report.contains("its last vote went to 10, which is not a member"), "{report}");
+    assert!(!report_on_vote(0x16).contains("its last vote went to"));
 }

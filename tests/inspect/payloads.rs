@@ -8,7 +8,7 @@ use raftlog::model::{Entry, LogIndex, Term};
 use serde_json::{Value, json};
 
 use crate::support;
-use crate::support::bolt::unpack;
+use crate::support::archives::unpack;
 use crate::support::{raftlog, result_of};
 
 /// The entries of a data directory, with decoded commands.

@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use crate::support::{bolt, etcd, raftlog, result_of, text};
+use crate::support::{archives, etcd, raftlog, result_of, text};
 
 /// Unpacks the data directory of a real server. It exists until the `TempDir` is dropped.
 fn server(name: &str) -> (tempfile::TempDir, PathBuf) {
     let temp = tempfile::tempdir().expect("directory");
-    bolt::unpack(name, temp.path());
+    archives::unpack(name, temp.path());
     let dir = temp.path().join(name);
     (temp, dir)
 }

@@ -8,17 +8,16 @@ use std::process::Command;
 
 use serde_json::json;
 
-use crate::raft_engine::expect_exit;
 use crate::support::codes::{DAMAGED_DATABASE, SERVER_REFUSES};
 use crate::support::{
-    bolt, dumps, etcd, quick_or_ci, raft_engine, raft_fastlog, raftlog, redb, redb_names,
-    result_of, run_json, text,
+    archives, dumps, etcd, printed_by, quick_or_ci, raft_engine, raft_fastlog, raftlog, redb,
+    redb_names, result_of, run_json, text,
 };
 
 /// Unpacks a data directory, and truncates the file `log` in it to `len_bytes`. Returns the
 /// directory.
 fn with_truncated_log(name: &str, log: &str, len_bytes: u64, dir: &Path) -> PathBuf {
-    bolt::unpack(name, dir);
+    archives::unpack(name, dir);
     let node = dir.join(name);
     let file = fs::OpenOptions::new().write(true).open(node.join(log)).expect("the log");
     file.set_len(len_bytes).expect("cut");
@@ -30,7 +29,7 @@ fn the_only_voter_is_not_told_to_empty_its_directory() {
     let dir = tempfile::tempdir().expect("directory");
     let node = with_truncated_log("dkron-single", "raft/raft.db", 200_000, dir.path());
     let out = dir.path().join("new");
-    let output = expect_exit(4, &["repair", text(&node), "--out", text(&out)]);
+    let output = printed_by(4, &["repair", text(&node), "--out", text(&out)]);
     assert!(output.contains("This node is the only voter"), "{output}");
     // In a larger cluster, the advice would be to move the data directory away.
     assert!(output.contains("Do not empty its directory") && !output.contains("away"), "{output}");
@@ -39,14 +38,14 @@ fn the_only_voter_is_not_told_to_empty_its_directory() {
 #[test]
 fn the_only_voter_can_continue_without_the_missing_entries() {
     let dir = tempfile::tempdir().expect("directory");
-    bolt::unpack("dkron-single", dir.path());
+    archives::unpack("dkron-single", dir.path());
     let node = dir.path().join("dkron-single");
     let log = node.join("raft/raft.db");
     let file = fs::OpenOptions::new().write(true).open(&log).expect("the log");
     // Zero both meta pages.
     file.write_all_at(&[0; 8_192], 0).expect("damaged");
     let out = dir.path().join("new");
-    let output = expect_exit(4, &["repair", text(&node), "--out", text(&out)]);
+    let output = printed_by(4, &["repair", text(&node), "--out", text(&out)]);
     let command = format!(
         "mv {0} {1}/raft.db.damaged && mv {2} {0}",
         text(&log),
@@ -61,14 +60,14 @@ fn the_only_voter_can_continue_without_the_missing_entries() {
 #[test]
 fn the_only_voter_without_its_vote_needs_a_backup() {
     let dir = tempfile::tempdir().expect("directory");
-    bolt::unpack("dkron-single", dir.path());
+    archives::unpack("dkron-single", dir.path());
     let node = dir.path().join("dkron-single");
     let log = fs::OpenOptions::new().write(true).open(node.join("raft/raft.db")).expect("the log");
     // These two pages hold the term and the vote. The entries are in other pages.
     for page in [62, 67] {
         log.write_all_at(&[0; 4_096], page * 4_096).expect("damaged");
     }
-    let output = expect_exit(4, &["repair", text(&node), "--out", text(&dir.path().join("new"))]);
+    let output = printed_by(4, &["repair", text(&node), "--out", text(&dir.path().join("new"))]);
     assert!(output.contains("term and vote are lost") && !output.contains("missing "), "{output}");
     assert!(output.contains("restore a backup if this is the only voter"), "{output}");
 }
@@ -82,9 +81,9 @@ fn the_suggested_target_is_next_to_the_source() {
     let node = with_truncated_log("dkron-single", "raft/raft.db", 200_000, &dir);
     let target = format!("{}.repaired", text(&node));
     let slash = format!("{}/", text(&node));
-    let output = expect_exit(1, &["verify", &slash]);
+    let output = printed_by(1, &["verify", &slash]);
     assert!(output.contains(&format!("raftlog repair {slash} --out {target}\n")), "{output}");
-    expect_exit(4, &["repair", &slash, "--out", &target]);
+    printed_by(4, &["repair", &slash, "--out", &target]);
     for (from, path) in [(node.clone(), "."), (node.join("raft"), "..")] {
         let run = Command::new(env!("CARGO_BIN_EXE_raftlog"))
             .args(["verify", path])
@@ -99,20 +98,20 @@ fn the_suggested_target_is_next_to_the_source() {
 #[test]
 fn the_suggested_commands_convert_append_times_that_the_server_cannot_read() {
     let dir = tempfile::tempdir().expect("directory");
-    bolt::unpack("consul-new-times", dir.path());
+    archives::unpack("consul-new-times", dir.path());
     let node = dir.path().join("consul");
     let log = node.join("raft/raft.db");
     let (log, new) = (text(&log), format!("{}.new", text(&log)));
-    let output = expect_exit(3, &["verify", text(&node)]);
+    let output = printed_by(3, &["verify", text(&node)]);
     let migrate = format!("next: raftlog migrate {log} {new} --to boltdb --time-form old\n");
     assert!(output.contains(SERVER_REFUSES) && output.contains(&migrate), "{output}");
     // `compact` cannot change the times, so it suggests the same `migrate` command.
-    let output = expect_exit(12, &["compact", log, "--in-place"]);
+    let output = printed_by(12, &["compact", log, "--in-place"]);
     assert!(output.contains(migrate.trim_start_matches("next: ")), "{output}");
-    let output = expect_exit(0, &["migrate", log, &new, "--to", "boltdb", "--time-form", "old"]);
+    let output = printed_by(0, &["migrate", log, &new, "--to", "boltdb", "--time-form", "old"]);
     assert!(output.contains(&format!("mv {log} {log}.old && mv {new} {log}")), "{output}");
     fs::rename(&new, log).expect("renamed");
-    let output = expect_exit(3, &["verify", text(&node)]);
+    let output = printed_by(3, &["verify", text(&node)]);
     assert!(!output.contains(SERVER_REFUSES), "{output}");
 }
 
@@ -121,7 +120,7 @@ fn repair_mentions_a_snapshot_that_covers_the_holes_even_if_the_vote_is_lost() {
     let dir = tempfile::tempdir().expect("directory");
     let node = with_truncated_log("nomad-bolt", "server/raft/raft.db", 150_000, dir.path());
     let out = dir.path().join("new");
-    let output = expect_exit(4, &["repair", text(&node), "--out", text(&out)]);
+    let output = printed_by(4, &["repair", text(&node), "--out", text(&out)]);
     let covers = "covers the holes: it has everything up to 76, but no term, no vote and no later";
     assert!(output.contains(covers) && output.contains("term and vote are lost"), "{output}");
     assert!(output.contains("This node is the only voter"), "{output}");
@@ -133,7 +132,7 @@ fn repair_lists_the_missing_entries_that_the_tikv_database_needs() {
     let dir = tempfile::tempdir().expect("directory");
     let node = raft_engine::unpacked("tikv-store", dir.path());
     let out = dir.path().join("new");
-    let output = expect_exit(4, &["repair", text(&node), "--out", text(&out), "--dry-run"]);
+    let output = printed_by(4, &["repair", text(&node), "--out", text(&out), "--dry-run"]);
     assert!(output.contains("missing    group 14: 50 … 52"), "{output}");
     let (code, output) = run_json(&["repair", text(&node), "--out", text(&out)]);
     let holes = &output["result"]["holes"];
@@ -141,13 +140,13 @@ fn repair_lists_the_missing_entries_that_the_tikv_database_needs() {
     // `verify` can tell that entries are missing only by comparing the log with TiKV's database. So
     // the suggested commands first move the new log next to the database, and then verify the node.
     fs::remove_dir_all(&out).expect("removed");
-    let output = expect_exit(4, &["repair", text(&node), "--out", text(&out)]);
+    let output = printed_by(4, &["repair", text(&node), "--out", text(&out)]);
     let steps =
         output.split_once("next: ").and_then(|(_, steps)| steps.split_once("raftlog verify "));
     let (moves, verified_path) = steps.unwrap_or_else(|| panic!("{output}"));
     let moved = Command::new("sh").args(["-ec", moves]).current_dir(dir.path()).status();
     assert!(moved.expect("sh").success() && verified_path.trim() == text(&node), "{output}");
-    assert!(expect_exit(1, &["verify", text(&node)]).contains("the log ends at 49"));
+    assert!(printed_by(1, &["verify", text(&node)]).contains("the log ends at 49"));
 }
 
 #[test]
@@ -156,7 +155,7 @@ fn repair_names_the_tikv_regions_affected_by_a_deleted_log_file() {
     let node = raft_engine::unpacked("tikv-store", dir.path());
     fs::remove_file(node.join("raft-engine/0000000000000001.raftlog")).expect("removed");
     let out = dir.path().join("new");
-    let output = expect_exit(4, &["repair", text(&node), "--out", text(&out), "--dry-run"]);
+    let output = printed_by(4, &["repair", text(&node), "--out", text(&out), "--dry-run"]);
     assert!(output.contains("missing    group 10: this region stops TiKV"), "{output}");
 }
 
@@ -167,11 +166,11 @@ fn the_entries_after_a_lost_raft_engine_header_are_saved() {
     let path = log.join("0000000000000001.raftlog");
     let mut bytes = fs::read(&path).expect("file");
     fs::write(&path, vec![0; bytes.len()]).expect("damaged");
-    let output = expect_exit(3, &["verify", text(&log)]);
+    let output = printed_by(3, &["verify", text(&log)]);
     assert!(output.contains("the newest file has only zeros"), "{output}");
     bytes[..512].fill(0);
     fs::write(&path, bytes).expect("damaged");
-    let output = expect_exit(1, &["verify", text(&log)]);
+    let output = printed_by(1, &["verify", text(&log)]);
     assert!(output.contains("valid batches follow at byte"), "{output}");
     let out = dir.path().join("new");
     let (code, output) = run_json(&["repair", text(&log), "--out", text(&out)]);
@@ -196,7 +195,7 @@ fn a_damaged_log_never_looks_empty() {
         }
     }
     let path = redb("redb-damaged", "dmg-branch-sum");
-    let output = expect_exit(1, &["inspect", text(&path), "--entries", "--index", "~3"]);
+    let output = printed_by(1, &["inspect", text(&path), "--entries", "--index", "~3"]);
     assert!(output.contains(DAMAGED_DATABASE), "{output}");
 }
 
@@ -204,7 +203,7 @@ fn a_damaged_log_never_looks_empty() {
 #[test]
 fn repair_is_suggested_for_a_damaged_meta() {
     let dir = tempfile::tempdir().expect("directory");
-    bolt::unpack("dkron-single", dir.path());
+    archives::unpack("dkron-single", dir.path());
     let node = dir.path().join("dkron-single");
     let log = node.join("raft/raft.db");
     let file = fs::OpenOptions::new().read(true).write(true).open(&log).expect("the log");
@@ -213,9 +212,9 @@ fn repair_is_suggested_for_a_damaged_meta() {
     file.read_exact_at(&mut byte, 4_130).expect("read");
     file.write_all_at(&[!byte[0]], 4_130).expect("written");
     let repair = format!("raftlog repair {0} --out {0}.repaired", text(&node));
-    assert!(expect_exit(3, &["verify", text(&node)]).contains(&format!("next: {repair}\n")));
+    assert!(printed_by(3, &["verify", text(&node)]).contains(&format!("next: {repair}\n")));
     let copy = dir.path().join("copy");
-    let output = expect_exit(3, &["migrate", text(&node), text(&copy), "--to", "redb"]);
+    let output = printed_by(3, &["migrate", text(&node), text(&copy), "--to", "redb"]);
     assert!(
         output.contains("613 entries") && output.contains("a server would use the previous"),
         "{output}"
@@ -226,7 +225,7 @@ fn repair_is_suggested_for_a_damaged_meta() {
     let wiped_file = fs::OpenOptions::new().write(true).open(&wiped).expect("the copy");
     wiped_file.write_all_at(&[0xa5; 8], 4_128).expect("written");
     let copy = dir.path().join("older");
-    let output = expect_exit(3, &["migrate", text(&wiped), text(&copy), "--to", "redb"]);
+    let output = printed_by(3, &["migrate", text(&wiped), text(&copy), "--to", "redb"]);
     let repair_copy = format!("raftlog repair {0} --out {0}.repaired", text(&wiped));
     assert!(output.contains("612 entries") && output.contains(&repair_copy), "{output}");
     assert!(output.contains("entries from 613 on, or a vote"), "{output}");
@@ -239,7 +238,7 @@ fn repair_is_suggested_for_a_damaged_meta() {
     // The suggested commands replace the old log with the new one.
     let out = dir.path().join("new");
     fs::write(dir.path().join("raft.db.damaged"), "from an earlier repair").expect("written");
-    let output = expect_exit(3, &["repair", text(&node), "--out", text(&out)]);
+    let output = printed_by(3, &["repair", text(&node), "--out", text(&out)]);
     let aside = dir.path().join("raft.db.damaged2");
     let [log, out, aside] = [&log, &out, &aside].map(|path| text(path));
     let moves = format!("next: mv {log} {aside} && mv {out} {log}\n      raftlog verify ");
@@ -257,10 +256,10 @@ fn repair_is_suggested_for_a_damaged_raft_fastlog_log() {
     let repair = format!("raftlog repair {0} --out {0}.repaired", text(&node));
     let migrate = ["migrate", text(&node), text(&new), "--to", "raft-fastlog"];
     for command in [&["verify", text(&node)][..], &migrate] {
-        let output = expect_exit(1, command);
+        let output = printed_by(1, command);
         assert!(output.contains(&repair), "{output}");
     }
-    let output = expect_exit(4, &["repair", text(&node), "--out", text(&new)]);
+    let output = printed_by(4, &["repair", text(&node), "--out", text(&new)]);
     assert!(output.contains("missing    99 … 104") && output.contains("log not found"), "{output}");
 }
 
@@ -275,10 +274,10 @@ fn verify_names_the_next_step_for_the_worst_of_several_stores() {
     bytes[769] = b'x';
     fs::write(&damaged, bytes).expect("written");
     let [warned, damaged] = [&warned, &damaged].map(|path| text(path));
-    expect_exit(3, &["verify", warned]);
+    printed_by(3, &["verify", warned]);
     let repair = format!("next: raftlog repair {damaged} --out {damaged}.repaired\n");
     for paths in [[warned, damaged], [damaged, warned]] {
-        let output = expect_exit(1, &["verify", paths[0], paths[1]]);
+        let output = printed_by(1, &["verify", paths[0], paths[1]]);
         assert!(output.contains(&repair), "{output}");
     }
 }
@@ -287,7 +286,7 @@ fn verify_names_the_next_step_for_the_worst_of_several_stores() {
 #[test]
 fn a_leaf_that_overwrites_the_root_page_is_not_mistaken_for_the_entire_log() {
     let dir = tempfile::tempdir().expect("directory");
-    bolt::unpack("dkron-3node", dir.path());
+    archives::unpack("dkron-3node", dir.path());
     let node = dir.path().join("dkron-3node/n1");
     let log = fs::OpenOptions::new().read(true).write(true).open(node.join("raft/raft.db"));
     let (log, mut page) = (log.expect("the log"), [0; 4096]);
@@ -304,7 +303,7 @@ fn inspect_of_a_truncated_log_suggests_repair() {
     let node = with_truncated_log("dkron-single", "raft/raft.db", 200_000, dir.path());
     let repair = format!("hint: raftlog repair {0} --out {0}.repaired\n", text(&node));
     for more in [&[][..], &["--entries"]] {
-        let output = expect_exit(1, &[&["inspect", text(&node)], more].concat());
+        let output = printed_by(1, &[&["inspect", text(&node)], more].concat());
         assert!(output.contains(&repair), "{output}");
     }
 }
@@ -314,7 +313,7 @@ fn inspect_of_a_truncated_log_suggests_repair() {
 #[test]
 fn a_sound_log_is_not_replaced_because_of_damaged_snapshots() {
     let dir = tempfile::tempdir().expect("directory");
-    bolt::unpack("only-snapshot-bad", dir.path());
+    archives::unpack("only-snapshot-bad", dir.path());
     etcd::unpack(etcd::SNAP, dir.path());
     let (hashicorp_node, member) = (dir.path().join("badsnap"), dir.path().join(etcd::SNAP));
     fs::remove_file(member.join("member/snap/db")).expect("removed");
@@ -323,8 +322,8 @@ fn a_sound_log_is_not_replaced_because_of_damaged_snapshots() {
         (member, "move the .snap files out of the directory"),
     ] {
         let out = dir.path().join("new");
-        let verified = expect_exit(1, &["verify", text(&node)]);
-        let output = expect_exit(1, &["repair", text(&node), "--out", text(&out)]);
+        let verified = printed_by(1, &["verify", text(&node)]);
+        let output = printed_by(1, &["repair", text(&node), "--out", text(&out)]);
         assert!(verified.contains(advice) && output.contains(advice), "{output}");
         assert!(output.contains("the log needs no repair") && !output.contains("mv "), "{output}");
         fs::remove_dir_all(&out).or_else(|_| fs::remove_file(&out)).expect("removed");
@@ -334,13 +333,13 @@ fn a_sound_log_is_not_replaced_because_of_damaged_snapshots() {
 #[test]
 fn a_damaged_snapshot_does_not_hide_damage_to_the_log() {
     let dir = tempfile::tempdir().expect("directory");
-    bolt::unpack("only-snapshot-bad", dir.path());
+    archives::unpack("only-snapshot-bad", dir.path());
     let (node, out) = (dir.path().join("badsnap"), dir.path().join("new"));
     let mut bytes = fs::read(crate::support::fixtures().join("dkron/raft.redb")).expect("read");
     // This byte is in one of redb's own tables, so every entry can be saved.
     bytes[138_027] ^= 4;
     fs::write(node.join("raft/raft.db"), bytes).expect("written");
-    let output = expect_exit(1, &["repair", text(&node), "--out", text(&out)]);
+    let output = printed_by(1, &["repair", text(&node), "--out", text(&out)]);
     assert!(!output.contains("needs no repair"), "{output}");
     assert!(output.contains(&format!("&& mv {} ", text(&out))), "{output}");
 }
@@ -355,19 +354,19 @@ fn an_etcd_member_without_a_log_is_restored_from_its_key_value_store() {
     let restore = format!("etcdctl snapshot restore {}/member/snap/db", text(&member));
     for from in [&[][..], &["--from", "etcd-wal"]] {
         let arguments = [&["repair", text(&member), "--out", text(&out)], from].concat();
-        let output = expect_exit(10, &arguments);
+        let output = printed_by(10, &arguments);
         assert!(output.contains(&restore) && output.contains("--wal-dir"), "{output}");
         assert!(!output.contains("--from") && !output.contains("hint: raftlog repair"), "{output}");
     }
     // Without the key-value store, only a backup helps. No hint may lead back to the same command.
     fs::remove_dir_all(member.join("member/snap")).expect("removed");
     let without_from = ["repair", text(&member), "--out", text(&out)];
-    let output = expect_exit(10, &[&without_from[..], &["--from", "etcd-wal"]].concat());
+    let output = printed_by(10, &[&without_from[..], &["--from", "etcd-wal"]].concat());
     assert!(
         output.contains("restore a backup") && !output.contains("hint: raftlog repair"),
         "{output}"
     );
-    assert!(!expect_exit(10, &without_from).contains("--from"));
+    assert!(!printed_by(10, &without_from).contains("--from"));
 }
 
 #[test]
@@ -376,9 +375,9 @@ fn the_etcd_key_value_store_is_backed_up_even_without_a_log() {
     etcd::unpack(etcd::SNAP, dir.path());
     let (member, archive) = (dir.path().join(etcd::SNAP), dir.path().join("all.tar.gz"));
     fs::remove_dir_all(member.join("member/wal")).expect("removed");
-    expect_exit(3, &["backup", text(&member), text(&archive)]);
+    printed_by(3, &["backup", text(&member), text(&archive)]);
     let new = dir.path().join("new");
-    expect_exit(0, &["restore", text(&archive), text(&new)]);
+    printed_by(0, &["restore", text(&archive), text(&new)]);
     let store = |member: &Path| fs::read(member.join("member/snap/db")).expect("the store");
     assert!(store(&new) == store(&member));
 }

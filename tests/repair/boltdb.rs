@@ -301,7 +301,7 @@ fn verify_and_migrate_name_the_repair_command() {
 #[test]
 fn a_newest_commit_without_a_checksum_is_kept_and_the_finding_says_so() {
     let dir = tempfile::tempdir().expect("directory");
-    support::bolt::unpack("zero-checksum-meta", dir.path());
+    support::archives::unpack("zero-checksum-meta", dir.path());
     let (path, out) = (dir.path().join("zerosum.db"), dir.path().join("repaired.db"));
     let (shown, _) = support::expect_exit(3, &["repair", text(&path), "--out", text(&out)]);
     assert!(shown.contains("`raftlog repair` keeps transaction 6"), "{shown}");

@@ -2,6 +2,7 @@
 
 mod advice;
 mod boltdb;
+mod etcd;
 mod fastlog;
 mod raft_wal;
 mod real_cases;

@@ -11,7 +11,9 @@ use serde_json::{Value, json};
 
 use crate::support::codes::{DAMAGE, GAP_AFTER_SNAPSHOT};
 use crate::support::stores::{write_bolt_entries, write_snapshot};
-use crate::support::{bolt, etcd, fixtures, raft_wal, raftlog, result_of, run_json, succeed, text};
+use crate::support::{
+    archives, bolt, etcd, fixtures, raft_wal, raftlog, result_of, run_json, succeed, text,
+};
 
 /// A damaged store, unpacked into a temporary directory.
 struct Case {
@@ -433,7 +435,7 @@ fn verify_and_repair_say_which_entries_follow_a_lost_sector() {
 #[test]
 fn a_sound_log_in_the_wrong_place_is_moved_and_not_repaired() {
     let temp = tempfile::tempdir().expect("directory");
-    bolt::unpack("nomad-bolt", temp.path());
+    archives::unpack("nomad-bolt", temp.path());
     let (dir, new) = (temp.path().join("nomad-bolt"), temp.path().join("new"));
     let log = dir.join("server/raft/raft.db");
     let moved = log.with_extension("db.old");
@@ -448,7 +450,7 @@ fn a_sound_log_in_the_wrong_place_is_moved_and_not_repaired() {
 #[test]
 fn a_sound_log_is_not_replaced() {
     let temp = tempfile::tempdir().expect("directory");
-    bolt::unpack("nomad-bolt", temp.path());
+    archives::unpack("nomad-bolt", temp.path());
     let (dir, new) = (temp.path().join("nomad-bolt"), temp.path().join("new"));
     for flags in [&["--dry-run"][..], &[]] {
         let arguments = [&["repair", text(&dir), "--out", text(&new)], flags].concat();

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 /// Unpacks the store `name` from `fixtures/<folder>/` into `dir`, and returns its path.
 pub fn unpacked(folder: &str, name: &str, dir: &Path) -> PathBuf {
     let archive = super::fixtures().join(folder).join(format!("{name}.tar.gz"));
-    let bytes = super::bolt::inflated(&archive);
+    let bytes = super::archives::inflated(&archive);
     tar::Archive::new(&bytes[..]).unpack(dir).expect("unpacked");
     dir.join(name)
 }
@@ -16,7 +16,7 @@ pub fn unpacked(folder: &str, name: &str, dir: &Path) -> PathBuf {
 /// The state and entries in a store's dump.
 pub fn dumped(folder: &str, name: &str) -> (Value, Vec<Value>) {
     let path = super::fixtures().join(folder).join(format!("{name}.dump.jsonl.gz"));
-    let text = String::from_utf8(super::bolt::inflated(&path)).expect("UTF-8");
+    let text = String::from_utf8(super::archives::inflated(&path)).expect("UTF-8");
     let lines: Vec<Value> =
         text.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect();
     let state = lines.iter().find(|line| line["t"] == "state").expect("a state").clone();

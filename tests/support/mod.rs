@@ -21,17 +21,20 @@ pub const REDB_ARCHIVES: [&str; 9] = [
     "redb-unclean",
 ];
 
+pub mod archives;
 pub mod bolt;
 pub mod codes;
 pub mod dumps;
 pub mod etcd;
 pub mod etcd_builder;
+pub mod etcd_records;
 pub mod following;
 pub mod go;
 pub mod raft_engine;
 pub mod raft_fastlog;
 pub mod raft_wal;
 pub mod redb_builder;
+pub mod rocksdb;
 pub mod schema;
 pub mod stores;
 pub mod strace;
@@ -278,6 +281,19 @@ pub fn expect_exit(code: i32, arguments: &[&str]) -> (String, String) {
     let (found, out, err) = result_of(&raftlog(arguments));
     assert_eq!(found, code, "{arguments:?}: {out}{err}");
     (out, err)
+}
+
+/// Runs a command that must exit with `code`. Returns stdout.
+#[track_caller]
+pub fn stdout_of(code: i32, arguments: &[&str]) -> String {
+    expect_exit(code, arguments).0
+}
+
+/// Runs a command that must exit with `code`. Returns stdout followed by stderr.
+#[track_caller]
+pub fn printed_by(code: i32, arguments: &[&str]) -> String {
+    let (out, err) = expect_exit(code, arguments);
+    out + &err
 }
 
 /// Runs a command that must succeed. Returns stdout.

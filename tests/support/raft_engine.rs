@@ -41,7 +41,7 @@ pub struct Content {
 /// Parses the dump of a bundled store.
 pub fn dumped(name: &str) -> Content {
     let mut content = Content::default();
-    let text = super::bolt::inflated(&fixture(&format!("{name}.dump.jsonl.gz")));
+    let text = super::archives::inflated(&fixture(&format!("{name}.dump.jsonl.gz")));
     for line in String::from_utf8(text).expect("UTF-8").lines() {
         let line: Value = serde_json::from_str(line).expect("JSON");
         let group = line["group"].to_string();

@@ -77,7 +77,7 @@ fn fixture(name: &str) -> PathBuf {
 pub fn unpacked(bundled: &Bundled, dir: &Path) -> PathBuf {
     let path = dir.join(bundled.file);
     if !path.is_file() {
-        let bytes = super::bolt::inflated(&fixture(bundled.fixture));
+        let bytes = super::archives::inflated(&fixture(bundled.fixture));
         if bundled.fixture.ends_with(".tar.gz") {
             tar::Archive::new(&bytes[..]).unpack(dir).expect("unpack");
         } else {
@@ -108,7 +108,7 @@ impl Content {
 
 /// Parses the dump `name`.
 pub fn dumped(name: &str) -> Content {
-    let text = String::from_utf8(super::bolt::inflated(&fixture(name))).expect("UTF-8");
+    let text = String::from_utf8(super::archives::inflated(&fixture(name))).expect("UTF-8");
     let mut content = Content::default();
     for line in text.lines() {
         let line: Value = serde_json::from_str(line).expect("JSON");

@@ -46,7 +46,7 @@ fn fixture(name: &str) -> PathBuf {
 pub fn unpacked(bundled: &Bundled, dir: &Path) -> PathBuf {
     let path = dir.join(bundled.dir);
     if !path.is_dir() {
-        let bytes = super::bolt::inflated(&fixture(&format!("{}.tar.gz", bundled.fixture)));
+        let bytes = super::archives::inflated(&fixture(&format!("{}.tar.gz", bundled.fixture)));
         tar::Archive::new(&bytes[..]).unpack(dir).expect("unpack");
     }
     assert!(path.is_dir(), "{} is no fixture", path.display());
@@ -79,7 +79,7 @@ pub struct Content {
 
 /// Parses the dump of a bundled directory.
 pub fn dumped(bundled: &Bundled) -> Content {
-    let bytes = super::bolt::inflated(&fixture(&format!("{}.dump.jsonl.gz", bundled.fixture)));
+    let bytes = super::archives::inflated(&fixture(&format!("{}.dump.jsonl.gz", bundled.fixture)));
     let text = String::from_utf8(bytes).expect("UTF-8");
     let mut content = Content::default();
     for line in text.lines() {

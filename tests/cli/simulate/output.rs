@@ -1,0 +1,165 @@
+//! Tests what `simulate` prints, the report that it writes, and what it does if either cannot be
+//! written.
+
+use std::io::{BufRead, BufReader, Read};
+use std::process::{Command, Stdio};
+
+use serde_json::Value;
+
+use super::{MINIMAL, SMALL, flags_for_test_level, json, run};
+use crate::support;
+
+#[test]
+fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
+    let small = format!("{SMALL} --no-faults --jobs none");
+    let store = tempfile::tempdir().expect("a directory");
+    support::archives::unpack("dkron-single", store.path());
+    let log = store.path().join("dkron-single/raft/raft.db");
+    // The busiest second of this store had 47 entries. Level 0 can lose slightly more than a
+    // second, hence the 48 below.
+    let (code, stdout, stderr) = run(&format!("{small} {}", log.display()));
+    assert_eq!(code, 0, "{stdout}{stderr}");
+    let lines: Vec<&str> = stdout.lines().collect();
+    assert_eq!(lines.len(), 7, "{stdout}");
+    assert!(lines[0].contains("every promise kept"), "{stdout}");
+    let cells = |line: &str| {
+        line.split("  ")
+            .map(str::trim)
+            .filter(|cell| !cell.is_empty())
+            .map(str::to_owned)
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(cells(lines[2])[..4], ["1", "nothing", "nothing", "no"], "{stdout}");
+    assert_eq!(cells(lines[3])[..4], ["0", "the last 1.0 s, up to 48 entries", "nothing", "no"]);
+    assert_eq!(cells(lines[4])[..4], ["-1", "everything since the last sync", "nothing", "yes"]);
+    assert!(lines[6].starts_with("Use level 1, disk-first"), "{stdout}");
+    // With --strategy there is a row for each mode. What mem-first can lose is bounded by the
+    // default queue length.
+    let (_, stdout, _) = run(&format!("{small} --durability 1 --strategy mem-first,disk-first"));
+    assert!(stdout.contains("up to 1,024 entries"), "{stdout}");
+    let (code, stdout, _) = run("simulate --engine raft-fastlog --points 6 --images 4");
+    assert!(code == 1 && stdout.contains("promises BROKEN: S01 "), "{stdout}");
+    assert!(stdout.contains("the log may not load again"), "{stdout}");
+}
+
+/// A hazard is a loss that is dangerous even though the mode allows it.
+#[test]
+fn hazards_are_reported_and_fail_only_with_strict() {
+    let level_minus_1 =
+        "simulate --durability -1 --steps 40 --images 4 --points 24 --no-faults --jobs none";
+    let value = json(level_minus_1, 0);
+    let hazards = value["summary"]["hazards"].as_u64().expect("a count");
+    assert!(hazards > 0, "{}", value["summary"]);
+    let finding = &value["findings"][0];
+    assert_eq!((&finding["code"], &finding["severity"]), (&"S08".into(), &"warning".into()));
+    json(&format!("{level_minus_1} --strict"), 1);
+    // Each hazard can be replayed alone, with the same result.
+    let command = finding["command"].as_str().expect("a command");
+    let replay = command.strip_prefix("raftlog ").expect("a raftlog command");
+    let found = &json(replay, 0)["findings"][0];
+    assert_eq!((&found["code"], &found["case"]), (&"S08".into(), &finding["case"]), "{command}");
+    json(&format!("{replay} --strict"), 1);
+}
+
+#[test]
+fn profiles_are_reported_separately_and_every_check_is_explained() {
+    let value = json(
+        &format!("{SMALL} --durability 1 --profile kill,drop,xfs {}", flags_for_test_level()),
+        0,
+    );
+    let modes = value["result"]["modes"].as_array().expect("modes");
+    let profiles: Vec<&str> =
+        modes.iter().map(|mode| mode["profile"].as_str().expect("a name")).collect();
+    assert_eq!(profiles.len(), 12);
+    assert!(["kill", "drop", "xfs"].iter().all(|name| profiles.contains(name)), "{profiles:?}");
+    for number in 1..=18 {
+        let (code, stdout, _) = run(&format!("explain S{number:02}"));
+        assert_eq!(code, 0);
+        assert!(stdout.contains("(simulate)") && stdout.contains("remedy"), "{stdout}");
+    }
+}
+
+#[test]
+fn assumptions_are_reported_and_steps_can_be_left_out() {
+    if support::skip_if_quick() {
+        return;
+    }
+    let value = json(&format!("{SMALL} --no-faults --jobs none --no-psow"), 0);
+    assert_eq!(value["result"]["assumptions"].as_array().map(Vec::len), Some(2));
+    let all_steps = json(&format!("{SMALL} --no-faults --jobs none"), 0);
+    assert_eq!(all_steps["result"]["assumptions"].as_array().map(Vec::len), Some(3));
+    let fewer_steps =
+        json(&format!("{SMALL} --no-faults --jobs none --without 5-20 --payload-max 10"), 0);
+    let count = |value: &Value, key: &str| value["result"]["workload"][key].as_u64();
+    assert!(count(&fewer_steps, "ops") < count(&all_steps, "ops"), "{fewer_steps}");
+    assert!(count(&fewer_steps, "bytes") < count(&all_steps, "bytes"), "{fewer_steps}");
+}
+
+#[test]
+fn verbose_adds_evidence_and_duration() {
+    let store = support::fixtures().join("dkron/raft.redb");
+    let flags = "--points 4 --images 4 --no-faults --jobs none --verbose";
+    let (code, _, stderr) = run(&format!("simulate {} {flags}", support::text(&store)));
+    assert!(code == 0 && stderr.contains("magic number of redb"), "{code}: {stderr}");
+    assert!(stderr.lines().any(|line| line.starts_with("took ")), "{stderr}");
+}
+
+#[test]
+fn a_report_is_a_self_contained_page_and_never_overwrites_a_file() {
+    let temp = tempfile::tempdir().expect("a directory");
+    let path = temp.path().join("crash.html");
+    let small = format!("{SMALL} --no-faults --jobs none --report {}", path.display());
+    let (code, _, stderr) = run(&small);
+    assert_eq!(code, 0, "{stderr}");
+    let page = std::fs::read_to_string(&path).expect("a page");
+    assert!(page.starts_with("<!doctype html>") && page.ends_with("</html>\n"));
+    assert!(
+        page.contains("Use level 1, disk-first") && page.contains("every promise kept"),
+        "{page}"
+    );
+    assert_eq!(page.matches("<rect").count(), 24, "two charts of twelve modes");
+    assert!(page.contains("prefers-color-scheme: dark"));
+    for reference in ["http:", "https:", "<script", "@import", "url("] {
+        assert!(!page.contains(reference), "{reference}");
+    }
+    let (code, stdout, _) = run(&small);
+    assert_eq!((code, stdout.as_str()), (12, ""), "refused before anything is tried");
+    assert_eq!(std::fs::read_to_string(&path).expect("a page"), page);
+    assert_eq!(std::fs::read_dir(temp.path()).expect("listed").count(), 1, "no partial file");
+}
+
+#[test]
+fn a_report_that_cannot_be_written_is_refused_before_anything_is_tried() {
+    let (code, stdout, stderr) = run(&format!("{MINIMAL} --report /no/such/crash.html --json"));
+    let value: Value = serde_json::from_str(&stdout).expect("one object");
+    assert_eq!((code, &value["exit_code"]), (10, &10.into()), "{stderr}");
+    assert!(value["result"]["modes"].as_array().is_none_or(Vec::is_empty), "{value:#}");
+}
+
+#[test]
+fn a_closed_output_pipe_ends_the_simulation_silently() {
+    let mut child = Command::new(env!("CARGO_BIN_EXE_raftlog"))
+        .args("simulate --steps 60 --details --color=never".split_whitespace())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .expect("started");
+    let mut first = String::new();
+    let stdout = child.stdout.take().expect("a pipe");
+    BufReader::new(stdout).read_line(&mut first).expect("a line");
+    assert!(first.contains("profile strict-posix"), "{first}");
+    let mut stderr = String::new();
+    child.stderr.take().expect("a pipe").read_to_string(&mut stderr).expect("text");
+    assert_eq!(child.wait().expect("ended").code(), Some(0), "{stderr}");
+    assert!(!stderr.contains("raftlog explain"), "unexpected hint: {stderr}");
+}
+
+#[test]
+fn a_closed_output_pipe_does_not_hide_a_broken_guarantee() {
+    let (reader, writer) = std::io::pipe().expect("a pipe");
+    drop(reader);
+    let arguments = format!("{MINIMAL} --engine raft-fastlog --durability 1");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_raftlog"));
+    let output = command.args(arguments.split_whitespace()).stdout(writer).output().expect("runs");
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
+}

@@ -1,0 +1,139 @@
+//! Tests the findings for an etcd key-value store that is missing, damaged, too old or from another
+//! cluster. Following the printed advice must make the data directory sound again.
+
+use std::fs;
+
+use super::{copy, expect_problem, member, problems, remove_files, set_applied, verify};
+use crate::support;
+use crate::support::codes::{STATE_MACHINE_DIFFERS, UNKNOWN_MEMBERS};
+use crate::support::etcd::{BASIC, INSTALLED, SNAP, contents, unpack};
+use crate::support::{raftlog, result_of, run_json, text};
+
+/// etcd 3.5 needs the key-value store that it received together with the snapshot, and does not
+/// start without it.
+#[test]
+fn a_key_value_store_older_than_the_snapshot_is_an_error() {
+    let temp = tempfile::tempdir().expect("directory");
+    support::etcd::unpack(INSTALLED, temp.path());
+    let data = temp.path().join(INSTALLED);
+    assert_eq!(verify(&data).0, 0);
+    let snap = data.join("member/snap");
+    set_applied(&snap.join("db"), 26);
+    let (code, codes, out) = verify(&data);
+    assert_eq!((code, codes), (1, vec![STATE_MACHINE_DIFFERS.to_owned()]), "{out}");
+    assert!(out.contains("etcd does not start with such a store"), "{out}");
+    // There is no error if the received store is still there under its temporary name.
+    let files = fs::read_dir(&snap).expect("listed").flatten();
+    let names = files.map(|file| file.file_name().to_string_lossy().into_owned());
+    let newest = names.filter(|name| name.ends_with(".snap")).max().expect("a snapshot");
+    let index = newest.trim_end_matches(".snap").rsplit('-').next().expect("an index").to_owned();
+    fs::write(snap.join(format!("{index}.snap.db")), b"as received").expect("written");
+    let (_, codes, out) = verify(&data);
+    assert!(!codes.contains(&STATE_MACHINE_DIFFERS.to_owned()), "{out}");
+}
+
+#[test]
+fn a_key_value_store_older_than_the_newest_marker_is_an_error() {
+    let problem = expect_problem(&member("older-store"), 1, STATE_MACHINE_DIFFERS, "error");
+    assert!(problem.contains("failed to recover v3 backend from snapshot"), "{problem}");
+    let (code, report) = run_json(&["inspect", text(&member("older-store"))]);
+    assert_eq!((code, problems(&report).len()), (1, 1), "`inspect` reports it too: {report:#}");
+    // The whole directory with the snapshots and the key-value store is missing.
+    let dir = tempfile::tempdir().expect("directory");
+    let root = copy("older-store", dir.path().join("data"));
+    fs::remove_dir_all(root.join("member/snap")).expect("removed");
+    let problem = expect_problem(&root, 1, STATE_MACHINE_DIFFERS, "error");
+    assert!(problem.contains("is missing"), "{problem}");
+}
+
+#[test]
+fn the_snap_files_newer_than_the_key_value_store_have_to_be_moved_away() {
+    let dir = tempfile::tempdir().expect("directory");
+    let root = copy("older-than-snap", dir.path().join("data"));
+    let problem = expect_problem(&root, 1, STATE_MACHINE_DIFFERS, "error");
+    // The message lists three files. Without them, the member is sound.
+    let (_, advice) = problem
+        .split_once("applies these entries again. The .snap files to move are ")
+        .expect("advice");
+    let mut files = contents(&root.join("member/snap"));
+    files.retain(|(path, _)| {
+        let name = path.file_name().and_then(|name| name.to_str()).expect("a name");
+        name.ends_with(".snap") && advice.contains(name)
+    });
+    assert_eq!(files.len(), 3, "{problem}");
+    files.iter().for_each(|(path, _)| fs::remove_file(path).expect("moved"));
+    let (code, report) = run_json(&["verify", text(&root)]);
+    assert_eq!((code, problems(&report)), (0, vec![]), "{report:#}");
+    assert_eq!(report["result"]["stores"][0]["entries"], 354);
+    let (_, out, _) = result_of(&raftlog(["explain", STATE_MACHINE_DIFFERS]));
+    let words: Vec<&str> = out.split_whitespace().collect();
+    assert!(words.join(" ").contains("already compacted out of the log"), "{out}");
+    assert!(out.contains(".snap"), "{out}");
+}
+
+#[test]
+fn with_a_complete_log_but_no_key_value_store_the_snap_files_have_to_be_moved_away() {
+    let dir = tempfile::tempdir().expect("directory");
+    let root = copy("older-than-snap", dir.path().join("member"));
+    let snap = root.join("member/snap");
+    fs::remove_file(snap.join("db")).expect("removed");
+    let problem = expect_problem(&root, 1, STATE_MACHINE_DIFFERS, "error");
+    assert!(problem.contains("all entries from 1 on: move the .snap files out of"), "{problem}");
+    let out = dir.path().join("out");
+    let (code, shown, _) = result_of(&raftlog(["repair", text(&root), "--out", text(&out)]));
+    assert_eq!(code, 1, "{shown}");
+    assert!(shown.contains("all entries from 1 on: move the .snap files out of"), "{shown}");
+    assert!(shown.contains("  the .snap files stay in") && !shown.contains("store db"), "{shown}");
+    remove_files(&snap, "");
+    let (code, report) = run_json(&["verify", text(&root)]);
+    assert_eq!((code, problems(&report)), (0, vec![]), "{report:#}");
+}
+
+#[test]
+fn a_damaged_key_value_store_is_moved_away_if_the_log_is_complete() {
+    for (name, advice) in
+        [(BASIC, "move this file out of"), (SNAP, "move db and the .snap files out of")]
+    {
+        let dir = tempfile::tempdir().expect("directory");
+        unpack(name, dir.path());
+        let root = dir.path().join(name);
+        let snap = root.join("member/snap");
+        let sound = fs::read(snap.join("db")).expect("the store");
+        let mut wiped = sound.clone();
+        wiped[..16_384].fill(0);
+        for bytes in [&sound[..9_000], &wiped[..]] {
+            fs::write(snap.join("db"), bytes).expect("written");
+            let (code, out, err) = result_of(&raftlog(["verify", text(&root)]));
+            assert!(code == 1 && out.contains(advice), "{name}: {out}{err}");
+            assert!(!out.contains("is empty"), "{name}: {out}{err}");
+        }
+        remove_files(&snap, "");
+        let (code, report) = run_json(&["verify", text(&root)]);
+        assert_eq!((code, problems(&report)), (0, vec![]), "{report:#}");
+    }
+}
+
+#[test]
+fn a_key_value_store_of_another_cluster_is_reported_and_ignored() {
+    let dir = tempfile::tempdir().expect("directory");
+    let (one, two) = (copy("five-m1", dir.path().join("m1")), member("five-m2"));
+    let replace_store = |from: &str| {
+        fs::copy(member(from).join("member/snap/db"), one.join("member/snap/db")).expect("copied");
+    };
+    // Both stores come from other clusters, and both must be reported. The first has applied more
+    // entries than this log contains, and the second has not.
+    for from in ["learner", "older-than-snap"] {
+        replace_store(from);
+        let problem = expect_problem(&one, 1, UNKNOWN_MEMBERS, "error");
+        assert!(problem.contains("belongs to another cluster"), "{problem}");
+    }
+    replace_store("learner");
+    // `compare` ignores the applied index of the other cluster's store.
+    let (_, out, err) = result_of(&raftlog(["compare", text(&one), text(&two)]));
+    assert!(!out.contains("lacks 33") && out.contains("belongs to another cluster"), "{out}{err}");
+    // A store from another member of the same cluster is accepted, because it lists the same
+    // members.
+    replace_store("five-m2");
+    let (code, report) = run_json(&["verify", text(&one)]);
+    assert_eq!((code, problems(&report)), (0, vec![]), "{report:#}");
+}
