@@ -3,10 +3,10 @@
 //! `simulate` writes a log to a simulated disk and cuts the power. An image is what the disk may
 //! hold afterwards. `simulate` recovers the log from each image and checks the result.
 //!
-//! This program runs three simulations, each ten times and on one thread: a short one, the same one
-//! with torn pages, in which a power cut leaves both old and new sectors, and a longer one with
-//! larger segments. For each simulation, it prints the rates of the slowest, the median and the
-//! fastest run.
+//! This program runs three simulations, each ten times and on one thread. The first is short. The
+//! second is the same, but with torn pages: a power cut may leave a page with both old and new
+//! sectors. The third is longer and has larger segments. For each simulation, the program prints
+//! the rates of the slowest, the median and the fastest run.
 
 use raftlog::event::Unobserved;
 use raftlog::simulate::{Mode, Options, Shape, simulate};

@@ -151,7 +151,8 @@ impl Membership {
 
 impl Overview {
     /// The id of the server that owns this log, and how it was determined: either the server is the
-    /// only member, or its id is the first directory name in `dirs` that matches a member.
+    /// only member, or its id is the first directory name in `dirs` that matches a member. `None`
+    /// if neither is the case, or if the store does not have exactly one group with known members.
     #[doc(hidden)]
     #[deprecated(note = "use the field `identity` of `node::Node`")]
     pub fn own_server(&self, dirs: &[String]) -> Option<(&str, String)> {

@@ -179,15 +179,18 @@ fn initial_report(job: &Job<'_>, snapshots: &CheckedSnapshots) -> Repair {
 }
 
 impl Job<'_> {
-    /// The last index that a snapshot of the group covers. A snapshot marker in the log is only
-    /// trusted if the snapshot directory is not known.
+    /// The last index that a snapshot of the group covers, or `None` if there is no snapshot. A
+    /// snapshot marker in the log counts only if raftlog does not know where the server keeps its
+    /// snapshots (`snapshots.in_view` is false).
     fn covered_to(&self, group: &GroupId, snapshots: &CheckedSnapshots) -> Option<LogIndex> {
         let beside = snapshots.newest.as_ref().map(|newest| newest.index);
         let marked = self.salvage.state(group).snapshot_id().map(|id| id.index);
         beside.max(marked.filter(|_| !snapshots.in_view))
     }
 
-    /// Reads every entry once and, unless this is a dry run, writes it.
+    /// Reads every entry once and, unless this is a dry run, writes it. Returns the new store,
+    /// which still has its temporary name. Returns `None` in a dry run, or if nothing could be
+    /// saved.
     fn copy(
         &self,
         repair: &mut Repair,
@@ -266,7 +269,8 @@ impl Job<'_> {
         };
         let next = covered.next().unwrap_or(covered);
         let begins_late = repair.open_begin && repair.first_index.is_some_and(|first| first > next);
-        // `repair.holes` lists at most `HOLES_MAX` holes.
+        // Take the holes from the salvage, because `repair.holes` lists at most `HOLES_MAX` of
+        // them.
         self.salvage.salvaged(&GroupId::Unnamed).missing.iter().any(is_reached) || begins_late
     }
 
@@ -300,8 +304,9 @@ impl Job<'_> {
         (is_covered && has_holes).then_some(covered)
     }
 
-    /// Number of voters in the newest membership, taken from the saved entries or the newest
-    /// snapshot. Only for a store with a single log.
+    /// The number of voters in the newest membership, taken from the saved entries or the newest
+    /// snapshot. Returns `None` if the number is unknown, or if the store does not have exactly one
+    /// log.
     fn saved_voter_count(&self, snapshots: &CheckedSnapshots) -> Result<Option<u64>, Error> {
         let groups = self.salvage.groups();
         let [group] = &groups[..] else { return Ok(None) };
@@ -334,9 +339,10 @@ impl Job<'_> {
     }
 
     /// Adds to `repair` the errors that `verify` finds in files next to the source. If entries are
-    /// missing and no snapshot covers them, this also records where they may still be found. It
-    /// adds the missing ranges that `inspect` can still read in the source. It also adds the number
-    /// of voters, because other voters may have these entries.
+    /// missing and no snapshot covers them, this function also records two hints about where those
+    /// entries may still be found. The first is the list of missing ranges that `inspect` can still
+    /// read in the source. The second is the number of voters, because other voters may have the
+    /// entries.
     fn examine_source(
         &self,
         source: &Path,
@@ -373,7 +379,8 @@ impl Job<'_> {
             }
         };
         let has_one_log = opened.store.groups().is_ok_and(|groups| groups.len() == 1);
-        // raft-fastlog has no checksums, so what a plain read finds there may be damaged.
+        // Do not search a raft-fastlog for the missing entries. That format has no checksums, so
+        // the entries that could be read from it may be damaged.
         let can_find_missing = has_one_log && self.salvage.format() != Format::RaftFastlog;
         let each: Option<&mut HeadVisitor<'_>> =
             if can_find_missing && needs_other_voters { Some(&mut add_readable) } else { None };
@@ -383,9 +390,9 @@ impl Job<'_> {
         let level = if needs_full_check { Level::Full } else { Level::Quick };
         let every_group = None;
         let node = Node::read(Source::from(&opened), (level, every_group), each, observer)?;
-        // A plain read may find that etcd's key-value store has applied more entries than the
-        // damaged log holds (R118). That error is left out if the new log reaches the last applied
-        // entry.
+        // When the source is read as usual, without the salvage, etcd's key-value store may turn
+        // out to have applied more entries than the damaged log holds (R118). That error is left
+        // out if the new log reaches the last applied entry.
         let state = opened.store.state(&GroupId::Unnamed).ok();
         let (applied, last) = (opened.store.applied(), state.and_then(|state| state.bounds));
         let is_caught_up = last.map(IndexRange::last) < applied && applied <= repair.last_index;
@@ -398,8 +405,9 @@ impl Job<'_> {
         };
         repair.beside =
             node.findings().kept().filter(|fault| is_error_in_other_file(fault)).cloned().collect();
-        // An error in another file can make a sound log break Raft rules: a damaged snapshot leaves
-        // a gap before the first entry. In that case only damage to the log itself counts.
+        // An error in another file can make a sound log break Raft rules. For example, a damaged
+        // snapshot leaves a gap before the first entry. So if other files have errors
+        // (`repair.beside`), only damage to the log itself counts.
         let is_damage_to_log = |fault: &Fault| {
             fault.severity > Severity::Info
                 && fault.place.as_ref().is_some_and(|place| place.file.starts_with(source))

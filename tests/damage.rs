@@ -1,7 +1,8 @@
 //! Damages stores of every format: flips bits, truncates files, overwrites ranges and changes
-//! lengths. Reading must not panic, and its step count must be bounded by the file size. Every
-//! wrong entry and every loss must be reported. [`formats`] has the rules for each format, and
-//! [`targeted`] tests format-specific damage.
+//! lengths. Reading a damaged store must not panic, and the work that it takes (progress reports,
+//! records and entries) must be bounded by the file size. Every wrong entry and every loss must be
+//! reported. The module [`formats`] has the rules for each format, and the module [`targeted`]
+//! tests damage that is specific to one format.
 
 mod formats;
 mod targeted;
@@ -270,7 +271,8 @@ impl Case<'_> {
     }
 
     /// Whether the damaged file looks as if nothing had been written after one of the offsets in
-    /// `ends`.
+    /// `ends`. These are offsets at which a complete write ends, so a reader may be unable to tell
+    /// such a file from a shorter log.
     fn ends_at(&self, ends: &[usize]) -> bool {
         let Damage { kind, at, bytes, .. } = self.damage;
         let original = self.original();
@@ -310,8 +312,9 @@ impl Case<'_> {
         assert!(is_same, "{case}: changed state, not reported: {:?}", after.states);
     }
 
-    /// Whether the damage overwrote only the names or only the values of stable keys. Servers store
-    /// their term and vote under these keys.
+    /// Whether the damage may have overwritten only the names or only the values of stable keys:
+    /// either all names, or the lengths of all values, are unchanged. Servers store their term and
+    /// vote under these keys.
     fn changes_only_keys_or_only_values(&self) -> bool {
         let keys_and_lens = |contents: &Contents| -> (Vec<Vec<u8>>, Vec<usize>) {
             let stable = contents.states.values().flat_map(|state| &state.stable);
@@ -426,7 +429,8 @@ fn damage(rules: &FormatRules) {
             let mut random = RandomDamage { subject, rules, file, records, dice };
             for (kind, count) in attempts {
                 for number in 0..count {
-                    // Without `rules.numbers`, a `WrongNumber` attempt stays empty and is skipped.
+                    // If `rules.integer_fields` is empty, a `WrongNumber` attempt has no bytes to
+                    // write, and is skipped.
                     let (mut at, mut bytes) = (0, Vec::new());
                     if kind == Kind::Flip && whole.len() * 8 <= count {
                         // Flip every bit of a small file.

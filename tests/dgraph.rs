@@ -75,8 +75,8 @@ fn overwrite(file: &Path, at: u64, bytes: &[u8]) {
 fn lost_entries_are_reported_with_dgraphs_own_message() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("dgraph", "rotated", dir.path());
-    // Each entry has a slot of 32 bytes. Zero the slots of the last 92 entries, as if they had
-    // never reached the disk.
+    // Each entry has a slot of 32 bytes. Fill the slots of the last 92 entries with zeros, as if
+    // these entries had never reached the disk.
     overwrite(&path.join("00002.wal"), 1_408 * 32, &[0; 92 * 32]);
     let (code, report) = run_json(&["verify", text(&path)]);
     assert_eq!(code, 1);
@@ -224,10 +224,11 @@ fn the_log_directory_may_have_any_name() {
 }
 
 #[test]
-fn an_interrupted_write_is_no_error_when_the_log_becomes_a_group() {
+fn an_interrupted_write_is_only_a_warning_when_the_log_is_migrated_as_a_named_group() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("dgraph", "plain", dir.path());
-    // Append a no-op of term 9 to the 48 entries. The HardState still has term 4.
+    // Append a no-op of term 9 to the 48 entries, but leave the HardState at term 4. The log now
+    // looks as if the server had been interrupted between writing the entry and the HardState.
     let (slot_bytes, end_of_contents) = (32, 1_051_194);
     let slot = [9, 49, end_of_contents, 0].map(u64::to_be_bytes).concat();
     let file = OpenOptions::new().write(true).open(path.join("00001.wal")).expect("opened");

@@ -157,8 +157,8 @@ fn differences_are_reported_and_prevent_the_switch() {
     );
 }
 
-/// After a crash between the two writes, the second log may still have a group that was removed
-/// from the first one.
+/// A `DualLog` removes a group from the first log and then from the second. After a crash between
+/// these two writes, the second log may still have the group.
 #[test]
 fn a_group_that_only_the_second_log_has_does_not_stop_the_switch() {
     let dir = tempfile::tempdir().expect("a directory");

@@ -179,7 +179,7 @@ fn at_level_0_full_segments_do_not_block_writers_during_the_periodic_sync() {
         clock.advance(Duration::from_secs(1));
         log.step().expect("stepped");
         let marks = log.watermarks();
-        assert_eq!(marks.durable, marks.written, "all segments at once");
+        assert_eq!(marks.durable, marks.written, "one periodic sync covers all segments");
         drop(log);
         let disk = gated.after_power_cut();
         let log = FastLog::open(Arc::new(disk), shared_clock, Path::new("/log"), &options);
@@ -262,9 +262,11 @@ fn opening_reports_how_long_each_phase_took_and_how_much_was_loaded_into_memory(
     let log = FastLog::open(Arc::new(fs), clock.clone(), Path::new("/log"), &options);
     let log = log.expect("opens");
     let report = log.recovery();
+    // `look` is the time spent locking the log and listing its segments. `judge` is the time spent
+    // deciding whether the bytes after the last frame are a torn write or damage.
     let phases = [report.look, report.replay, report.judge, report.repair, report.load];
     assert!(phases.iter().all(|phase| *phase > Duration::ZERO), "{phases:?}");
-    assert!(phases.iter().sum::<Duration>() < clock.monotonic(), "one after the other");
+    assert!(phases.iter().sum::<Duration>() < clock.monotonic(), "the phases do not overlap");
     assert!(report.loaded_bytes > 1000);
 }
 
@@ -369,7 +371,7 @@ fn a_child_that_inherited_the_lock_keeps_the_store_locked() {
 }
 
 #[test]
-fn children_started_while_the_log_is_open_do_not_hold_it() {
+fn children_started_while_the_log_is_open_do_not_hold_its_lock() {
     let dir = tempfile::tempdir().expect("a directory");
     let dir = dir.path().join("log");
     let log = open_on_disk(&dir).expect("created");

@@ -135,9 +135,10 @@ fn a_power_cut_leaves_all_or_nothing_under_the_final_name() {
         let moments = moments.unwrap_or_else(|failed| panic!("{}: {}", job.name, failed.message));
         let paths = JobPaths { source: Path::new(SOURCE), target: Path::new(job.target) };
         // A power cut can leave the disk in many states. Only `samples` of them are tried.
-        let tries = |_| ImageSampling { samples: ci_or_deep(8, 512), ..ImageSampling::default() };
-        let cuts =
-            cut_power_at_every_moment(&moments, &paths, &tries, &mut || ControlFlow::Continue(()));
+        let sampling =
+            |_| ImageSampling { samples: ci_or_deep(8, 512), ..ImageSampling::default() };
+        let mut never_stop = || ControlFlow::Continue(());
+        let cuts = cut_power_at_every_moment(&moments, &paths, &sampling, &mut never_stop);
         assert_eq!(cuts.broken, None, "{}", job.name);
         assert!(cuts.counts.absent > 2 && cuts.counts.whole > 0, "{}: {cuts:?}", job.name);
     }
@@ -208,7 +209,7 @@ fn fail_everywhere(job: &Job, start: &Disk, fault: &dyn Fn(u64) -> FaultPlan) ->
                 assert!(left == before, "{case} leaves {:?}", left.keys());
             }
         }
-        // No call failed, because the job ended before call `number`.
+        // If no call failed, the job ended before call `number`, so there are no more calls to try.
         if fs.faults_hit() == 0 {
             return failures;
         }

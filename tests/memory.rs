@@ -231,8 +231,8 @@ fn a_raft_wal_frame_that_claims_to_be_large_uses_little_memory() {
     let tail = path.join("00000000000000000201-0000000000000001.wal");
     let whole = fs::read(&tail).expect("read");
     for (kind, reader) in [(1, Reader::Digests), (2, Reader::Verify)] {
-        // After the last commit, write an entry (type 1) or an index (type 2) that has only zeros,
-        // and a commit with the correct checksum.
+        // After the last commit, write a large frame whose contents are all zeros: an entry frame
+        // (type 1) or an index frame (type 2). Then write a commit frame with the correct checksum.
         let len = large_size() as u32 - 8;
         let mut header = [kind, 0, 0, 0, 0, 0, 0, 0];
         header[4..].copy_from_slice(&len.to_le_bytes());

@@ -105,9 +105,10 @@ fn an_archive_is_not_readable_by_a_group_that_cannot_read_the_source() {
     assert_eq!(owner_and_mode(&dir.path().join("a.tgz")).2, 0o600);
 }
 
+/// Runs raftlog as user 65534, who may not change the owner of a file. Also checks that the primary
+/// group of that user (65533) gets no access to the new files.
 #[test]
 fn a_user_who_cannot_set_the_owner_is_shown_the_chown_command() {
-    // The test also checks that this user's primary group gets no access to the new files.
     if !is_root() {
         return;
     }

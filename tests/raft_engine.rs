@@ -103,7 +103,8 @@ fn a_damaged_file_header_is_corrected_and_reported_once() {
     assert_eq!(inspected(&repaired), dumped("rotated"));
 }
 
-/// The file may have held entries or votes before it was zeroed, and raftlog cannot rule that out.
+/// The newest file may have held entries or votes before it was zeroed, and raftlog cannot rule
+/// that out.
 #[test]
 fn a_log_whose_newest_file_is_zeroed_is_not_reported_as_complete() {
     let dir = tempfile::tempdir().expect("directory");
@@ -199,7 +200,7 @@ fn a_region_that_stops_tikv_from_starting_is_reported() {
 /// The test removes the last three batches of the log, as if they had been in a newer file that is
 /// gone. The rest of the log is sound.
 #[test]
-fn only_tikvs_database_shows_that_the_newest_log_file_is_missing() {
+fn a_missing_newest_log_file_is_detected_only_with_the_tikv_database() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("tikv-store", dir.path());
     let file = path.join("raft-engine/0000000000000001.raftlog");
@@ -332,7 +333,7 @@ fn a_moved_tikv_log_is_found() {
 }
 
 #[test]
-fn repair_reports_a_moved_tikv_log_even_if_it_lost_files() {
+fn repair_reports_that_a_tikv_log_was_moved_even_if_the_log_also_lost_files() {
     let dir = tempfile::tempdir().expect("directory");
     let [store, log] = ["tikv-store", "rewritten"].map(|name| unpacked(name, dir.path()));
     fs::remove_dir_all(store.join("raft-engine")).expect("removed");
@@ -405,9 +406,10 @@ fn a_tikv_without_its_database_is_an_error() {
 }
 
 /// Writes the log of a region that has applied entry 6, and returns the `inspect` report. Each of
-/// `peers` is an id and a role: 0 voter, 2 incoming voter, 3 demoting voter. The committed
-/// `changes` follow entry 6. Each change is a list of (type, peer id) pairs: type 0 adds a voter,
-/// and type 1 removes it.
+/// `peers` is an id and a role: 0 voter, 2 incoming voter, 3 demoting voter. `vote` is the id of
+/// the peer that the node voted for. Each of `changes` becomes a committed entry after entry 6, and
+/// is a list of (type, peer id) pairs: type 0 adds the peer as a voter, and type 1 removes the
+/// peer.
 fn inspect_region(peers: &[(u64, u64)], vote: u64, changes: &[&[(u64, u64)]]) -> Value {
     let mut entries = vec![Entry::command(LogIndex(6), Term(5), b"data")];
     for (index, change) in (7..).zip(changes) {
@@ -447,7 +449,7 @@ fn a_region_in_joint_consensus_has_two_sets_of_voters() {
     let membership = &report["result"]["groups"][0]["membership"];
     assert_eq!(membership["joint"], json!([["1", "2", "3"], ["1", "2", "4"]]), "{report:#}");
     assert_eq!(membership["servers"], json!([1, 2, 3, 4].map(|id| server(id, "voter"))));
-    // An empty change leaves joint consensus.
+    // An empty change ends joint consensus.
     let report = inspect_region(&peers, 1, &[&[]]);
     let membership = &report["result"]["groups"][0]["membership"];
     assert_eq!(membership["joint"], json!([]), "{report:#}");

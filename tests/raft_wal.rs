@@ -167,7 +167,8 @@ fn a_torn_tail_is_a_warning_and_damage_before_it_stops_a_migration() {
     cut.resize(65_536, 0);
     fs::write(torn.join(tail), &cut).expect("write");
     let report = json(3, &["verify", "--json", text(&torn)]);
-    // The truncation removes entry 401, the only one whose term is higher than the current term.
+    // The truncation removes entry 401, the only one whose term is higher than the current term. So
+    // this fixture's usual finding about the current term is gone.
     assert_eq!(problem_codes(&report), [TORN_TAIL]);
     let target = migrate_with_warnings(&torn, dir.path().join("kept"), "raft-wal", &[]);
     expect_exit(0, &["verify", text(&target)]);

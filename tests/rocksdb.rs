@@ -363,7 +363,7 @@ fn a_missing_table_is_reported_once() {
 }
 
 #[test]
-fn a_log_is_read_without_current_and_manifest() {
+fn a_log_is_read_even_if_the_current_file_and_the_manifest_are_missing() {
     for store in [OPENRAFT, TIKV] {
         let dir = tempfile::tempdir().expect("a directory");
         let path = unpack(store, dir.path());
@@ -511,8 +511,9 @@ fn every_region_with_entries_in_a_damaged_block_is_named() {
     }
 }
 
-/// The bundled log has rows in column families 1 (`meta`) and 4 (`logs`). RocksDB's info log does
-/// not mention number 4, but may list an outdated number for `logs`.
+/// The bundled database has rows in column families 1 (`meta`) and 4 (`logs`). The test removes the
+/// MANIFEST and writes its own info log (`LOG`). That info log never mentions number 4, and in one
+/// case it lists an outdated number for `logs`.
 #[test]
 fn a_guessed_column_family_number_does_not_collide_with_another_family() {
     let old_logs = "[default] (ID 0) [meta] (ID 1) [logs] (ID 2) [sm_data] (ID 3)";
@@ -576,7 +577,8 @@ fn append_batch(dir: &Path, operation: &[u8]) {
 
 #[test]
 fn an_unknown_operation_with_a_valid_checksum_is_unsupported_and_not_damage() {
-    // A wide column with its key and value, and the marker that begins a two-phase commit.
+    // The first operation puts a wide column, and has a key and a value. The second is the marker
+    // that begins a two-phase commit.
     for operation in [&[22, 1, b'k', 1, b'v'][..], &[9]] {
         let dir = tempfile::tempdir().expect("directory");
         let log = unpack(JRAFT, dir.path());
@@ -600,8 +602,8 @@ fn an_entry_whose_value_is_in_a_blob_file_is_unsupported_and_not_damage() {
 /// Size of an SST file's footer.
 const FOOTER_BYTES: usize = 53;
 
-/// Rewrites a table's footer and returns its offset. Keeps the first byte (the checksum type), and
-/// follows it with `start`, zero padding and the format `version`.
+/// Rewrites a table's footer and returns its offset. The first byte of the footer, the checksum
+/// type, is kept. After it come the bytes `start`, zero padding and the format `version`.
 fn replace_footer(table: &mut [u8], start: &[u8], version: u8) -> usize {
     let at = table.len() - FOOTER_BYTES;
     table[at + 1..at + 41].fill(0);

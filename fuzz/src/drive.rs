@@ -185,8 +185,8 @@ pub fn migrate_to(
 }
 
 /// Migrates a store to the format `to` and opens the target. The migration compares both stores and
-/// must find no difference. A FastLog target must hold the entries listed in `groups`. If
-/// `is_sound` is set, the migration must not report damage.
+/// must find no difference. If nothing was lost, a FastLog target must hold the entries listed in
+/// `groups`. If `is_sound` is set, the migration must not report damage.
 fn check_migration(
     fs: &Arc<dyn Fs>,
     opened: &Opened,
@@ -274,7 +274,8 @@ fn check_repair(fs: &Arc<dyn Fs>, path: &Path, sound_entries: Option<u64>, unrea
     if unreadable && is_complete && repair.entries == 0 {
         fail("property repair-whole-of-nothing", String::new());
     }
-    // A redb file opens only with the `--redb-` flags that `repair` reports for it.
+    // `told` holds the `--redb-` flags that `repair` reports. They are needed to open a repaired
+    // redb file.
     let options = OpenOptions { redb: repair.told.clone(), ..OpenOptions::default() };
     let repaired = match open(fs, &clock, Path::new("/fixed"), &options) {
         Ok(repaired) => repaired,
@@ -297,7 +298,9 @@ fn check_repair(fs: &Arc<dyn Fs>, path: &Path, sound_entries: Option<u64>, unrea
     }
 }
 
-/// Opens a store, reads it and runs other jobs on it. The bits of `choice` decide which jobs run.
+/// Opens a store, reads it and runs other jobs on it. `target` is the name of the fuzz target. For
+/// the target `beside`, whose inputs are whole data directories, no migration runs. The bits of
+/// `choice` decide which jobs run.
 pub fn store(target: &str, input: &Input, choice: u32) {
     let Some(fs) = create_files(input) else { return };
     let path = match input.store_path.as_str() {
@@ -305,7 +308,8 @@ pub fn store(target: &str, input: &Input, choice: u32) {
         name => Path::new(ROOT).join(name),
     };
     let clock = SimClock::new();
-    // No other decision uses this bit, so every target format is paired with both readings.
+    // This bit selects one of the two ways to read a raft-fastlog file. No other decision uses the
+    // bit, so every target format is paired with both ways.
     let reading = if choice & 0x10 != 0 { Reading::Loader } else { Reading::default() };
     let options = OpenOptions { reading, ..OpenOptions::default() };
     let mut sound_entries = None;
@@ -406,7 +410,8 @@ const DIALECTS: [Dialect; 9] = [
     Dialect::Sorock,
 ];
 
-/// Decodes a payload with each program's decoder, and as each entry kind. Nothing may panic.
+/// Decodes a payload with the decoder of each program in `PROGRAMS`, and as each entry kind.
+/// Nothing may panic.
 pub fn payload(data: &[u8]) {
     for program in PROGRAMS {
         for values in [Values::Sizes, Values::Shown] {
@@ -435,10 +440,11 @@ pub fn payload(data: &[u8]) {
     }
 }
 
-/// Decodes the values that stores keep in their tables: encoded entries and state. Reading only
-/// the head of an entry (its metadata without the payload) must agree with decoding all of it.
-/// Re-encoding a decoded entry must produce the same bytes. The first two bytes of `data` are the
-/// key, which is the entry's index.
+/// Decodes the values that stores keep in their tables: encoded entries and state. Reading only the
+/// head of an entry (its metadata without the payload) must agree with decoding all of it.
+/// Re-encoding a decoded entry must produce the same bytes, or in the `raft-log` encoding, bytes
+/// that decode to the same entry. The first two bytes of `data` are the key, which is the entry's
+/// index.
 pub fn values(data: &[u8]) {
     let Some((key, value)) = data.split_first_chunk::<2>() else { return };
     let key = LogIndex(u16::from_le_bytes(*key).into());
@@ -476,7 +482,7 @@ pub fn values(data: &[u8]) {
             }
         }
         // None of these may panic.
-        let _ = codec.proven_term_and_kind(value, key);
+        let _ = codec.term_and_kind_if_index_matches(value, key);
         let _ = codec.log_id(value);
         let _ = codec.hard_state(value);
         let _ = codec.snapshot(value);

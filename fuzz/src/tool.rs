@@ -64,7 +64,8 @@ fn make_seeds(fixtures: &Path, corpus: &Path) {
     }
 }
 
-/// Returns the files in a `.tar.gz`. Any other file is returned as is, after gunzipping if needed.
+/// Returns the files in a `.tar.gz`. Any other file is returned as a single file, and is
+/// decompressed first if it is gzipped.
 fn unpack(path: &Path) -> Vec<(String, Vec<u8>)> {
     const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
     let bytes = std::fs::read(path).expect("a fixture");
@@ -118,7 +119,9 @@ fn possible_stores(files: Vec<(String, Vec<u8>)>) -> Vec<Input> {
 }
 
 /// Adds a store to its format's corpus, and converted copies to the corpora of other formats. Its
-/// entries seed the `payload` and `values` corpora. Does nothing if `input` is not a store.
+/// entries seed the `payload` and `values` corpora. A whole data directory is instead added to the
+/// `beside` corpus, and a backup of it to the `archive` corpus. Does nothing if `input` is not a
+/// store.
 fn add_store(corpus: &Path, name: &str, input: &Input) {
     let Some(fs) = drive::create_files(input) else { return };
     let path = Path::new(drive::ROOT).join(&input.store_path);

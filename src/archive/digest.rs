@@ -148,7 +148,8 @@ impl ContentDigester {
         self.whole = None;
     }
 
-    /// Returns the whole-content digest and the stored-block digest.
+    /// Returns the whole-content digest and the stored-block digest. Each is `None` if it was not
+    /// enabled. The first is also `None` after [`ContentDigester::drop_whole`].
     pub fn finish(mut self) -> (Option<Digest>, Option<Digest>) {
         self.end_block();
         (self.whole.map(Digester::finish), self.stored.map(Digester::finish))

@@ -75,8 +75,8 @@ pub(super) fn padded(bytes: u64) -> u64 {
     bytes.checked_next_multiple_of(TAR_BLOCK_BYTES as u64).unwrap_or(bytes)
 }
 
-/// Splits `name` into ustar's `prefix` and `name` fields. One byte is reserved for a directory's
-/// trailing slash.
+/// Splits `name` into ustar's `prefix` and `name` fields; `None` if it does not fit into them. One
+/// byte is reserved for a directory's trailing slash.
 fn split_name(name: &str) -> Option<(&str, &str)> {
     if name.len() < NAME_BYTES_MAX {
         return Some(("", name));
@@ -286,7 +286,7 @@ pub(super) fn size_of(header: &Header) -> Result<u64, HeaderFault> {
 }
 
 /// Reads a 12-byte field: octal digits, or a binary number if the highest bit is set. An empty
-/// field is 0.
+/// field is 0. Returns `None` if the field does not hold a number that fits into a `u64`.
 fn number_at(block: &[u8], offset: usize) -> Option<u64> {
     let field = block.get(offset..offset + NUMBER_BYTES)?;
     if field.first()? & 0x80 != 0 {
@@ -300,7 +300,7 @@ fn number_at(block: &[u8], offset: usize) -> Option<u64> {
 }
 
 /// Parses a sparse file's header. Returns its extents, the file size including holes, and whether a
-/// continuation block follows.
+/// continuation block follows; `None` if one of the numbers in the header is invalid.
 pub(super) fn extents_of_header(block: &[u8; TAR_BLOCK_BYTES]) -> Option<(Vec<Extent>, u64, bool)> {
     let (extents, has_more) = extents_at(block, EXTENTS_AT, EXTENTS_IN_HEADER)?;
     Some((extents, number_at(block, WHOLE_SIZE_AT)?, has_more))

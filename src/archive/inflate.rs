@@ -55,7 +55,7 @@ enum WorkerMessage {
 /// If a member holds at most 1 MiB (the size that `backup` writes), its checksum is verified before
 /// any of its data is returned.
 pub(super) struct Inflater {
-    steps: Receiver<WorkerMessage>,
+    messages: Receiver<WorkerMessage>,
     /// Returns consumed blocks to the thread for reuse.
     spare: SyncSender<Vec<u8>>,
     /// The block that is being read.
@@ -81,7 +81,7 @@ pub(super) struct ReaderState {
 impl Inflater {
     /// Reads `source`. `path` is used in error messages.
     pub fn new(source: Box<dyn Read + Send>, path: &Path) -> io::Result<Inflater> {
-        let (send, steps) = sync_channel(BLOCKS_WAITING);
+        let (send, messages) = sync_channel(BLOCKS_WAITING);
         // Room for all queued blocks, plus one for each of the two threads.
         let (spare, spare_blocks) = sync_channel(BLOCKS_WAITING + 2);
         let skips_content = Arc::new(AtomicBool::new(false));
@@ -95,7 +95,7 @@ impl Inflater {
         // Not joined: the thread exits at the end of `source`, or when the `Inflater` is dropped.
         thread::Builder::new().name("gunzip".to_owned()).spawn(move || worker.run())?;
         let (block, state) = (Vec::new(), Rc::default());
-        Ok(Inflater { steps, spare, block, consumed: 0, state, skips_content })
+        Ok(Inflater { messages, spare, block, consumed: 0, state, skips_content })
     }
 
     /// The reader's position, in a shared cell that is updated as reading continues.
@@ -115,7 +115,7 @@ impl Inflater {
         // The buffer is dropped if the thread has exited or already has enough spare buffers.
         let _not_needed = self.spare.try_send(used);
         let state = self.state.get();
-        match self.steps.recv() {
+        match self.messages.recv() {
             Ok(WorkerMessage::Block { bytes, from, is_compressed }) => {
                 self.block = bytes;
                 self.state.set(ReaderState { is_compressed, span: from, end: None });
@@ -328,8 +328,8 @@ impl Worker {
             };
             bytes.truncate(filled);
             let from = Span { offset_bytes, len_bytes: filled as u64 };
-            let step = WorkerMessage::Block { bytes, from, is_compressed: false };
-            self.send.send(step).map_err(|_| Stop::InflaterDropped)?;
+            let message = WorkerMessage::Block { bytes, from, is_compressed: false };
+            self.send.send(message).map_err(|_| Stop::InflaterDropped)?;
         }
     }
 
@@ -340,7 +340,8 @@ impl Worker {
         while !self.skips_content.load(Ordering::Relaxed) {
             let mut bytes = self.spare_blocks.try_recv().unwrap_or_default();
             // The decoder verifies the checksum only when it is asked for more bytes than the
-            // member has. So a member of `BLOCK_BYTES` needs more room than that.
+            // member has. The buffer therefore has one extra byte, so that a member of exactly
+            // `BLOCK_BYTES` is verified before its data is sent.
             bytes.resize(BLOCK_BYTES + 1, 0);
             let filled = match fill(&mut decoder, &mut bytes) {
                 Ok(filled) => filled,
@@ -350,8 +351,8 @@ impl Worker {
             bytes.truncate(filled);
             let len_bytes = decoder.get_ref().offset().saturating_sub(start);
             let from = Span { offset_bytes: start, len_bytes };
-            let step = WorkerMessage::Block { bytes, from, is_compressed: true };
-            if filled > 0 && self.send.send(step).is_err() {
+            let message = WorkerMessage::Block { bytes, from, is_compressed: true };
+            if filled > 0 && self.send.send(message).is_err() {
                 return Err(Stop::InflaterDropped);
             }
             if is_last {

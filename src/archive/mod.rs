@@ -1,8 +1,9 @@
 //! Writes and reads `.tar.gz` archives.
 //!
 //! The writer keeps archives as simple as possible and records no owners. Each MiB of input is
-//! compressed separately and becomes a gzip member without a timestamp. The same input produces the
-//! same bytes on any number of cores.
+//! compressed separately, as a complete gzip stream without a timestamp. (The gzip format calls
+//! such a stream a member, but it has nothing to do with the members of a tar archive.) The same
+//! input produces the same bytes on any number of cores.
 //!
 //! The reader accepts archives from any tar program, compressed or not. The caller must validate
 //! the names, links and sizes of the members (the files and directories in the archive). A length

@@ -231,7 +231,9 @@ impl Unpacker {
             let next;
             (next, has_more) = extents_of_block(&self.required_block()?)
                 .ok_or_else(|| self.position.extents_fault())?;
-            // Without this limit, endless empty blocks could follow.
+            // Limit the number of extents. An empty block does not add to that number, so also
+            // refuse an empty block that announces another one: such blocks could follow each other
+            // endlessly.
             if (next.is_empty() && has_more) || extents.len() > EXTENTS_MAX {
                 return Err(self.position.extents_fault());
             }

@@ -20,14 +20,15 @@ use crate::vfs::{Fs, OpenMode, Vfs};
 
 /// Maximum total size of the files that [`unpacked`] keeps in memory.
 pub const UNPACKED_BYTES_MAX: u64 = 512 << 20;
-/// Maximum number of files and directories. Log detection stops at the same number.
+/// Maximum number of files and directories. Log detection, which searches a directory for a Raft
+/// log, gives up after the same number.
 const NAMES_MAX: usize = 20_000;
 /// Maximum number of components in a path. Lookup time grows with the depth.
 const DEPTH_MAX: usize = 32;
 /// Maximum length of a path component on Linux file systems.
 const COMPONENT_BYTES_MAX: usize = 255;
-/// Maximum length of a whole path. A longer path has more than eight components, and log detection
-/// searches only five directories deep.
+/// Maximum length of a whole path. A longer path must have more than eight components. Log
+/// detection searches only five directories deep, so it would never reach such a path.
 const PATH_BYTES_MAX: usize = 8 * (COMPONENT_BYTES_MAX + 1);
 
 /// Returns a file system that presents the tar archive at `path` as a directory, with its files

@@ -11,7 +11,7 @@ use crate::backup::read::{Halt, Input, read_through};
 use crate::backup::{Checked, Error, io_error};
 use crate::event::{Observer, Phase};
 use crate::model::IoError;
-use crate::store::etcd_wal::read_etcdctl_backup as read_etcd_database;
+use crate::store::etcd_wal::read_etcdctl_backup;
 use crate::store::{Level, StoreError};
 use crate::vfs::{FileKind, Fs, OpenMode};
 
@@ -97,6 +97,6 @@ pub(super) fn file_input<'p>(fs: &dyn Fs, path: &'p Path) -> Result<Input<'p>, E
     }
     let file = fs.open(path, OpenMode::Read).map_err(io_error("open", path))?;
     let archive_bytes = Some(metadata.size_bytes);
-    let database = read_etcd_database(fs, path)?;
+    let database = read_etcdctl_backup(fs, path)?;
     Ok(Input { source: Box::new(FileReader::new(file)), path, archive_bytes, database })
 }

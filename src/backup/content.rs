@@ -35,8 +35,8 @@ impl Part<'_> {
 /// Smaller holes are stored as zeros.
 const HOLE_BYTES_MIN: u64 = 1 << 20;
 
-/// An archive leaves out the holes of a file only if they add up to at least this many bytes. Older
-/// versions of raftlog cannot restore such an archive, so smaller savings are not worth it.
+/// An archive leaves out the holes of a file only if they add up to at least this many bytes. The
+/// limit is high because older versions of raftlog cannot restore an archive that leaves out holes.
 pub(super) const SPARSE_HOLE_BYTES_MIN: u64 = 1 << 30;
 
 /// Returns the file's extents (the ranges between its holes) if the holes are worth leaving out.

@@ -15,9 +15,11 @@ const SHA_BYTES: usize = 32;
 /// The size of a BoltDB file is a multiple of this.
 const SECTOR_BYTES: u64 = 512;
 
-/// Reads a BoltDB file to its end and verifies the hash. If the input is a stream, there is no
-/// summary of its database (`input.database` is `None`), so only the trailing hash shows that it is
-/// an etcd snapshot.
+/// Reads a BoltDB file to its end and verifies the hash.
+///
+/// `input.database` is a summary of the etcd database in the file. It is `None` if the input is a
+/// stream. In that case, the hash at the end is the only sign that the file is an etcd snapshot, so
+/// a file without the hash is refused with [`Error::Foreign`].
 pub(super) fn read_through(
     input: Input<'_>,
     mut progress: Progress<'_>,

@@ -32,9 +32,9 @@ pub(super) struct FileList {
 }
 
 impl FileList {
-    /// Lists `root` and everything below it, as its server sees it. This includes mounted file
-    /// systems, and the targets of symbolic links on the path to `log`. Other links are not
-    /// followed.
+    /// Lists `root` and everything below it, including mounted file systems. `log` is the path of
+    /// the log. Symbolic links on that path are followed, so that the list holds the log that the
+    /// server would open. Other links are not followed.
     pub fn of(fs: &dyn Fs, root: &Path, log: &Path) -> Result<FileList, Error> {
         let metadata = fs.symlink_metadata(root).map_err(io_error("access", root))?;
         let mut list = FileList::default();
@@ -47,6 +47,7 @@ impl FileList {
         list.add(root.to_owned(), DATA_NAME.to_owned(), metadata)?;
         // `walk` enters neither links nor mounted file systems, so each of them is walked
         // separately.
+        // `identity.0` is the number of the device that a file is on.
         let mut unwalked = vec![(root.to_owned(), metadata.identity.0)];
         while let Some((top, device)) = unwalked.pop() {
             for (path, mut metadata) in fs.walk(&top, NAMES_MAX).map_err(io_error("list", &top))? {

@@ -40,7 +40,8 @@ pub enum Foreign {
         /// Whether Vault or OpenBao wrote it.
         sealed: bool,
     },
-    /// A database written by `etcdctl snapshot save`. `None` if it was read from a stream.
+    /// A database written by `etcdctl snapshot save`. The value describes its contents. It is
+    /// `None` if the contents are unknown, for example because the database was read from a stream.
     Etcd(Option<EtcdDatabase>),
     /// Files that somebody packed with `tar`.
     Tree {
@@ -154,8 +155,8 @@ struct Snapshot<'s> {
 }
 
 impl<'s> Snapshot<'s> {
-    /// A snapshot archive has `meta.json` and `state.bin` in one directory, and no other files
-    /// except checksum lists.
+    /// Returns `None` if the members are not those of a snapshot archive. A snapshot archive has
+    /// `meta.json` and `state.bin` in one directory, and no other files except checksum lists.
     fn of(path: &'s Path, members: &'s BTreeMap<String, MemberSummary>) -> Option<Snapshot<'s>> {
         let state = members.keys().find(|name| is_snapshot_state_file(name))?;
         let prefix = state.strip_suffix(STATE_NAME)?;

@@ -96,7 +96,7 @@ pub struct NotPacked {
 /// The manifest's record for a directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DirectoryLine {
-    /// The member's name.
+    /// The name of the directory in the archive.
     pub path: String,
     /// Permission bits, octal digits.
     pub mode: String,
@@ -107,7 +107,7 @@ pub struct DirectoryLine {
     /// The owner's user id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub uid: Option<u32>,
-    /// The group id.
+    /// The id of the Unix group that owns the directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gid: Option<u32>,
 }
@@ -115,7 +115,7 @@ pub struct DirectoryLine {
 /// The manifest's record for a file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FileLine {
-    /// The member's name.
+    /// The name of the file in the archive.
     pub path: String,
     /// Size.
     pub size_bytes: u64,
@@ -128,7 +128,7 @@ pub struct FileLine {
     /// The owner's user id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub uid: Option<u32>,
-    /// The group id.
+    /// The id of the Unix group that owns the file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gid: Option<u32>,
     /// Number of stored bytes, if the file is stored without its holes. The digests of such a file
@@ -146,7 +146,8 @@ pub struct FileLine {
 pub struct Verdict {
     /// `quick` or `full`; null if the store was not verified.
     pub level: Option<String>,
-    /// True if there were no errors or warnings; null if the store was not verified.
+    /// True if there were no errors or warnings. Null if the store was not verified, except that it
+    /// is false for a store that was too damaged to be opened.
     pub sound: Option<bool>,
     /// Why the store was not verified. If the reason is that the store is too damaged to be opened,
     /// `sound` is false instead of null.
@@ -280,7 +281,7 @@ pub struct GroupNote {
     pub snapshot: Option<SnapshotLine>,
 }
 
-/// The HardState of a node. Null means that the store does not record it.
+/// The HardState of a node. A field is null if the store does not record that value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct HardStateNote {
     /// Current term.

@@ -39,10 +39,12 @@ use crate::vfs::{Clock, FileKind, Fs, OpenMode, Owner};
 /// the opened store once. A damaged or unsupported store is packed even if it cannot be opened.
 ///
 /// # Errors
-/// [`Error::Store`] as from [`crate::store::open::open`]: locked, not found, refused.
-/// [`Error::Changed`], [`Error::Name`], [`Error::TooLarge`], [`Error::Io`]. [`Error::Mismatch`] if
-/// the archive differs when it is read back. [`Error::Cancelled`]. After an error there is no new
-/// file at `destination`. A file that was already there is left unchanged.
+/// [`Error::Store`] if the store is locked, not found or refused, as in
+/// [`crate::store::open::open`]. [`Error::Changed`] if the source changes during the backup.
+/// [`Error::Name`] if a file name cannot be stored in an archive. [`Error::TooLarge`] if the source
+/// exceeds a limit of the archive. [`Error::Mismatch`] if the archive differs when it is read back.
+/// Also [`Error::Io`] and [`Error::Cancelled`]. After an error there is no new file at
+/// `destination`. A file that was already there is left unchanged.
 pub fn backup(
     fs: &Arc<dyn Fs>,
     clock: &dyn Clock,
@@ -211,6 +213,8 @@ impl Job<'_> {
         for file in &list.files {
             let extents = extents(self.fs, file)?;
             let is_sparse = extents.is_some();
+            // The digest of a sparse file covers only its stored blocks. The digest of any other
+            // file covers its whole content.
             let (whole, stored) = (!is_sparse, is_sparse);
             let mut digests = ContentDigester::new(Digester::full, whole, stored);
             read_file(self.fs, file, extents.as_deref(), &mut buffer, &mut |part| {

@@ -32,14 +32,15 @@ use crate::store::etcd_wal::EtcdctlBackup as EtcdDatabase;
 /// The highest compression ratio that gzip can achieve.
 const INFLATION_MAX: u64 = 1032;
 
-/// Maximum total size of the holes that are hashed as zeros. A tiny archive can claim holes of any
-/// size.
+/// Maximum total size of the holes (the unstored ranges of sparse files) that are hashed as zeros.
+/// The limit is needed because a tiny archive can claim holes of any size.
 pub(super) const HOLES_DIGESTED_MAX: u64 = 16 << 30;
 
 /// Maximum number of members that are tracked: twice as many as a manifest can list.
 const MEMBERS_MAX: usize = 2 * NAMES_MAX;
 
-/// Number of members between progress reports, so that empty members also cause reports.
+/// Progress is reported each time this many members have been read. Otherwise only bytes that are
+/// read would cause reports, and a long series of empty members would cause none.
 const MEMBERS_PER_REPORT: u64 = 1_024;
 
 /// Memory budget for member names and for the contents of metadata files such as `SHA256SUMS`.
@@ -167,7 +168,8 @@ pub(super) fn visit_files(
     });
     match read {
         Ok(_) => Ok(visited),
-        // Damage after the final file was reported when the archive was verified.
+        // All files have been visited, so the damage comes after the last of them. Such damage was
+        // already reported when the archive was verified.
         Err(Halt::Fault(_)) if lines.is_empty() => Ok(visited),
         Err(halt) => Err(halt.into_error(path)),
     }
@@ -489,8 +491,8 @@ impl MemberSummary {
         }
     }
 
-    /// How the member differs from its line in the manifest. `holes_bytes` is the total size of the
-    /// holes in the archive.
+    /// How the member differs from its line in the manifest; `None` if the two match. `holes_bytes`
+    /// is the total size of the holes in the archive.
     fn difference(&self, line: &FileLine, holes_bytes: u64) -> Option<FaultKind> {
         if self.is_duplicate {
             return Some(duplicate_fault(&line.path));

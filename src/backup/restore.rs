@@ -46,10 +46,12 @@ const PRIVATE_MODE: u32 = 0o700;
 /// everything that a real run checks before it writes.
 ///
 /// # Errors
-/// [`Error::Foreign`] if the archive is not a raftlog backup. [`Error::Damaged`] if it is damaged,
-/// in which case nothing is written. [`Error::Store`] if the target is refused. [`Error::NoSpace`],
-/// [`Error::Io`]. [`Error::Mismatch`] if a file differs when it is read back.
-/// [`Error::Unsupported`], [`Error::Cancelled`].
+/// - [`Error::Foreign`] if the archive is not a raftlog backup.
+/// - [`Error::Damaged`] if it is damaged, in which case no file is restored.
+/// - [`Error::Store`] if the target is refused.
+/// - [`Error::Mismatch`] if a file differs when it is read back.
+/// - [`Error::Changed`] if the archive changed after it was verified.
+/// - Also [`Error::NoSpace`], [`Error::Io`], [`Error::Unsupported`] and [`Error::Cancelled`].
 pub fn restore(
     fs: &Arc<dyn Fs>,
     archive: Source,
@@ -169,8 +171,9 @@ impl Job<'_> {
     fn create_partial(&self) -> Result<(Sealed, u32), Error> {
         let root = self.target.begin()?;
         self.fs.create_dir(&root).map_err(io_error("create", &root))?;
-        // From here on, an error drops `sealed`, which removes the partial target. The arguments
-        // (file and byte counts) are unused in a restore.
+        // The target is still empty. It is sealed now only so that an error drops `sealed`, which
+        // removes the partial target. A restore does not use the file and byte counts, so both
+        // are 0.
         let sealed = self.target.clone().sealed(0, 0);
         let found = self.fs.symlink_metadata(&root).map_err(io_error("access", &root))?;
         set_attributes(self.fs.as_ref(), &root, PRIVATE_MODE, found.modified_unix_ns)?;

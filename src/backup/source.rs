@@ -82,7 +82,7 @@ fn describe_without_log(path: &Path, fault: &Fault) -> Description {
     };
     Description {
         path: path.to_owned(),
-        evidence: vec![format!("{} should be its log", log.display())],
+        evidence: vec![format!("the log should be at {}", log.display())],
         data_dir: Some(path.to_owned()),
         ..Description::of(log, format)
     }

@@ -14,11 +14,11 @@ impl BatchSource {
     /// Batches of `batch_entries` entries. The first batch begins at index 1.
     pub(super) fn new(value: ValueBytes, batch_entries: u32) -> BatchSource {
         let (noise, value_bytes) = (noise(), value.0);
-        let room = noise.len().saturating_sub(value_bytes).max(1);
+        let starts = noise.len().saturating_sub(value_bytes).max(1);
         // Payloads are slices of a buffer of random bytes. A prime stride starts each one at a
         // different offset.
         let payload = |number: usize| {
-            let start = number.wrapping_mul(7_919) % room;
+            let start = number.wrapping_mul(7_919) % starts;
             noise.slice(start..start.saturating_add(value_bytes)).unwrap_or_default()
         };
         let entry = |number: u32| {

@@ -1,7 +1,7 @@
 //! A cell is one benchmark measurement: an engine, an operation and their settings.
 //!
-//! `bench` measures each cell in a separate process, passing it as one line of text in `--cell`.
-//! The same line can be used to repeat the measurement under a profiler.
+//! `bench` measures each cell in a separate process. That process receives the cell as one line of
+//! text in `--cell`. The same line can be used to repeat the measurement under a profiler.
 
 use std::fmt;
 use std::str::FromStr;

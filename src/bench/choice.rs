@@ -42,7 +42,7 @@ struct Series {
     extents: &'static [u64],
 }
 
-/// One writer that appends single entries to an empty log.
+/// A series with the defaults: one writer, one entry per call, and a log that is empty at first.
 const fn series(
     workload: Workload,
     operation: Operation,
@@ -162,7 +162,8 @@ impl Choice {
     /// The first flag that was given but has no effect on the chosen workloads.
     pub fn flag_without_effect(&self) -> Option<&'static str> {
         let any = |is_affected: fn(Workload) -> bool| self.chosen_workloads().any(is_affected);
-        // Workload G opens the logs given with `--log`, always at level 1.
+        // Workload G opens the logs given with `--log`, which also sets their value size. It always
+        // uses durability level 1.
         let opens_logs = any(|workload| workload == Workload::G);
         let has_values_and_levels = any(|workload| workload != Workload::G);
         // Workloads G and H use only FastLog's default strategy and flush policy.
@@ -262,7 +263,7 @@ impl Choice {
         }
     }
 
-    /// Whether the cell is also measured with this engine.
+    /// Whether `engine` is one of the engines with which `cell` is measured.
     fn is_compared(&self, engine: Engine, cell: &Cell) -> bool {
         let is_chosen = match self.engines.is_empty() {
             true => engine.is_built_in(),

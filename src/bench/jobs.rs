@@ -49,8 +49,8 @@ pub struct CommandCost {
     pub rss_bytes: Option<u64>,
 }
 
-/// Runs a program in a new process and discards its output. `None` means raftlog itself. If the
-/// program fails, returns its error message.
+/// Runs a program with these arguments in a new process, and discards its output. If the path of
+/// the program is `None`, raftlog itself is run. If the program fails, returns its error message.
 pub type Launch<'a> = dyn FnMut(Option<&Path>, &[OsString]) -> Result<CommandCost, String> + 'a;
 
 /// The entries-per-second targets apply only up to this payload size. With larger payloads,
@@ -155,7 +155,8 @@ impl Run<'_, '_> {
                 "log.boltdb" => shape.write(fs, Format::BoltDb, &path)?,
                 "log.wal" => shape.write(fs, Format::RaftWal, &path)?,
                 "log.raft-engine" => shape.write(fs, Format::RaftEngine, &path)?,
-                // A redb schema for each of the encodings that most projects choose.
+                // Most projects choose one of these three encodings. For each, the log uses the
+                // redb schema of a project that chose it.
                 "log.msgpack.redb" => shape.write_redb_with_schema(fs, "mocra", &path)?,
                 "log.postcard.redb" => shape.write_redb_with_schema(fs, "zlayer", &path)?,
                 "log.json.redb" => shape.write_redb_with_schema(fs, "tatara", &path)?,
@@ -187,7 +188,7 @@ impl Run<'_, '_> {
             Ok(())
         };
         prepare()?;
-        // `None` runs raftlog.
+        // Unless this is a Go job, `program` is `None`, which makes `launch` run raftlog.
         let program = self.go.filter(|_| job.is_go);
         let launched = (self.launch)(program, &job.arguments(self.dir))
             .map_err(|message| Error::Job { job: job.name.to_owned(), message })?;

@@ -82,7 +82,8 @@ impl LogShape {
         };
         let mut state = LogState { schema: Some(schema.to_owned()), ..LogState::default() };
         if matches!(layout.codec, ValueCodec::Openraft(Encoding::Postcard, _)) {
-            // raftlog recognises logs in this encoding by their vote: term 3, node 1, committed.
+            // raftlog needs a matching vote to recognise a log in this encoding. These bytes are a
+            // committed vote for node 1 in term 3.
             let vote = StableValue::bytes(&[3, 1, 1]);
             state.stable.insert(b"vote".to_vec(), vote);
         }
@@ -119,7 +120,8 @@ impl LogShape {
         Ok(())
     }
 
-    /// Writes an etcd WAL of this size into `dir`. `migrate` cannot write this format.
+    /// Writes an etcd WAL of this size into `dir`. This needs a separate method, because the
+    /// writers that [`LogShape::write`] and `migrate` use do not support this format.
     ///
     /// # Errors
     /// When the log cannot be written.

@@ -9,8 +9,8 @@
 //! compared with its limit, the minimum work that the job needs: a copy with a sync, a read with
 //! CRC-32, or `tar | pigz`.
 //!
-//! Only figures from the same round are compared, so if the machine slows down, both sides are
-//! affected.
+//! A figure is only compared with the limit that was measured in the same round. So if the machine
+//! slows down, the figure and its limit are both affected.
 
 mod batches;
 pub mod cell;
@@ -61,8 +61,8 @@ pub struct JobRow {
     pub log: String,
     /// Entries in the log.
     pub entries: u64,
-    /// Size of the log that the limit reads: the source of the job, or for `restore` the log in the
-    /// archive.
+    /// Size of the log that is read when the limit is measured. This is the source of the job or,
+    /// for `restore`, the log in the archive.
     pub source_bytes: u64,
     /// How many seconds the job took.
     pub seconds: Spread,
@@ -72,13 +72,14 @@ pub struct JobRow {
     pub limit_seconds: Spread,
     /// The job's time divided by the limit's time, per round.
     pub times_limit: Spread,
-    /// The target: an upper bound for the median of `times_limit`.
+    /// The target: an upper bound for the median of `times_limit`; null if the job has none.
     pub target_times_limit: Option<f64>,
-    /// Whether the target is met.
+    /// Whether the target is met; null if the job has no target.
     pub met: Option<bool>,
     /// Entries per second; null if the job has no throughput target.
     pub pace: Option<Pace>,
-    /// Comparison with another program that did the same job in the same rounds.
+    /// Comparison with another program that did the same job in the same rounds; null if no such
+    /// program was measured.
     pub peer: Option<Peer>,
     /// Peak memory of the process, if the system reports it.
     pub rss_bytes: Option<u64>,

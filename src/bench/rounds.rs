@@ -56,7 +56,8 @@ pub struct CellsOptions {
     pub machine: Machine,
 }
 
-/// Measures a cell in this directory, in a new process. The error is what the process printed.
+/// Measures a cell in a new process, which works in the given directory. The error is what the
+/// process printed.
 pub type LaunchCell<'a> = dyn FnMut(&Cell, &Path) -> Result<Outcome, String> + 'a;
 
 /// What was measured, and whether the measurement ended early.
@@ -170,7 +171,8 @@ struct Run<'a, 'l> {
     fs: &'a Arc<dyn Fs>,
     /// The working directory.
     dir: &'a Path,
-    /// The logs generated so far for cells to open, and their directories.
+    /// The paths of the logs that have been generated so far, and of their directories. These logs
+    /// are for the cells that measure how long it takes to open a log.
     existing: BTreeSet<PathBuf>,
     launch: &'a mut LaunchCell<'l>,
 }
@@ -326,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_for_cells_to_open_is_generated_once_and_kept_until_the_end() {
+    fn a_log_whose_opening_is_measured_is_generated_once_and_kept_until_the_end() {
         let dir = tempfile::tempdir().expect("a directory");
         let fs = Arc::new(OsFs) as Arc<dyn Fs>;
         let opened = vec![LogShape { entries: 9, payload_bytes: 8 }];

@@ -1,6 +1,6 @@
-//! Turns a cell's outcomes into a result row, and compares the row with its target. A cell is one
-//! measurement of one engine, and has one outcome for each round. Its limit is the baseline cell,
-//! in which plain system calls write or read the same data.
+//! Turns a cell's outcomes into a result row, and compares the row with its performance target. A
+//! cell is one measurement of one engine, and has one outcome for each round. The limit of a cell
+//! is its baseline: another cell, in which plain system calls write or read the same data.
 
 use serde::{Deserialize, Serialize};
 
@@ -88,7 +88,8 @@ pub struct Row {
     pub ops_per_s: Option<Spread>,
     /// How many seconds it took to open the log; null for other operations.
     pub seconds: Option<Spread>,
-    /// `ops_per_s` relative to the limit, per round.
+    /// `ops_per_s` divided by that of the limit, the baseline that uses plain system calls. The
+    /// ratio is computed for each round. Null if this cell or its limit was not measured.
     pub ratio_to_limit: Option<Spread>,
     /// `ops_per_s` relative to the cell with the smallest log, per round; null for workloads that
     /// do not compare sizes.
@@ -97,7 +98,7 @@ pub struct Row {
     pub target_ratio: Option<f64>,
     /// The target: an upper bound for the microseconds per call; null if there is none.
     pub target_us: Option<f64>,
-    /// Whether the target is met.
+    /// Whether the target is met; null if there is no target, or no figure to compare with it.
     pub met: Option<bool>,
     /// Call latency. Percentiles are medians across the rounds, and `max` is the overall maximum.
     pub latency_us: Option<Latency>,
@@ -203,13 +204,13 @@ const D_MEM: &Targets = &[(128, 1.0), (1_024, 1.5), (4_096, 1.5), (65_536, 0.80)
 /// Target time for reading one 1 KiB entry, in microseconds.
 const READ_US: f64 = 0.5;
 
-/// The cell's target time per call, in microseconds.
+/// The cell's target time per call, in microseconds; `None` if it has no such target.
 fn target_us(cell: &Cell) -> Option<f64> {
     let is_read = cell.engine == Engine::FastLog && cell.operation == Operation::RandomRead;
     (is_read && cell.value.0 == 1_024).then_some(READ_US)
 }
 
-/// The ratio to the limit that this cell should reach.
+/// The ratio to the limit that this cell should reach; `None` if it has no such target.
 fn target_ratio(cell: &Cell) -> Option<f64> {
     let mode = cell.mode.filter(|_| cell.engine == Engine::FastLog)?;
     let is_default = cell.durability == Durability::High
@@ -237,6 +238,9 @@ fn target_ratio(cell: &Cell) -> Option<f64> {
 mod tests {
     use super::*;
 
+    /// A cell with one outcome for each of the `rates`. The words in `cell` are the workload,
+    /// operation, engine, durability, strategy, flush policy, payload size, batch size, number of
+    /// writers, extent and seconds.
     fn measured(cell: &str, rates: &[f64]) -> MeasuredCell {
         let outcome = |rate: &f64| Outcome {
             operations: (*rate * 2.0) as u64,

@@ -74,8 +74,9 @@ pub fn salvage_command(
 ) -> Option<String> {
     let format = Format::ALL.into_iter().find(|one| Some(one.as_str()) == format)?;
     let is_repairable = |fault: &Fault| match fault.code {
-        // The last write is incomplete, the log does not match the state machine, or the server's
-        // own library refuses the log. The finding's message mentions `repair` if it would help.
+        // These codes mean that the last write is incomplete (R114), that the log does not match
+        // the state machine (R118), or that the server's own library refuses the log (R121). In
+        // each case, the finding's message mentions `repair` if a repair would help.
         Code::R114 | Code::R118 | Code::R121 => fault.kind.to_string().contains("`raftlog repair`"),
         // The newest commit of a database is damaged, so an older commit was read. The newest one
         // may still have readable entries.
@@ -180,8 +181,8 @@ fn recognise(path: &Path) -> Result<Detected, StoreError> {
 
 /// Hints for an etcd member that lost its log. Empty if `path` is not such a member.
 fn hints_for_etcd_without_log(path: &Path) -> Vec<String> {
-    let Ok(Some(outrun)) = store_without_log(&OsFs, path) else { return Vec::new() };
-    if let Some(commands) = restore_commands(path, &outrun) {
+    let Ok(Some(ahead)) = store_without_log(&OsFs, path) else { return Vec::new() };
+    if let Some(commands) = restore_commands(path, &ahead) {
         return commands;
     }
     let mut hints = vec![
@@ -189,8 +190,8 @@ fn hints_for_etcd_without_log(path: &Path) -> Vec<String> {
          member and add it again with an empty directory"
             .to_owned(),
     ];
-    hints.extend(outrun.restore.map(|restore| {
-        let database = quoted_path(&outrun.database);
+    hints.extend(ahead.restore.map(|restore| {
+        let database = quoted_path(&ahead.database);
         format!(
             "if the other members have no leader, `{restore} {database} --skip-hash-check` makes a \
              new cluster; use the store of the member that applied the most entries"
@@ -199,15 +200,15 @@ fn hints_for_etcd_without_log(path: &Path) -> Vec<String> {
     hints
 }
 
-/// The commands that rebuild an etcd member from its key-value store when that store is ahead of
-/// the log (`outrun`). The rebuilt member starts a new cluster, so this returns `None` if the old
-/// cluster has other voters.
-pub fn restore_commands(path: &Path, outrun: &DatabaseAheadOfLog) -> Option<Vec<String>> {
-    let mut voters = outrun.members.iter().filter(|one| one.suffrage == Suffrage::Voter);
+/// The commands that rebuild an etcd member from its key-value store, which is ahead of the log.
+/// The rebuilt member starts a new cluster, so this returns `None` unless the old cluster has
+/// exactly one voter. It also returns `None` if the key-value store is damaged.
+pub fn restore_commands(path: &Path, ahead: &DatabaseAheadOfLog) -> Option<Vec<String>> {
+    let mut voters = ahead.members.iter().filter(|one| one.suffrage == Suffrage::Voter);
     let (Some(member), None) = (voters.next(), voters.next()) else { return None };
     let new = new_path(path, ".restored");
-    let database = quoted_path(&outrun.database);
-    let mut restore = format!("{} {database} --skip-hash-check --data-dir {new}", outrun.restore?);
+    let database = quoted_path(&ahead.database);
+    let mut restore = format!("{} {database} --skip-hash-check --data-dir {new}", ahead.restore?);
     if !member.address.is_empty() {
         let peer = quoted(member.address.as_ref());
         restore.push_str(&format!(
@@ -216,7 +217,7 @@ pub fn restore_commands(path: &Path, outrun: &DatabaseAheadOfLog) -> Option<Vec<
     }
     // The key-value store does not record which member it belongs to. So if the cluster also has
     // learners, the operator must check that this member is the voter.
-    let warning = (outrun.members.len() > 1).then(|| {
+    let warning = (ahead.members.len() > 1).then(|| {
         "# only if this member is the voter; if it is a learner, remove it from the cluster and \
          add it again"
             .to_owned()
@@ -396,7 +397,8 @@ pub fn for_repair(error: repair::Error, context: &Context) -> Box<Failure> {
     }
 }
 
-/// Converts a `migrate` error. Also returns the outcome, which holds the plan, if there is one.
+/// Converts a `migrate` error. If the error carries an outcome, which holds the plan, that outcome
+/// is returned too.
 pub fn for_migrate(
     error: migrate::Error,
     context: &Context,
@@ -614,11 +616,11 @@ mod tests {
         };
         let members = vec![member("a", Suffrage::Nonvoter), member("b", Suffrage::Voter)];
         let restore = Some("etcdutl snapshot restore");
-        let mut outrun = DatabaseAheadOfLog { database: "snap/db".into(), members, restore };
-        let commands = restore_commands(Path::new("node"), &outrun).expect("commands");
+        let mut ahead = DatabaseAheadOfLog { database: "snap/db".into(), members, restore };
+        let commands = restore_commands(Path::new("node"), &ahead).expect("commands");
         assert!(commands[0].starts_with("# only if this member is the voter"), "{commands:?}");
         assert!(commands[1].contains("--initial-cluster default=http://b:2380 "), "{commands:?}");
-        outrun.members.push(member("c", Suffrage::Voter));
-        assert_eq!(restore_commands(Path::new("node"), &outrun), None);
+        ahead.members.push(member("c", Suffrage::Voter));
+        assert_eq!(restore_commands(Path::new("node"), &ahead), None);
     }
 }

@@ -68,8 +68,8 @@ fn backup_options(session: &Session, arguments: &Backup) -> Result<BackupOptions
     })
 }
 
-/// The result of `backup` or its plan, the description of the store, and findings about links,
-/// sockets and devices, which are not packed.
+/// The result of `backup` or of its dry run, the description of the store, and the findings. The
+/// findings name the links, sockets and devices that were found, because these are not packed.
 type Packed = (BackupResult, Description, Findings);
 
 fn make_backup(
@@ -153,8 +153,8 @@ fn verify_for_manifest(opened: &Opened, observer: &mut dyn Observer) -> ControlF
     })
 }
 
-/// Converts a `backup` or `restore` error. The hints refer to the source, unless the error concerns
-/// the target.
+/// Converts an error of `backup` or `restore` to a [`Failure`] with hints for the operator. The
+/// hints refer to the source, unless the error concerns the target.
 fn failure_of(
     session: &Session,
     error: backup::Error,

@@ -42,7 +42,7 @@ pub struct Arguments {
 #[derive(Debug, Subcommand)]
 #[allow(clippy::large_enum_variant, reason = "a process creates only one")]
 pub enum Command {
-    /// Show a log: its entries by key, text or time, and what fills it
+    /// Show a log, find its entries by key, text or time, or see what fills it
     Inspect(Inspect),
     /// Check whether stores or backups are sound
     Verify(Verify),
@@ -206,7 +206,7 @@ pub struct Verify {
 
 #[derive(Debug, Args)]
 pub struct Migrate {
-    /// Store to read; leave it out with --group-of
+    /// Store to read; omit it if you use --group-of
     #[arg(value_name = "SRC", required_unless_present = "group_of")]
     pub source: Option<PathBuf>,
     /// Store to write; it must not exist yet
@@ -300,7 +300,7 @@ pub struct Repair {
 pub struct Backup {
     /// Store or data directory
     pub path: PathBuf,
-    /// Archive to write; it must not exist yet. - for standard output
+    /// New archive to write, or - for standard output
     pub dest: PathBuf,
     /// Compression, from 0 (fast) to 9 (small)
     #[arg(long, value_name = "0..9", default_value_t = 6)]
@@ -384,8 +384,8 @@ pub struct Runbook {
     /// The nodes of the cluster, as NAME or NAME=DATA_DIR [default: one node]
     #[arg(long, value_name = "NODE", value_delimiter = ',')]
     pub nodes: Vec<runbook::Node>,
-    /// sh for the script, md for the script with explanations, ansible for a playbook that runs it
-    /// on each host, inventory for the hosts of that playbook [default: sh]
+    /// What to print: sh for the script, md for the script with explanations, ansible for a
+    /// playbook that runs it on each host, inventory for the hosts of that playbook [default: sh]
     #[arg(long, value_name = "SHAPE")]
     #[arg(value_parser = one_of(&runbook::Render::ALL, runbook::Render::as_str))]
     pub render: Option<runbook::Render>,
@@ -555,7 +555,7 @@ pub struct Bench {
     #[arg(long, value_name = "N", default_value_t = 3)]
     #[arg(value_parser = value_parser!(u64).range(1..=100))]
     pub rounds: u64,
-    /// Seconds for each engine in each round [default: 0.15]
+    /// Seconds for each measurement in a round [default: 0.15]
     #[arg(long, value_name = "S", conflicts_with = "jobs", value_parser = seconds)]
     #[arg(hide_short_help = true)]
     pub seconds: Option<f64>,
@@ -574,8 +574,8 @@ pub struct Bench {
     /// Also write the result as a page with charts into a new file
     #[arg(long, value_name = "FILE", conflicts_with = "jobs")]
     pub report: Option<PathBuf>,
-    /// Measure one cell in this process, for a profiler. --dir must be empty. bench starts itself
-    /// with this flag for each cell
+    /// Run a single measurement (a cell) in this process, for example under a profiler. --dir must
+    /// be empty. For each cell, bench starts a copy of itself with this flag
     #[arg(long, value_name = "CELL", hide = true)]
     #[arg(conflicts_with_all = ["jobs", "workload", "engine", "value_size", "durability"])]
     #[arg(conflicts_with_all = ["strategy", "flush", "seconds", "report"])]

@@ -83,7 +83,7 @@ fn measure_cells(
         machine: describe_machine(&arguments.dir),
     };
     if options.cells.is_empty() {
-        let message = "none of these engines can run these workloads at these levels";
+        let message = "none of these engines can run these workloads at these durability levels";
         return usage(message.to_owned(), "raftlog bench --help");
     }
     let failed = |error| advice::for_bench(error, &session.context(&arguments.dir));
@@ -92,8 +92,8 @@ fn measure_cells(
     let report = arguments.report.as_deref();
     let report = report.map(|path| session.target(path, replace_partial)).transpose()?;
     let mut watch = session.watch();
-    // A request to stop can be ignored here, because `run_cells` asks the observer again before the
-    // first cell.
+    // The observer may answer this event with a request to stop. That answer can be ignored here,
+    // because `run_cells` asks the observer again before the first cell.
     let _asked_again = watch.on(&Event::Noted { message: plan_text(&plan, arguments) });
     let mut launch = |cell: &Cell, dir: &Path| launch_cell(session, cell, dir);
     let done = run_cells(&session.fs, &options, plan, &mut launch, &mut watch);

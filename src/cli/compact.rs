@@ -122,8 +122,9 @@ fn replace_in_place(
     let identity = |path: &Path| fs.symlink_metadata(path).ok().map(|found| found.identity);
     let original = identity(&store);
     if let Err(mut failure) = copy(session, migrate, opened, (source, &old), answer) {
-        // If the sync after its rename failed, the copy remains under a name that suggests the old
-        // log. The identities rule out that another process has swapped the files meanwhile.
+        // If the copy was renamed to `old` and only the sync after that failed, the copy remains
+        // under a name that suggests the old log, so the message must explain it. Comparing the
+        // file identities makes sure that no other process has swapped the two files meanwhile.
         if identity(&old).is_some() && identity(&store) == original {
             let note = format!("; the log is unchanged, and {} is the new copy", words::path(&old));
             failure.message.push_str(&note);
@@ -187,7 +188,8 @@ fn exchange(session: &Session, store: &Path, copy: &Path, source: &Path) -> Resu
     })
 }
 
-/// Suggests a `compact` command if more than half of the file is free space. `None` if the server
+/// Suggests a `compact` command if more than half of the file is free space. Returns `None` if too
+/// little would be saved, or if `compact` would refuse the log. Also returns `None` if the server
 /// cannot start with this log (it is at the wrong path, for example), because the operator has to
 /// fix that first.
 pub fn suggestion(fs: &dyn Fs, opened: &Opened) -> Option<String> {

@@ -137,7 +137,7 @@ fn needs_operator(conflict: &Conflict) -> bool {
 /// - 1 if committed entries may differ or something is damaged.
 /// - 4 if a node is unreadable or from another cluster.
 /// - 3 if no leader can be elected, or if a node is a copy of another, is not a member, cannot be
-///   identified, cannot start or lost its vote.
+///   identified, cannot start, or has lost its stored term and vote.
 fn exit_code(outcome: &Outcome, joint_groups: &JointGroups) -> Exit {
     use WhyNotKind::{Fault, LostVote, OtherMembers, UnknownMember};
     let cluster = &outcome.cluster;
@@ -171,20 +171,21 @@ fn exit_code(outcome: &Outcome, joint_groups: &JointGroups) -> Exit {
         .fold(findings_exit, Exit::more_serious)
 }
 
-/// Whether the given voters may be too few to elect a leader.
+/// Whether, in any group, the voters among the nodes that the operator named may be too few to
+/// elect a leader.
 fn lacks_majority(cluster: &Cluster, joint_groups: &JointGroups) -> bool {
     cluster.groups.iter().any(|group| !group.is_majority_given(joint_groups.get(&group.group)))
 }
 
 /// A `verify` command for the compared nodes, or for all `given` nodes if none was compared.
 fn verify_command(cluster: &Cluster, given: &[PathBuf], flags: &str) -> String {
-    let judged = cluster.nodes.iter().filter(|node| node.left_out.is_none());
-    let mut judged: Vec<&Path> = judged.map(|node| node.path.as_ref()).collect();
-    if judged.is_empty() {
-        judged.extend(given.iter().map(PathBuf::as_path));
+    let compared = cluster.nodes.iter().filter(|node| node.left_out.is_none());
+    let mut compared: Vec<&Path> = compared.map(|node| node.path.as_ref()).collect();
+    if compared.is_empty() {
+        compared.extend(given.iter().map(PathBuf::as_path));
     }
     let mut paths: Vec<String> = Vec::new();
-    for path in judged {
+    for path in compared {
         let path = quoted_path(path);
         if !paths.contains(&path) {
             paths.push(path);
@@ -280,7 +281,8 @@ fn refuse_duplicates(session: &Session, paths: &[PathBuf], stores: &[OpenedNode]
     Err(Failure::new(Kind::Usage, message).hint("give each node only once"))
 }
 
-/// The names of the first two paths that are the same file or directory.
+/// Looks for two paths in `named` that lead to the same file or directory. Returns the names of the
+/// first such pair, or `None` if there is no such pair.
 pub fn first_duplicate<'p, N: Copy>(
     session: &Session,
     named: impl Iterator<Item = (N, &'p Path)>,

@@ -65,7 +65,8 @@ pub struct Failure {
     /// One sentence.
     pub message: String,
     pub place: Option<Place>,
-    /// `expected`, `found` and `meaning`, if they apply.
+    /// Details that are printed below the message, each as a label and a value. The labels are
+    /// `expected`, `found` and `meaning`; those that do not apply are left out.
     pub facts: Vec<(&'static str, String)>,
     /// The causes, the most direct one first.
     pub causes: Vec<String>,
@@ -196,7 +197,8 @@ impl Context {
     /// The command line with the flags `more` added. `--dry-run` is kept, so that a hint never does
     /// more than the operator asked for.
     pub fn rerun_with(&self, more: &str) -> String {
-        // The command line may already have `--lock-timeout`, with a shorter time.
+        // If `more` sets `--lock-timeout`, it replaces any shorter timeout that the command line
+        // already has.
         let flag_to_replace = Some("--lock-timeout").filter(|flag| more.starts_with(flag));
         let mut words = self.words_without(flag_to_replace);
         // After `--`, a flag would be taken for a path.

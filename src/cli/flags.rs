@@ -133,7 +133,8 @@ impl GroupArgs {
     }
 }
 
-/// Where the log is in a redb file, if raftlog cannot detect it.
+/// Flags that say where a redb file keeps its log. They are for files in which raftlog cannot
+/// detect this by itself.
 #[derive(Clone, Debug, Default, Args)]
 pub struct RedbArgs {
     /// Override the detected redb schema; `raftlog formats` lists the schemas
@@ -151,10 +152,10 @@ pub struct RedbArgs {
     #[arg(long, value_name = "CODEC", help_heading = ADVANCED)]
     #[arg(value_parser = one_of(&ValueCodec::ALL, ValueCodec::as_str))]
     pub redb_codec: Option<ValueCodec>,
-    /// Name pattern for per-group entry tables; {} stands for the group: log-{}
+    /// Name pattern for per-group entry tables, such as log-{}; {} stands for the group
     #[arg(long, value_name = "PATTERN", help_heading = ADVANCED)]
     pub redb_group_pattern: Option<String>,
-    /// Name pattern for per-group files in a directory; {} stands for the group: group-{}.redb
+    /// Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group
     #[arg(long, value_name = "PATTERN", value_parser = file_pattern, help_heading = ADVANCED)]
     pub redb_file_pattern: Option<String>,
 }
@@ -333,6 +334,8 @@ pub fn seed(text: &str) -> Result<Seed, String> {
     seed.ok_or_else(|| "write 1 to 16 hexadecimal digits: 7f3a".to_owned())
 }
 
+/// Parses the value of `--cluster`. That value is optional, so a path that directly follows the
+/// flag is taken for the value. The error message therefore says where the path belongs.
 pub fn node_count(text: &str) -> Result<u32, String> {
     match text.parse() {
         Ok(count @ 1..=99) => Ok(count),

@@ -174,7 +174,7 @@ fn stream(
             false => print_items(session, arguments, &options, &opened, &mut stream),
         }
         .map_err(|error| advice::for_inspect(error, &session.context(path))),
-        // `begin` starts a thread that flushes the output.
+        // `begin` fails only if it cannot start the thread that flushes the output.
         Err(error) => Err(Failure::new(Kind::Io, "cannot start a thread").cause(error)),
     };
     let (worst, notes, mut failure) = match streamed {
@@ -266,8 +266,8 @@ fn print_items(
     opened: &Opened,
     stream: &mut Stream,
 ) -> Result<Streamed, inspect::Error> {
-    // The width is known only if standard output is a terminal. There, a progress bar would get
-    // mixed up with the printed lines.
+    // If standard output is a terminal, a progress bar would get mixed up with the printed lines. A
+    // known width means that it is a terminal.
     let progress = match session.out.width {
         Some(_) => progress::Mode::Never,
         None => session.flags.messages.progress,

@@ -301,7 +301,7 @@ fn next_commands(
 }
 
 /// Reports a copy that was made or planned, or the plan of a copy that failed. The exit code is 3
-/// if the source has a finding that did not stop the copy and is not listed in `--accept`.
+/// if the source has a warning or error that did not stop the copy and is not listed in `--accept`.
 fn report(
     session: &Session,
     arguments: &Migrate,

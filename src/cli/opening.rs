@@ -167,9 +167,10 @@ impl Session {
         }
     }
 
-    /// Warns against starting the server while the command holds the log's lock. The warning
-    /// applies only to servers that give up on locked files. It is printed only if reading may take
-    /// a while: the log is large, or its entries are streamed to a possibly slow reader.
+    /// Warns the operator not to start the server while this command holds the log's lock. The
+    /// warning applies only to servers that give up if their files are locked. It is printed only
+    /// if reading may take a while: the log is large, or its entries are streamed to a possibly
+    /// slow reader.
     pub fn warn_of_lock(&self, description: &Description, prints_stream: bool) {
         /// Bytes that a slow disk reads in a second.
         const LARGE_LOG_BYTES: u64 = 64 << 20;

@@ -20,13 +20,13 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
             compare::open_and_compare(session, &arguments.compare, &mut answer.sources)?;
         let all_unsupported = stores.iter().flatten().all(is_unsupported);
         let mut nodes = arguments.compare.nodes.iter().zip(&stores);
-        let lost = nodes.find(|(_, opened)| is_beyond_repair(opened)).map(|(path, _)| path);
+        let unrepairable = nodes.find(|(_, opened)| is_beyond_repair(opened)).map(|(path, _)| path);
         // `plan` opens one of the nodes again, so their locks must be free.
         drop(stores);
         if all_unsupported {
             return Err(refused(session, &Refusal::UnknownProgram, arguments));
         }
-        if let Some(path) = lost {
+        if let Some(path) = unrepairable {
             let message = format!(
                 "{} cannot be read, and `repair` cannot help. Bring its log back, or give up the \
                  node and leave it out of the command",
@@ -39,8 +39,8 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
         let mut recovery = plan(session, arguments, &compared.cluster, &joint_groups)?;
         if arguments.write {
             let Some(peers) = &mut recovery.peers else {
-                let message = "this server uses no peers.json: run the command without --write \
-                               for the steps";
+                let message = "this server uses no peers.json: to see the recovery steps, run the \
+                               command without --write";
                 return Err(Failure::new(Kind::Usage, message));
             };
             write(session, peers)?;

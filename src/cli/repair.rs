@@ -46,6 +46,7 @@ fn repair(session: &Session, arguments: &Arguments, answer: &mut Answer<Repair>)
         clock: &session.clock,
     };
     let repaired = repair::run(job, &description.store, &mut session.watch());
+    // `outrun` is a database next to the log that has applied more entries than were recovered.
     let restore = salvage.outrun().and_then(|outrun| advice::restore_commands(path, outrun));
     let mut repair = repaired.map_err(|error| {
         let mut failure = advice::for_repair(error, &session.context(path));
@@ -55,7 +56,7 @@ fn repair(session: &Session, arguments: &Arguments, answer: &mut Answer<Repair>)
         failure
     })?;
     // `repair::run` sees only the log. Add the errors found in the data directory, such as a log
-    // that is not where its server expects it.
+    // that is not where its server expects it. `repair.beside` lists such errors outside the log.
     for fault in &description.faults {
         if fault.severity == Severity::Error && !repair.beside.contains(fault) {
             repair.beside.push(fault.clone());
@@ -138,10 +139,10 @@ fn command_for_lost_entries(
     ))
 }
 
-/// The commands to run after a repair, usually ending with `verify`. If the new log is complete,
-/// the commands first move it into the source's place. They also move it if it depends on snapshots
-/// or a database next to the source, because `verify` looks for those files only next to the log
-/// that it checks.
+/// The commands to run after a repair, usually ending with `verify`. The commands first move the
+/// new log into the source's place in two cases: if the new log is complete, or if it depends on
+/// snapshots or a database next to the source. In the second case the move is needed because
+/// `verify` looks for those files only next to the log that it checks.
 fn next_steps(
     session: &Session,
     arguments: &Arguments,
@@ -149,7 +150,8 @@ fn next_steps(
     repair: &Repair,
 ) -> Vec<String> {
     let (source, out) = (quoted_path(&arguments.source), quoted_path(&arguments.out));
-    // With these flags, other commands find the log in the result.
+    // `repair.told` describes the tables of the new store. Other commands need it, in the form of
+    // `--redb-` flags, to find the log in that store.
     let flags = redb_flags(&repair.told);
     if repair.rejoin {
         // The node has to rejoin its cluster with an empty directory, so suggest a backup first.

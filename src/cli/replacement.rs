@@ -8,8 +8,9 @@ use crate::cli::quote::{new_path, quoted_path};
 use crate::store::{Description, Opened};
 use crate::vfs::{FileKind, Fs, parent_of};
 
-/// Resolves `store` if it is a symbolic link. Callers replace the link's target, which may be on
-/// another disk, and keep the link, because the server finds the log through it.
+/// Resolves `store` if it is a symbolic link. Callers replace the file or directory that the link
+/// points to, which may be on another disk. They leave the link itself in place, because the server
+/// finds the log through it.
 pub fn resolve_link(fs: &dyn Fs, store: &Path) -> io::Result<PathBuf> {
     // Strip any trailing slash, which would make the OS follow the link.
     let store = store.components().as_path();
@@ -56,9 +57,14 @@ pub fn steps_to_move_back(description: &Description) -> Vec<String> {
 /// directory `old_dir`.
 ///
 /// Across disks, `mv` would copy without a sync and then delete, so a power cut could destroy both
-/// logs. The commands copy and sync instead. If the log is a file, its disk may have no room for a
-/// second one, so the old log is first saved to the new log's disk and then overwritten. A mount
-/// point cannot be renamed, so its contents are replaced in the same way.
+/// logs. The commands copy and sync instead:
+///
+/// - If the log is a directory, it is renamed within its parent directory, and the new log is
+///   copied to its place.
+/// - If the log is a file, its disk may have no room for a second one. So the old log is first
+///   copied next to the new log, and is then overwritten.
+/// - A mount point cannot be renamed. So it too is first copied next to the new log, and its
+///   contents are then replaced.
 pub fn replacement_commands(
     fs: &dyn Fs,
     (store, new): (&Path, &Path),

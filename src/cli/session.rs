@@ -53,7 +53,7 @@ pub struct Answer<R> {
     pub failure: Option<Box<Failure>>,
     pub exit: Exit,
     pub text: String,
-    /// Whether the text is a plan. Plans are printed with any exit code.
+    /// Whether the text is a plan. A plan is printed to standard output whatever the exit code is.
     pub is_plan: bool,
     /// Commands worth running next.
     pub next: Vec<String>,
@@ -224,8 +224,8 @@ impl Session {
         let is_quiet = self.flags.messages.quiet;
         let is_silent =
             is_quiet && exit == Exit::Ok && !answer.is_plan && SILENT.contains(&command);
-        // Without a result, standard output stays empty. The failure is explained on standard
-        // error.
+        // If a command failed without a plan to show, no text goes to standard output. The failure
+        // is explained on standard error. JSON is written in any case.
         let has_answer = !exit.is_failure() || answer.is_plan;
         let is_json = self.flags.output.is_json();
         let written = match is_json {
@@ -295,10 +295,12 @@ impl Session {
 
     /// The exit code after writing to standard output. If writing failed, the error is printed and
     /// its exit code is returned. Otherwise the result is `exit`, even if the reader left early, as
-    /// `head` does: a script may rely on the code of a finding or a failure.
+    /// `head` does: a script may rely on the code of a finding or a failure. The one exception is a
+    /// command that was cancelled only because the reader left: its result is [`Exit::Ok`].
     pub fn exit_after(&self, written: Result<(), Stopped>, exit: Exit) -> Exit {
         match written {
-            // Without a signal, it was the closed pipe that cancelled the command.
+            // The command was cancelled, but no such signal arrived. So the closed pipe was the
+            // cause, and that is not an error.
             Err(Stopped::Closed)
                 if matches!(exit, Exit::Interrupted | Exit::Terminated)
                     && self.interruption.exit() != Some(exit) =>

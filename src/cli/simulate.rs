@@ -141,7 +141,8 @@ fn disk_model(session: &Session, arguments: &Simulate) -> Result<DiskModel> {
     }
 }
 
-/// Models the workload on a real log, if the operator gave a store or a workload shape.
+/// Models the workload on a real log, if the operator gave a store or a workload shape. Returns a
+/// description of the store for the report, or `None` if no store was given.
 fn imitate_store(
     session: &Session,
     arguments: &Simulate,

@@ -104,8 +104,9 @@ fn report(
     answer.result = Some(verdicts);
 }
 
-/// The command to suggest next. It salvages the log, or shows or fixes the most severe finding.
-/// `None` if there is nothing to do, or if no command would help.
+/// The command to suggest next. The command either salvages the log, fixes the most severe finding,
+/// or shows the part of the log that this finding is about. `None` if there is nothing to do, or if
+/// no command would help.
 fn next_step(context: &Context, format: Option<&str>, judged: &Judged) -> Option<String> {
     let verdict = &judged.verdict;
     // An archive without a verdict: `backup` could not judge the store that it packed.
@@ -275,7 +276,8 @@ fn judge_tree(
     if is_stream(path) {
         // Unpacking needs a second pass over the archive, but a stream can be read only once.
         let message = format!(
-            "standard input holds {}; raftlog can check the log in it only if it is a file",
+            "standard input holds {}; raftlog can check the log inside only if you save the \
+             archive as a file first",
             foreign.words()
         );
         let hint = "cat > NEW.tar.gz, and then raftlog verify NEW.tar.gz";
@@ -283,6 +285,7 @@ fn judge_tree(
     }
     let fs = backup::unpacked_observed(&session.fs, path, &mut session.watch());
     let fs = fs.map_err(|error| {
+        // `unpacked_observed` returns `Unsupported` if the archive contains too many names.
         let has_excess_names =
             matches!(error, backup::Error::Store(StoreError::Unsupported { .. }));
         // `unpacked_observed` returns `Error::Foreign` only if the contents are too large.

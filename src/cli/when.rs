@@ -19,7 +19,7 @@ pub enum When {
     Clock(Time),
     /// A time span, counted back from now.
     Ago(Span),
-    /// A whole day, counted back from today.
+    /// The whole day that is this many days before today.
     DaysAgo(i64),
 }
 
@@ -60,8 +60,9 @@ impl When {
         }
     }
 
-    /// Resolves to a timestamp; a day without a time resolves to its start. `now` is the time since
-    /// the Unix epoch. `None` if the result is outside the years that a log can have.
+    /// Resolves to a timestamp. A day without a time resolves to its start, and a time without a
+    /// zone is taken as UTC. `now` is the time since the Unix epoch. `None` if the result is
+    /// outside the range of a [`Timestamp`].
     pub fn resolve_to_start(self, now: Duration) -> Option<Timestamp> {
         let seconds = i64::try_from(now.as_secs()).ok()?;
         let now = Timestamp::new(seconds, now.subsec_nanos().cast_signed()).ok()?;

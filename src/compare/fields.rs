@@ -27,6 +27,7 @@ impl ComparedFields {
         b: &Profile,
         ignored: &[String],
     ) -> Result<ComparedFields, Error> {
+        // `MEANING` selects all fields except those that only describe the encoding.
         let mut fields = ComparedFields {
             entry: EntryFields::MEANING,
             state: StateFields::MEANING,

@@ -66,7 +66,7 @@ pub struct Difference {
 pub struct FirstDifference {
     /// The group.
     pub group: GroupId,
-    /// The index; null if the state differs.
+    /// The index of the entry that differs; null if the difference is in the state.
     pub index: Option<LogIndex>,
     /// The field.
     pub field: String,
@@ -201,7 +201,8 @@ fn chosen_groups(
     }
 }
 
-/// The selected indexes. `last` holds the last index of each of the two logs.
+/// The selected indexes; `None` if the selection is empty. `last` holds the last index of each of
+/// the two logs.
 fn selected_range(selection: Selection, last: [Option<LogIndex>; 2]) -> Option<IndexRange> {
     let highest = last.into_iter().flatten().max().map(|LogIndex(index)| index);
     let (first, last) = selection.resolve(highest)?;

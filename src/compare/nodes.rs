@@ -65,8 +65,8 @@ pub struct Given<'s> {
     /// The position of an earlier node whose store has the same bytes.
     pub same_as: Option<usize>,
     /// Whether this node is certainly a copy of the `same_as` node. That is so if the format never
-    /// produces identical bytes on two nodes, or if all other files in the two data directories
-    /// match too.
+    /// produces identical bytes on two nodes. It is also so if a server has written to the store
+    /// and all other files in the two data directories match too.
     pub is_clone: bool,
 }
 
@@ -128,8 +128,9 @@ pub struct NodeView {
     /// The first index at which this log and another one both have an entry. Below it, nothing
     /// could be compared.
     pub compared_from: Option<LogIndex>,
-    /// The first index at which this log differs from the most common entry. If entries are equally
-    /// common, the one with the higher term wins.
+    /// The first index at which this node's entry differs from the entry that most nodes have at
+    /// that index. If two entries are equally common, the one with the higher term counts as the
+    /// entry of most nodes.
     pub differs_from: Option<LogIndex>,
     /// Term of this node's entry at `differs_from`.
     pub differs_term: Option<Term>,
@@ -138,9 +139,11 @@ pub struct NodeView {
     /// no gaps, and contain every entry known to be committed. Null if a store does not record
     /// terms.
     pub may_lead: Option<bool>,
-    /// Whether the node is a voter, as far as its identity is known.
+    /// Whether the node is a voter. If the node's member id is unknown, this is true only if every
+    /// member that the node could be is a voter.
     pub votes: bool,
-    /// Index of the newest membership, if the node is not in it: it was removed, or never joined.
+    /// If the newest membership does not include this node, the index of that membership. Such a
+    /// node was removed, or never joined.
     pub no_member_since: Option<LogIndex>,
     /// Other logs in the node's directory. The server may be using one of them instead.
     #[serde(skip)]

@@ -86,9 +86,9 @@ pub enum Refusal {
         /// What is wrong or unknown.
         why: String,
     },
-    /// The node to keep cannot start with its log. Also used if a majority of the voters was given
-    /// and one of them cannot start. Repairing that voter may let them elect a leader without a
-    /// recovery.
+    /// The node to keep cannot start with its log. Also used if the given nodes are a majority of
+    /// the voters, and one of these voters cannot start. Once that voter is repaired, the given
+    /// nodes may be able to elect a leader without a recovery.
     #[error("{path} would not start: {why}. Correct that first")]
     DoesNotStart {
         /// The node.
@@ -137,8 +137,9 @@ pub fn is_supported(product: Product) -> bool {
 }
 
 /// Chooses the node to keep: the one that lacks the fewest possibly committed entries. The first
-/// node wins a tie. A [`Cluster`] does not list the two voter sets of a joint consensus, so this
-/// function only counts voters.
+/// node wins a tie. During joint consensus, a majority of each of two voter sets is needed. A
+/// [`Cluster`] does not list these sets, so this function only counts the voters to decide whether
+/// a majority was given.
 ///
 /// # Errors
 /// See [`Refusal`].

@@ -19,7 +19,8 @@ const LEAVE: &str = "leave-joint";
 /// The name of the transition that uses joint consensus only if there is more than one change.
 const AUTO: &str = "auto";
 
-/// Decodes a v1 or v2 membership change.
+/// Decodes a v1 or v2 membership change. Returns `None` if the entry is of another kind, if it
+/// comes from d-engine, or if its payload cannot be decoded.
 pub(super) fn conf_change(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> Option<Value> {
     match kind {
         _ if dialect == Dialect::DEngine => None,
@@ -73,7 +74,8 @@ fn decode_v1(dialect: Dialect, payload: &[u8]) -> Result<Option<Value>, InvalidM
 }
 
 /// Extracts the address from the context of a Dgraph change. The context holds the node id (field
-/// 1), its group (2) and its address (3).
+/// 1), the node's group (2) and its address (3). Returns `None` if the context has another form, or
+/// is not about `node`.
 fn dgraph_address(context: &[u8], node: u64) -> Option<&str> {
     let (mut id, mut address) = (None, None);
     for field in fields(context) {
@@ -164,7 +166,7 @@ pub(crate) enum IdNotation {
 }
 
 /// Applies a membership change to `servers`. Returns false only if the change cannot be decoded. As
-/// in etcd, a change is ignored if another member already has its address.
+/// in etcd, a change is ignored if it gives a member an address that another member already has.
 pub(crate) fn apply_change(
     (dialect, notation): (Dialect, IdNotation),
     kind: EntryKind,

@@ -45,7 +45,8 @@ pub struct Membership {
 
 impl Membership {
     /// During joint consensus, the smallest number of servers that can be a majority of both sets
-    /// of voters. A server in both sets counts in each.
+    /// of voters. A server in both sets counts in each. `None` if the cluster is not in joint
+    /// consensus.
     pub fn joint_majority(&self) -> Option<usize> {
         joint_majority(&self.joint)
     }
@@ -103,8 +104,10 @@ pub enum Values {
     Shown,
 }
 
-/// Decodes the payload of an entry of `kind`. Returns `None` if no decoder recognises it. Commands
-/// are only decoded if their `program` is known.
+/// Decodes the payload of an entry of `kind`. Commands are only decoded if their `program` is known
+/// or the dialect is d-engine's. Returns `None` if no decoder recognises the payload. The exception
+/// is a non-empty payload that [may hold passwords](may_hold_passwords): for such a payload, a
+/// placeholder is returned.
 pub fn decode(
     program: Option<Program>,
     dialect: Dialect,
@@ -201,11 +204,14 @@ pub enum MembershipPayload {
     Known,
 }
 
-/// Whether an entry carries a membership. `memberships` lists the entry kinds whose encoding is
-/// fixed by the Raft library or server that owns the store format, rather than by the application.
-/// `kind_code` is the kind's code on disk. It matters because a store can also hold configurations
-/// that another library wrote. Those of hashicorp/raft have code 5, while those of other libraries
-/// have a different code or none.
+/// Whether an entry carries a membership, and whether raftlog must be able to decode it.
+///
+/// `memberships` lists the entry kinds whose encoding is known, because it is not up to the
+/// application: the Raft library or server that defines the store format also defines the encoding.
+///
+/// `kind_code` is the number that stands for the entry's kind on disk. It matters because a store
+/// can also hold configurations that another library wrote. Configurations of hashicorp/raft have
+/// code 5, while those of other libraries have a different code or none.
 pub fn carries(
     kind: EntryKind,
     kind_code: Option<u32>,
@@ -223,9 +229,11 @@ pub fn carries(
     }
 }
 
-/// Whether the payload of an entry of `kind` decodes as a membership or membership change. Returns
-/// `None` for an undecodable configuration that is JSON or empty, because a hashicorp/raft store
-/// may hold the log of another library that writes such configurations.
+/// Whether the payload of an entry of `kind` decodes as a membership or membership change.
+///
+/// A hashicorp/raft store may hold the log of another library, whose configurations may be JSON or
+/// empty. If such a configuration does not decode, that is no sign of damage, so the result is
+/// `None` instead of `Some(false)`.
 pub fn decodes_as_membership(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> Option<bool> {
     let dialect = if dialect == Dialect::Hashicorp { Dialect::Any } else { dialect };
     let is_change = || etcd::conf_change(dialect, kind, payload).is_some();

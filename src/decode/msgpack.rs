@@ -45,8 +45,8 @@ fn consul_entry(bytes: &[u8]) -> Option<Value> {
     Some(value)
 }
 
-/// The unread bytes. Every step consumes at least one byte or fails, so a wrong count cannot cause
-/// an endless loop.
+/// The bytes that have not been read yet. Reading a token either consumes at least one byte or
+/// fails, so a wrong element count in the header of an array or map cannot cause an endless loop.
 pub(super) struct Input<'b> {
     pub(super) rest: &'b [u8],
 }

@@ -107,7 +107,7 @@ fn address(node: &Value) -> String {
 }
 
 /// Builds a membership from the voter sets. `nodes` maps ids to addresses. The servers are sorted
-/// by id, numerically where possible.
+/// by id, numerically where possible. Returns `None` if there is no voter.
 fn membership_of(
     sets: &[Vec<String>],
     mut nodes: BTreeMap<String, String>,

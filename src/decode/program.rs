@@ -40,7 +40,8 @@ pub enum Program {
     DgraphZero,
 }
 
-/// Decodes a command of `program`.
+/// Decodes a command of `program`. Returns `None` if the payload is not a command that raftlog
+/// knows.
 pub(super) fn command(program: Program, payload: &[u8], values: Values) -> Option<Decoded> {
     let (decoder, value) = match program {
         Program::Dkron => ("dkron", dkron::command(payload)?),
@@ -91,9 +92,11 @@ impl From<(&'static str, u64)> for RequestType {
     }
 }
 
-/// The type of a list of operations. The name is the operations' common type, or else "transaction"
-/// or "several operations". The number is the highest in the list: newer types have higher numbers,
-/// and a server must know the newest type to read the list.
+/// The type of a list of operations. The name is "transaction" if one of the operations begins a
+/// transaction. Otherwise it is the name of the type that all operations share, or "several
+/// operations" if their types differ. The number is the highest type number in the list, because
+/// newer types have higher numbers, and a server must know the newest type to read the list.
+/// Returns `None` if the list is empty or malformed.
 fn operations_type(name: fn(u64) -> Option<&'static str>, payload: &[u8]) -> Option<RequestType> {
     let (mut name_so_far, mut newest) = (None, 0);
     for field in fields(payload) {

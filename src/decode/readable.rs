@@ -6,7 +6,8 @@ use serde_json::Value;
 
 use crate::decode::{Decoded, msgpack};
 
-/// Larger payloads are shown as text, because parsed JSON needs many times as much memory.
+/// The largest payload that is parsed. Larger payloads are shown as text, because parsed JSON needs
+/// many times as much memory as the payload itself.
 const PARSED_BYTES_MAX: usize = 16 << 20;
 
 /// Keeps valid UTF-8, and replaces each invalid byte with an escape like `\xff`.
@@ -19,8 +20,8 @@ pub fn text(bytes: &[u8]) -> String {
     text
 }
 
-/// As [`text`], for one of several values in a payload. If the value is not text, and at most half
-/// of its bytes are readable, only its size is shown.
+/// Like [`text`], but for a single value inside a decoded payload. If the value is not valid text,
+/// and at most half of its bytes are readable ASCII characters, only its size is shown.
 pub(super) fn value(bytes: &[u8]) -> String {
     let is_text = std::str::from_utf8(bytes).is_ok_and(|text| !text.contains('\0'));
     let is_readable = |byte: &&u8| matches!(byte, b' '..=b'~' | b'\n' | b'\r' | b'\t');
@@ -68,8 +69,9 @@ fn from_base64(text: &Value, show: fn(&[u8]) -> String) -> Option<Value> {
     Some(show(&bytes).into())
 }
 
-/// Decodes a self-describing payload, for which the program need not be known: a JSON or msgpack
-/// object, or a JSON array.
+/// Decodes a payload that can be understood without knowing the program that wrote it: a JSON or
+/// msgpack object, or a JSON array. `None` for any other payload, and for one that is larger than
+/// [`PARSED_BYTES_MAX`].
 pub(super) fn self_describing(payload: &[u8]) -> Option<Decoded> {
     if payload.len() > PARSED_BYTES_MAX {
         return None;

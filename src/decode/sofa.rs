@@ -23,7 +23,8 @@ const LEARNER: u64 = 8;
 /// Maximum number of members. No real cluster has more.
 const SERVERS_MAX: usize = 1 << 16;
 
-/// Decodes the membership in the note of an entry.
+/// Decodes the membership in the note of an entry. `None` if the note is malformed, lists no
+/// members, or lists too many.
 pub(super) fn membership(note: &[u8]) -> Option<Membership> {
     let with_header = if note.first() == Some(&0) { note.get(PREFIX_BYTES..)? } else { note };
     let (mut servers, mut old, mut new) = (Vec::<Server>::new(), Vec::new(), Vec::new());
@@ -55,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn members_and_learners_are_read_around_empty_data() {
+    fn members_are_read_both_before_and_after_an_empty_data_field() {
         // If an entry has a data field, even an empty one, its note consists of a zero byte, the
         // length of `before`, the encoded bytes before the data, and those after the data.
         let before = [&[0xbb, 0xd2, 1, 0, 0, 0, 8, 3][..], &[0x22, 3], b"a:1", &[0x32, 0]].concat();

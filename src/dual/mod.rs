@@ -50,8 +50,8 @@ pub enum Action {
     Create,
     /// Removes the group with everything in it.
     Remove,
-    /// Appends entries with consecutive indexes. Existing entries from the first index on are
-    /// removed.
+    /// Appends entries with consecutive indexes. Any existing entries at or after the index of the
+    /// first new entry are removed.
     Append(Vec<Entry>),
     /// Removes all entries from this index on.
     Truncate(LogIndex),
@@ -100,9 +100,9 @@ pub trait NodeLog: Send + Sync {
     /// # Errors
     /// When the engine fails.
     fn entries(&self, group: &GroupId, range: IndexRange) -> Result<Vec<Entry>, Failure>;
-    /// Applies all `changes` in order. They are durable when this returns `Ok`. The changes are
-    /// applied in parts, and the boundaries between the parts are where a group is created or
-    /// removed. Each part is applied completely or not at all, even if an error or a crash occurs.
+    /// Applies all `changes` in order. They are durable when this returns `Ok`. The list is split
+    /// into parts wherever a change creates or removes a group. Each part is applied completely or
+    /// not at all, even if an error or a crash occurs.
     ///
     /// # Errors
     /// When the engine refuses a change or fails.

@@ -185,9 +185,9 @@ pub(super) struct Stream<'v> {
 pub(super) type Decoding = (Option<Program>, Dialect);
 
 /// Chooses how to decode a group's entries. The program comes from the options or, failing that,
-/// from the state of a converted log. As a last resort, readable output and searches guess the
-/// program from the requests in the log, because secrets can only be hidden if the program is
-/// known.
+/// from the state of a converted log. If neither names the program, and the entries are to be
+/// searched or shown in readable form, the program is guessed from the requests in the log. The
+/// guess is needed because secrets can only be hidden if the program is known.
 pub(super) fn decoding_of(store: &dyn Store, group: &GroupId, options: &EntryOptions) -> Decoding {
     let program = options.product.and_then(program_of);
     let decoding_modes = [PayloadMode::Auto, PayloadMode::Utf8, PayloadMode::Readable];
@@ -225,8 +225,8 @@ impl<'v> Stream<'v> {
     }
 
     /// Returns the decoded payload if the entry's contents match the filter, and `None` otherwise.
-    /// If the filter needs the key that the entry writes and this key is unknown, the entry is also
-    /// counted as `keyless`.
+    /// If the filter asks for a key, but it is unknown which key the entry writes, the result is
+    /// `None` and the entry is counted as `keyless`.
     fn matching_payload(&mut self, entry: &Entry) -> Option<PayloadView> {
         let payload = PayloadView::of(entry, PayloadMode::Readable, self.decoding);
         let is_selected = self.options.filter.selects(self.decoding.0, entry.kind, &payload);

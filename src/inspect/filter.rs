@@ -29,7 +29,8 @@ impl Filter {
         self.since.is_some() || self.until.is_some()
     }
 
-    /// Whether `entry` was appended between `since` and `until`. `None` if it has no append time.
+    /// Whether `entry` was appended between `since` and `until`. This is always true if neither
+    /// limit is set. Returns `None` if a limit is set, but the entry has no append time.
     pub(super) fn is_in_time_range(&self, entry: &Entry) -> Option<bool> {
         if !self.selects_by_time() {
             return Some(true);

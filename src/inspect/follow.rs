@@ -381,7 +381,8 @@ fn position_of_existing_group(
     let mut position = position_of_new_group(options);
     if let Some((indexes, terms)) = selected_range(store, group, options, bounds)? {
         position.next = indexes.first();
-        // "The last 2 terms" chooses only the first term to show. Later terms are shown too.
+        // An option such as "the last 2 terms" determines only the term at which the output begins.
+        // It sets no upper limit, so terms that begin later are shown too.
         if options.term.needs_highest() {
             position.terms.0 = terms.0;
         }

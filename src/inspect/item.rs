@@ -395,6 +395,7 @@ impl From<store::Record> for RecordLine {
                 store::RecordStatus::Torn => Status::Torn,
                 store::RecordStatus::Damaged => Status::Damaged,
             },
+            // `says` holds the term, vote and commit index that are stored in the record.
             term: record.says.term,
             vote: record.says.vote.map(|vote| vote.to_string()),
             commit: record.says.commit,

@@ -126,7 +126,7 @@ pub struct Streamed {
     pub keyless: u64,
     /// Entries that the time filter skipped because they have no append time.
     pub timeless: u64,
-    /// The findings that were passed to the visitor.
+    /// The findings that were reported along with the entries or records.
     pub findings: Findings,
 }
 

@@ -77,8 +77,10 @@ pub fn overview_of_node(
     };
     let space = SpaceView::from(store.space()?);
     let mut findings = node.damage;
-    // Findings of severity `Info` are dropped, because the overview shows the same facts.
+    // `node.broken` holds all findings that are not in `node.damage`. Those of severity `Info` are
+    // dropped, because the overview shows the same facts.
     findings.merge(node.broken.without_infos());
+    // `told` is a one-line explanation of the recovery for the operator.
     let recovery = node.recovery.map(|recovery| recovery.told);
     let view = |log: Log| GroupView {
         archived: store.history(&log.group),
@@ -97,8 +99,9 @@ pub fn overview_of_node(
 #[derive(Default)]
 struct Counts {
     sizes: Histogram,
-    /// Entry counts by size, rounded up to a power of two. These cannot be derived from `sizes`,
-    /// where a power of two shares its bucket with slightly larger sizes.
+    /// Entry counts by payload size, where each size is rounded up to a power of two. These counts
+    /// cannot be derived from `sizes`, because that histogram puts a power of two into the same
+    /// bucket as slightly larger sizes.
     by_size: BTreeMap<u64, u64>,
     by_kind: [u64; EntryKind::ALL.len()],
     by_term: Vec<TermStats>,

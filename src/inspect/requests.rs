@@ -42,7 +42,8 @@ pub(super) fn count(
                     continue;
                 }
             };
-            // An encrypted or damaged payload is withheld, but still takes space in the log.
+            // The store may return an entry without its payload if that is encrypted or damaged.
+            // Such a payload still takes space in the log, so its real length is counted.
             let withheld = store.withheld_bytes(entry.index);
             let bytes = withheld.unwrap_or(entry.payload_bytes().len() as u64);
             meter.entry(bytes, observer)?;
@@ -63,8 +64,8 @@ pub(super) fn count(
     Ok((stats, times.view()))
 }
 
-/// The name and number of an entry's request type. An entry without a request yields its kind and
-/// no number.
+/// The name and number of an entry's request type. If the entry holds no request that raftlog
+/// recognises, returns the name of the entry's kind and no number.
 fn type_of(entry: &Entry, program: Option<Program>) -> (Cow<'static, str>, Option<u64>) {
     let command = (entry.kind == EntryKind::Command).then_some(program).flatten();
     match command.and_then(|program| request_type(program, entry.payload_bytes())) {

@@ -71,8 +71,8 @@ pub struct GroupView {
     pub snapshots: Option<u64>,
     /// The newest membership that decodes, in the log or in the snapshot.
     pub membership: Option<MembershipView>,
-    /// What the server will do on its next start with the `peers.json` next to the log; null if
-    /// there is no such file.
+    /// If there is a `peers.json` next to the log, what the server will do with this file when it
+    /// next starts; null if there is no such file.
     pub recovery: Option<String>,
 }
 
@@ -194,7 +194,8 @@ pub struct RequestStats {
     pub largest_bytes: u64,
     /// Index of the entry with the largest payload.
     pub largest_index: LogIndex,
-    /// The first release of the program that supports the type; null if all releases do.
+    /// The first release of the program that supports the type; null if all releases do, or if
+    /// raftlog does not know the release.
     pub known_from: Option<String>,
     /// Number of entries in each step of `times`. Empty if the log has no append times.
     pub over_time: Vec<u64>,

@@ -41,7 +41,8 @@ pub trait TargetMaker {
     /// # Errors
     /// When the target cannot be created.
     fn create(&self, options: &Options, target: Target) -> Result<Box<dyn LogSink>, StoreError>;
-    /// Opens the written target, which still has its temporary name, like any other store.
+    /// Opens the written target in the same way as any other store. The target still has its
+    /// temporary name.
     ///
     /// # Errors
     /// When the target cannot be opened.
@@ -83,7 +84,8 @@ impl TargetMaker for RealTargets<'_> {
     }
 
     fn reopen(&self, options: &Options, partial: &Path) -> Result<Box<dyn Store>, StoreError> {
-        // The options name no format, because the target must be recognised by its content.
+        // `open_options` deliberately names no format, because the target must be recognised by its
+        // content.
         let files = options.sink.redb_files.as_ref();
         let file_pattern = files.map(|files| files.pattern());
         let redb = RedbSchema { file_pattern, ..options.sink.redb.clone() };

@@ -58,8 +58,9 @@ impl Group {
         let fit = Fit::new(target, &state, options.time_form);
         let mut losses = BTreeMap::new();
         fit.state_losses(&state, |name, count| *losses.entry(name).or_default() += count);
-        // A source that records no terms reports meaningless ones. If the target records terms,
-        // every entry loses its term.
+        // If the source's format records no terms, the terms that its entries report are
+        // meaningless. A target that records terms needs the real ones, so the term of every entry
+        // counts as lost.
         let without_terms = state.bounds.filter(|_| !source.holds.terms && target.holds.terms);
         if let Some(bounds) = without_terms {
             losses.insert(LossName::Term, bounds.count());
@@ -68,9 +69,10 @@ impl Group {
         if loses_name {
             losses.insert(LossName::Groups, 1);
         }
-        // A format may be able to store lower indexes than its program ever writes, and that
-        // program would treat such indexes as damage. So they are allowed only if the target keeps
-        // the source's encoding, or if the source's program does not begin at a lower index than
+        // The target's format may be able to store indexes (from `index_min`) that are lower than
+        // any that its own program writes (from `index_usual_min`). That program would treat such
+        // low indexes as damage. So they are allowed in only two cases: the target keeps the
+        // source's encoding, or the usual first index of the source's program is at least that of
         // the target's program.
         let may_use_lowest = fit.keeps_encoding || source.index_usual_min >= target.index_usual_min;
         Group {

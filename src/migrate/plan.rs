@@ -49,9 +49,9 @@ pub struct Plan {
 pub struct GroupPlan {
     /// The group name; null for the unnamed group of a single-log store.
     pub group: GroupId,
-    /// First index to write.
+    /// First index to write; null if there are no entries to write.
     pub first_index: Option<LogIndex>,
-    /// Last index to write.
+    /// Last index to write; null if there are no entries to write.
     pub last_index: Option<LogIndex>,
     /// Number of entries to write.
     pub entries: u64,
@@ -68,7 +68,8 @@ pub struct Loss {
     pub name: LossName,
     /// Number of occurrences.
     pub count: u64,
-    /// Whether the operator accepted the loss. Always true for a loss that is only reported.
+    /// Whether the operator accepted the loss. Always true for a loss that is listed only for
+    /// information, and so needs no acceptance.
     pub accepted: bool,
     /// A one-line explanation.
     pub meaning: String,

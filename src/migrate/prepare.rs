@@ -211,11 +211,11 @@ fn append_time_counts(groups: &[Group]) -> AppendTimeCounts {
     counts.fold(AppendTimeCounts::default(), AppendTimeCounts::plus)
 }
 
-/// Whether a finding with this code blocks the migration: it reports damage, or the operator has to
-/// accept it and has not.
+/// Whether a finding with this code blocks the migration. It does if it reports damage, or if it
+/// needs the operator's consent and the operator has not given it.
 fn is_refused(code: Code, options: &Options) -> bool {
-    // R117 can mean that the file of one group is missing. The other groups can still be migrated
-    // one by one.
+    // R117 can mean that the file of one group is missing. That blocks a migration of the whole
+    // store, but the other groups can still be migrated one by one.
     let lacks_group = code == Code::R117 && options.group.is_none();
     let is_unaccepted = ACCEPTABLE.contains(&code) && !options.accept.contains(&code);
     DAMAGE_CODES.contains(&code) || lacks_group || is_unaccepted

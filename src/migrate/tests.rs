@@ -153,8 +153,8 @@ fn every_loss_is_counted_and_stops_the_migration_until_it_is_accepted() {
     assert_eq!((log.len(), &state.snapshot, state.compacted), (2, &None, None));
     // The target cannot store the candidate. A placeholder is stored instead, so that the node does
     // not vote again in this term.
-    let nobody = Candidate::Bytes(SharedBytes::from(&b"node 7 (hex 7)"[..]));
-    assert_eq!(state.hard.vote, Some(Vote { term: Some(Term(2)), candidate: Some(nobody) }));
+    let placeholder = Candidate::Bytes(SharedBytes::from(&b"node 7 (hex 7)"[..]));
+    assert_eq!(state.hard.vote, Some(Vote { term: Some(Term(2)), candidate: Some(placeholder) }));
     // The stable key `CurrentTerm` is not copied, because its value is in a form that only the
     // program that wrote the source can read.
     assert!(state.stable.is_empty(), "{:?}", state.stable);
@@ -209,7 +209,7 @@ fn a_log_that_the_target_cannot_hold_is_refused() {
 }
 
 #[test]
-fn an_entry_before_a_hole_may_be_too_large_for_the_target() {
+fn an_oversized_entry_is_no_obstacle_if_it_is_dropped_with_the_entries_before_a_hole() {
     let mut test = test_migration(&MINIMAL_PROFILE);
     test.options.allow_loss = LossName::ALL.to_vec();
     let mut store = log_with_everything();
@@ -443,7 +443,7 @@ static WITHOUT_HOLES: LazyLock<Profile> =
     LazyLock::new(|| Profile { holds: Holds { holes: false, ..EVERYTHING.holds }, ..EVERYTHING });
 
 #[test]
-fn a_hole_is_reported_before_a_target_that_cannot_hold_it_is_created() {
+fn if_the_target_cannot_hold_a_hole_the_hole_is_reported_before_anything_is_written() {
     let mut test = test_migration(&WITHOUT_HOLES);
     test.run(&sound_log()).expect("a log without holes loses nothing");
     fs::remove_file(test.path("target")).expect("the first target");

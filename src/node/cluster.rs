@@ -117,8 +117,8 @@ impl Cluster {
             nodes.into_iter().map(|node| (node, node.log(group))).collect();
         let newest = newest_membership(nodes.iter().filter_map(|(_, log)| *log));
         let old = Cluster::with_members(&nodes, group, newest);
-        // The old membership stays if some node with a log has no `peers.json` and the given nodes
-        // are a majority of the old members.
+        // `old` uses the membership from the logs. That membership stays in force if some node with
+        // entries has no `peers.json`, and the given nodes are a majority of the old members.
         let lacks_file = |(node, log): &(&Node, Option<&Log>)| {
             let has_file = node.recovery.as_ref().is_some_and(|it| !it.members.is_empty());
             !has_file && log.and_then(Log::recency).is_some()
@@ -160,9 +160,9 @@ impl Cluster {
             let (identity, id) = (node.identity.as_ref()?, id.as_ref()?);
             // A directory name does not prove that a node is a voter. But if the directory is named
             // after a non-voter, the name is trusted unless the log contradicts it.
-            let has_no_vote =
+            let is_non_voter =
                 non_voters.get(id).is_some_and(|it| it.can_own(*log) && !it.is_ruled_out_by(*log));
-            let is_known = identity.is_proven() || has_no_vote;
+            let is_known = identity.is_proven() || is_non_voter;
             Some(id.clone()).filter(|id| is_known && is_member_id(id))
         });
         let ids: Vec<Option<String>> = ids.collect();
@@ -182,8 +182,9 @@ impl Cluster {
         let voters = membership.iter().flat_map(Membership::voter_sets).flatten();
         let voter_count = voters.collect::<BTreeSet<_>>().len();
         let member_count = voter_count + non_voters.len();
-        // Unidentified nodes normally count as distinct members. They may be copies if another node
-        // is identified, or if they outnumber the members.
+        // If no node with entries is identified, the unidentified nodes count as distinct members,
+        // and only those beyond the number of members may be copies. But if some node with entries
+        // is identified, every unidentified node may be a copy.
         let copies_max = match membership.is_some() {
             true if unidentified_count < nonempty_count => unidentified_count,
             true => unidentified_count.saturating_sub(member_count),
@@ -346,8 +347,9 @@ impl Cluster {
     }
 
     /// Whether the known voters that `is_counted` selects are a majority together with
-    /// `other_count` other voters. `outside(set)` is the number of unidentified nodes that may
-    /// belong only to the other set.
+    /// `other_count` other voters. During joint consensus there are two sets of voters, and a
+    /// majority of each is needed. `outside(set)` returns how many of the unidentified nodes may
+    /// not be in `set`, because they may belong only to the other set.
     fn reaches_majority(
         &self,
         is_counted: &dyn Fn(usize) -> bool,
@@ -525,8 +527,9 @@ fn non_voters<'n>(
         }
         for (id, non_voter) in &mut servers {
             // The last entry that a removed server gets is the entry that removes it. But a
-            // `peers.json` removes servers without an entry, and they may have continued on their
-            // own. The index of such a membership is 1 or less.
+            // `peers.json` removes servers without an entry, and those servers may have continued
+            // on their own, so their logs can have any length. A membership from a `peers.json` is
+            // recognised by its index, which is 1 or less.
             let removed_at = if index.0 > 1 { index } else { LogIndex(u64::MAX) };
             let earlier = non_voter.filter(|_| !voters.contains(id));
             let last_entry = earlier.and_then(|earlier| earlier.last_entry).unwrap_or(removed_at);
@@ -547,13 +550,13 @@ fn membership_of_peers_file(nodes: &[(&Node, Option<&Log>)]) -> Option<Membershi
         (!servers.is_empty()).then(|| servers.clone())
     };
     let servers: Vec<Server> = nodes.iter().find_map(|(node, _)| members(node))?;
-    let is_named = |node: &Node| {
+    let may_be_listed = |node: &Node| {
         let identity = node.identity.as_ref().filter(|identity| identity.is_proven());
         identity.is_none_or(|identity| servers.iter().any(|server| server.id == identity.id))
     };
     let fits = |node: &Node| match members(node) {
         Some(own) => same_servers(&own, &servers),
-        None => !is_named(node),
+        None => !may_be_listed(node),
     };
     if !nodes.iter().all(|(node, _)| fits(node)) {
         return None;

@@ -82,8 +82,9 @@ fn vote_for_nonmember(log: &Log, members: &Membership) -> Option<Fault> {
     (!is_member).then(|| fault.as_severity(Severity::Info))
 }
 
-/// The finding that the server created an empty log next to an old snapshot. Returned only if the
-/// log has no current term; the rule checker reports a term that is merely too low as R106.
+/// The finding that the server created an empty log next to an old snapshot. It is returned only if
+/// the log has no current term. If the log has a current term that is too low, the rule checker
+/// reports that as R106.
 fn empty_log(node: &Node, log: &Log) -> Option<Fault> {
     let snapshot = log.state.snapshot.as_ref().filter(|_| node.began_empty_log(log))?;
     // An R117 error can mean that the server keeps its log somewhere else.
@@ -106,6 +107,7 @@ fn empty_log(node: &Node, log: &Log) -> Option<Fault> {
 }
 
 /// What the server will do with a `peers.json` at its next start, and the finding about the file.
+/// Returns `None` if the node has no such file.
 fn recovery(
     node: &Node,
     members: Option<&Membership>,

@@ -39,11 +39,14 @@ impl Identity {
     }
 }
 
-/// Looks up a node's member id in one group's `memberships`, which are ordered newest first. In
-/// TiKV, a node has a different id in each group, and the address of a member names its store, such
-/// as "store 4". If a TiKV node is known not to be a member of the group, the name of its store is
-/// returned instead. `None` if the node's identity is unknown, or if the memberships do not show
-/// whether a TiKV node is a member.
+/// Looks up a node's member id in one group's `memberships`, which are ordered newest first.
+///
+/// TiKV calls a node a store. A store has a different member id in each group, and the address of a
+/// member names its store, as in "store 4". If a store is known not to be a member of the group,
+/// this name of the store is returned instead of a member id.
+///
+/// Returns `None` if the node's identity is unknown, or if the memberships do not show whether a
+/// TiKV store is a member.
 pub(super) fn member_id<'m>(
     node: &Node,
     memberships: impl Iterator<Item = &'m Membership>,
@@ -60,7 +63,8 @@ pub(super) fn member_id<'m>(
         }
         has_all_stores |= at == 0 && membership.servers.iter().all(is_tikv_peer);
     }
-    // The newest membership names every member's store, and this store is not among them.
+    // No membership lists this store. That proves that it is not a member only if the newest
+    // membership names the store of every member.
     has_all_stores.then_some(store)
 }
 
@@ -75,9 +79,9 @@ pub(super) fn find(
         Some(Identity { why: format!("node {id}: {why}"), id, evidence: Evidence::Files })
     };
     if let [log] = logs
-        && let Some(whose) = MemberAndCluster::of(&log.state)
+        && let Some(ids) = MemberAndCluster::of(&log.state)
     {
-        return (proven(format!("{:x}", whose.member), "recorded in its log"), Some(whose.cluster));
+        return (proven(format!("{:x}", ids.member), "recorded in its log"), Some(ids.cluster));
     }
     let id_in_file = description.and_then(|description| description.layout.as_ref()?.node.clone());
     if let Some(id) = id_in_file {
@@ -93,7 +97,9 @@ pub(super) fn find(
 }
 
 /// Infers which member a node is from its log and from `dir_names`: the names of the data directory
-/// and its parent. If both are member ids, the data directory wins.
+/// and its parent. If both names are member ids, the name of the data directory is used. `None`
+/// unless the node has exactly one log with a known membership, and either that membership has only
+/// one member or a directory name matches a member.
 fn infer_identity(logs: &[Log], dir_names: &[&str]) -> Option<Identity> {
     let [log] = logs else { return None };
     let servers = &log.membership.as_ref()?.servers;

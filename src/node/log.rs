@@ -88,7 +88,9 @@ impl Log {
     /// a full membership, and in TiKV regions.
     pub(super) fn has_hex_ids(&self) -> bool {
         let mut counts = EntryKind::ALL.into_iter().zip(self.by_kind);
-        // A change that TiKV has not applied adds a peer without an address.
+        // If TiKV has not yet applied the change that adds a peer, that peer has no address, so
+        // `is_tikv_peer` does not recognise it. Therefore check every member of every membership:
+        // one recognised peer is enough.
         let memberships = self.membership.iter().chain(&self.earlier);
         let mut servers = memberships.flat_map(|membership| &membership.servers);
         !counts.any(|(kind, count)| kind == EntryKind::Configuration && count > 0)
@@ -180,7 +182,8 @@ impl LogReader {
     /// Returns the log of `group`. `newest` is the newest usable snapshot next to it.
     ///
     /// # Errors
-    /// Fails if a membership cannot be read. A damaged membership is skipped and is not an error.
+    /// Fails if reading a membership fails for a reason other than damage. A damaged membership is
+    /// skipped.
     pub fn finish(
         self,
         source: Source<'_>,
@@ -201,7 +204,9 @@ impl LogReader {
             (has_all_changes, commit, &state),
             newest,
         )?;
-        // After a change that cannot be applied, the snapshot's membership is only an earlier one.
+        // `memberships` is `None` if the log has a membership change that cannot be applied. The
+        // current membership is then unknown, and the snapshot's membership only counts as an
+        // earlier one.
         let is_current_known = memberships.is_some();
         let mut memberships = memberships.unwrap_or_default();
         memberships

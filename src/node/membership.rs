@@ -32,7 +32,7 @@ pub struct Membership {
 }
 
 impl Membership {
-    /// The membership in a snapshot.
+    /// The membership in a snapshot; `None` if the snapshot lists no servers.
     pub fn of_snapshot(snapshot: &Snapshot) -> Option<Membership> {
         let since = LogId { index: snapshot.membership_index, term: snapshot.term };
         let servers = snapshot.servers.clone();
@@ -65,7 +65,8 @@ impl Membership {
         self.servers.iter().any(|server| server.id != server.address)
     }
 
-    /// During joint consensus: the fewest servers that are a majority of both sets.
+    /// The smallest number of servers that can be a majority of both the old and the new voters.
+    /// `None` if the cluster is not in joint consensus.
     pub fn joint_majority(&self) -> Option<usize> {
         joint_majority(&self.joint)
     }
@@ -77,7 +78,7 @@ impl Membership {
     }
 }
 
-/// The members to which changes are applied.
+/// The members of a cluster while its membership changes are being applied, one after another.
 #[derive(Clone, Debug, Default)]
 struct Members {
     /// The members. During joint consensus, only those that will remain afterwards.
@@ -178,13 +179,15 @@ impl MembershipEntries {
     /// A full membership takes effect as soon as it is in the log. If the log has one, change
     /// entries are ignored.
     ///
-    /// A change takes effect only when it is committed, so only changes up to `commit` are applied.
-    /// They are applied to the members in the newest `snapshot`. Without a snapshot they are
-    /// applied to an empty list, if the log still has every change (`has_all_changes`).
+    /// A change takes effect only when it is committed, so if `commit` is known, only changes up to
+    /// that index are applied. They are applied to the members in the newest `snapshot`. Without a
+    /// snapshot they are applied to an empty list, if the log still has every change
+    /// (`has_all_changes`). If some changes are gone too, the remaining ones are applied to the
+    /// members that a database next to the log records, if there is such a database.
     ///
-    /// The server may have refused a committed change. A database next to the log may record the
-    /// members, and so show the real outcome. For each change that this database has already
-    /// applied, the database's list of members is used instead of the result of the change.
+    /// The server may have refused a committed change, and only the database shows the real
+    /// outcome. So if the database has already applied the entry of a change, the database's list
+    /// of members is used instead of the result of that change.
     pub(super) fn memberships(
         &self,
         (store, group, dialect): EncodedLog<'_>,

@@ -107,7 +107,7 @@ pub type HeadVisitor<'e> = dyn FnMut(&GroupId, &EntryHead) + 'e;
 
 impl Node {
     /// Reads the node in `source` and checks its logs against the rules of Raft. With `group`, only
-    /// that log is read. `visit` is called with every entry.
+    /// that log is read. `visit` is called with the head of every entry.
     ///
     /// # Errors
     /// Fails if the store cannot be read, or with `Stopped` if the observer cancels. Damage is
@@ -138,15 +138,16 @@ impl Node {
     /// snapshot in that term. So if an empty log stores a lower term than the snapshot's, the log
     /// must have been created after the snapshot was taken.
     pub(crate) fn began_empty_log(&self, log: &Log) -> bool {
-        // Only hashicorp/raft servers look for a `peers.json`.
+        // Only hashicorp/raft servers look for a `peers.json`, so that is how they are recognised
+        // here.
         let is_hashicorp = self.product.is_some_and(|product| product.server().peers.is_some());
         let snapshot_term = log.state.snapshot.as_ref().map(|snapshot| snapshot.term);
         let is_empty = log.last.is_none() && !log.is_damaged;
         is_hashicorp && is_empty && snapshot_term > Some(log.state.hard.term.unwrap_or_default())
     }
 
-    /// The first error that keeps the server from starting on the log of `group`, or from leading.
-    /// `verify` reports it too.
+    /// The first error that keeps the server from starting on the log of `group`, or from leading;
+    /// `None` if there is no such error. `verify` reports the same error.
     pub fn obstacle(&self, group: &GroupId) -> Option<&Fault> {
         let has_snapshot = self.log(group).is_some_and(|log| log.state.snapshot.is_some());
         let is_obstacle = |fault: &&Fault| {

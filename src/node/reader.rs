@@ -273,17 +273,17 @@ impl<'s> Reader<'s> {
         let store = self.source.store;
         let profile = store.profile();
         let usual_min = LogIndex(profile.index_usual_min);
-        let mut around = Surroundings::of(state, usual_min, profile.entry_bytes_max);
-        around.terms_may_fall = terms_may_fall(state);
-        around.purge_mark = purge_mark(state, profile);
-        around.is_gapless = store.format().is_gapless();
-        around.unfinished_from = store.unfinished_from(group);
+        let mut surroundings = Surroundings::of(state, usual_min, profile.entry_bytes_max);
+        surroundings.terms_may_fall = terms_may_fall(state);
+        surroundings.purge_mark = purge_mark(state, profile);
+        surroundings.is_gapless = store.format().is_gapless();
+        surroundings.unfinished_from = store.unfinished_from(group);
         if *group == GroupId::Unnamed {
-            around.snapshots_in_view = self.snapshots.in_view;
-            around.membership_in_snapshot |=
+            surroundings.snapshots_in_view = self.snapshots.in_view;
+            surroundings.membership_in_snapshot |=
                 self.snapshots.has_membership() || !store.applied_members().is_empty();
         }
-        around
+        surroundings
     }
 
     /// Reads and checks the log of `group`. `state` is what [`Reader::state`] returned. `adjust`
@@ -307,9 +307,9 @@ impl<'s> Reader<'s> {
             self.ignore_foreign_snapshot(&state);
             self.snapshots.record_newest_in(&mut state);
         }
-        let mut around = self.surroundings(&group, &state);
-        adjust(&mut around);
-        let mut checker = Checker::new(&group, &state, around);
+        let mut surroundings = self.surroundings(&group, &state);
+        adjust(&mut surroundings);
+        let mut checker = Checker::new(&group, &state, surroundings);
         let store = self.source.store;
         self.memberships = memberships(&state, store.profile());
         let mut unreadable_times = UnreadableTimes::of(self.source);

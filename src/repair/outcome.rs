@@ -53,10 +53,12 @@ pub struct Repair {
     /// Number of entries recovered from orphaned pages, which no sound page of the newest commit
     /// refers to.
     pub from_orphans: u64,
-    /// Number of copies of missing entries that were found, but not used because they may be wrong.
+    /// For some missing entries, the repair may find a copy that it does not use, because the copy
+    /// may be wrong. This is the number of such copies.
     pub unproven: u64,
-    /// Number of entries in the new store that could not be checked, because the checksum of their
-    /// page is lost.
+    /// Number of entries in the new store that could not be checked: either the checksum of their
+    /// page is lost or, in a format without pages, damage elsewhere may have changed or replaced
+    /// them.
     pub unchecked: u64,
     /// Where the term, vote and other stable keys come from: `newest`, `unproven` (the newest ones,
     /// but they could not be checked), `commit-before` (an older state) or `lost`.
@@ -80,8 +82,8 @@ pub struct Repair {
     /// Tables of the source that are not part of a Raft log, with their row counts. They are not
     /// copied.
     pub other_contents: BTreeMap<String, u64>,
-    /// The last index of a snapshot that covers every hole. The term, the vote or later entries may
-    /// still be lost.
+    /// The last index of a snapshot that covers every hole; `None` if there is no such snapshot.
+    /// The term, the vote or later entries may still be lost.
     #[serde(skip)]
     pub holes_covered_to: Option<LogIndex>,
     /// The `--redb-` flags that other commands need to find the log in the new store.
@@ -121,7 +123,8 @@ pub struct GroupRepair {
     pub open_begin: bool,
     /// Whether entries after the last one may have been lost.
     pub open_end: bool,
-    /// Number of entries that could not be checked, because their page checksum is lost.
+    /// Number of entries that could not be checked: either their page checksum is lost or, in a
+    /// format without pages, damage elsewhere may have changed or replaced them.
     pub unchecked: u64,
     /// Where the term, vote and other stable keys come from. Same values as the store's `state`.
     pub state: String,

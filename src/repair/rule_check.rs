@@ -11,8 +11,8 @@ use crate::store::open::{SinkOptions, profile, terms_may_fall};
 use crate::store::salvage::{Salvage, Salvaged, StateOrigin};
 use crate::store::snapshots::Checked as CheckedSnapshots;
 
-/// The saved state of a group. Snapshots next to the source belong to the unnamed group (the only
-/// group of a single-log store), so the newest one is added to that group's state.
+/// The saved state of a group. Snapshots next to the source belong to the unnamed group, which is
+/// the only group of a single-log store. For that group, the newest snapshot is added to the state.
 pub(super) fn state_with_snapshot(
     salvage: &dyn Salvage,
     group: &GroupId,
@@ -69,6 +69,8 @@ impl<'s> RuleCheck<'s> {
     ) -> Option<IndexRange> {
         let RuleCheck { state: known, checker, mut found } = self;
         checker.finish(&mut found);
+        // `odd` holds the faults of data that is readable but inconsistent, and is copied
+        // unchanged.
         found.extend(salvaged.odd.iter().cloned());
         let group = repair.groups.get_mut(position)?;
         let lost = lost_at_end(known, &found, (group, salvaged));
@@ -120,7 +122,8 @@ impl<'s> RuleCheck<'s> {
     }
 }
 
-/// Entries after the last saved one that were committed or applied. They existed, so they are lost.
+/// The entries after the last saved one that were committed or applied. These entries must have
+/// existed, so they are lost. Returns `None` if there are no such entries.
 fn lost_at_end(
     state: &LogState,
     found: &Findings,

@@ -53,9 +53,9 @@ pub fn plan_text(source: &str, plan: &BackupPlan, paint: Paint) -> String {
 ///
 /// A server started on an old copy votes as if it had never seen the later entries, so a majority
 /// can elect a leader that lacks committed entries.
-const OLD_COPY: &str = "note  this copy lacks later entries and votes. If other nodes of the \
-                        cluster kept running after the backup, do not start a server on this copy: \
-                        let the node join again\n";
+const OLD_COPY: &str = "note  this copy lacks all entries and votes from after the backup. If \
+                        other nodes of the cluster kept running, do not start a server on this \
+                        copy: let the node join again\n";
 
 /// A finished restore, or the plan of one, as text.
 pub fn restore_text(archive: &str, restored: &Restored, paint: Paint) -> String {

@@ -239,7 +239,8 @@ fn missing_voters(
     paint: Paint,
 ) -> String {
     let GroupVerdict { servers, given, majority, .. } = *verdict;
-    // "Given" would be wrong for a voter whose node was given, but left out of the comparison.
+    // A node may be given on the command line, but then left out of the comparison. In that case it
+    // would be wrong to say that its voter "was not given".
     let verb = if has_left_out { "compared" } else { "given" };
     if verdict.is_majority_given(joint) {
         return match servers.saturating_sub(given) {
@@ -316,6 +317,7 @@ fn after_start(node: &NodeView, verdict: &GroupVerdict, damage: &Findings) -> St
     if let Some(recovery) = node.recovery.as_ref().filter(|text| !is_printed(text)) {
         text.push_str(&format!("{path}: {}\n", words::escaped_except_backslashes(recovery)));
     }
+    // `alone` is the range of entries at the end of a non-voter's log that no given voter has.
     if let Some(alone) = node.alone.filter(|_| is_one_history(verdict)) {
         let may_be_committed = verdict.may_be_committed_through >= Some(alone.first());
         let advice = match may_be_committed {

@@ -77,6 +77,7 @@ fn first_difference_text(first: &FirstDifference) -> String {
 }
 
 fn groups_text(difference: &Difference, paint: Paint) -> String {
+    // A `>` before a heading marks a column of numbers.
     let mut grid =
         Grid::new(&["group", ">common", ">only in a", ">only in b", ">differing", "state"]);
     for group in &difference.groups {

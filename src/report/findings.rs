@@ -41,7 +41,8 @@ pub fn text(findings: &Findings, paint: Paint) -> String {
     text
 }
 
-/// The code of the finding with this `message`, if [`text`] lists all findings of that code.
+/// The code of the finding whose text is `message`. Returns `None` if there is no such finding, or
+/// if its code has so many findings that [`text`] does not list all of them.
 pub fn listed_code(findings: &Findings, message: &str) -> Option<Code> {
     let is_listed = |fault: &&Fault| {
         findings.count(fault.code) <= LISTED_PER_CODE && fault.to_string() == message

@@ -34,7 +34,8 @@ fn labelled_lines(paint: Paint, lines: impl IntoIterator<Item = Line>) -> String
     lines.into_iter().filter_map(line).collect()
 }
 
-/// Renders the chosen view of a store as text, followed by the findings.
+/// Renders the chosen view of a store as text, followed by the findings. If `shows_evidence` is
+/// true, the overview also says how the format was recognised.
 pub fn text(
     view: View,
     source: &Source,
@@ -76,7 +77,8 @@ fn summary(
             "raftlog" => "the Rust program that embeds FastLog",
             _ => "no server with default settings",
         });
-        // The label "used by" already ends in "by".
+        // `layout.opened` says which program uses the store. It may begin with "by", which is
+        // removed here because the label "used by" already ends in that word.
         opened.strip_prefix("by ").unwrap_or(opened).to_owned()
     });
     let evidence = source.evidence.iter().filter(|_| shows_evidence);
@@ -224,8 +226,8 @@ fn entries(group: &GroupView) -> String {
         (Some(first), Some(last)) => format!("   terms {first} … {last}"),
         _ => String::new(),
     };
-    let run = words::index_span(group.first_index, group.last_index);
-    format!("{run}   {}{terms}", words::entries_with_payload(group.entries, group.payload_bytes))
+    let span = words::index_span(group.first_index, group.last_index);
+    format!("{span}   {}{terms}", words::entries_with_payload(group.entries, group.payload_bytes))
 }
 
 fn kinds(by_kind: &BTreeMap<String, u64>) -> String {
@@ -406,7 +408,9 @@ fn downgrade_note(source: &Source, stats: &Stats) -> String {
     if by_release.is_empty() {
         return String::new();
     }
-    let mut text = "\nbefore a downgrade: a server stops on an unknown request type\n".to_owned();
+    let mut text =
+        "\ncheck before you downgrade: a server stops if it reads a request type it does not know\n"
+            .to_owned();
     for (release, mut requests) in by_release.into_values().rev() {
         requests.sort_unstable();
         let verb = if requests.len() == 1 { "does not know" } else { "does not know these:" };

@@ -153,7 +153,7 @@ fn snapshot_words(repair: &Repair) -> String {
         (false, false) => "no term and no vote",
         (true, _) => "no later entries",
     };
-    format!("covers the holes: it has everything up to {last}, but {lacks}")
+    format!("covers the holes only: it has everything up to {last}, but {lacks}")
 }
 
 /// The replacement names (`lost-` and a number) of groups whose real names were lost.
@@ -196,8 +196,9 @@ fn next_step(repair: &Repair) -> String {
              tombstone`"
         }
         (false, _, Some(1)) if repair.holes_covered_to.is_some() => {
-            "the snapshot has the entries in the holes. This node is the only voter, so nobody else has \
-             later ones: restore a backup, or continue without them"
+            "the snapshot has the entries in the holes. This node is the only voter, so nobody \
+             else has any missing entries after the snapshot: restore a backup, or continue \
+             without these entries"
         }
         (false, _, Some(1)) => {
             "this node is the only voter, so nobody else has the missing entries: restore a backup, or continue \

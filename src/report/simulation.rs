@@ -18,7 +18,8 @@ use crate::simulate::{
 pub use answer::text as answer;
 pub use page::page;
 
-/// Columns between the slowest and the fastest mode in the chart.
+/// Width of the chart: the number of text columns between the marks of the slowest and the fastest
+/// mode.
 const CHART_COLUMNS: usize = 56;
 /// Maximum number of lines in each list of a replayed case: the I/O calls, and what the disk did.
 const LINES_SHOWN: usize = 40;
@@ -52,7 +53,8 @@ pub fn header(options: &Options, paint: Paint) -> String {
         other => format!("engine {}   ", other.as_str()),
     };
     let profiles: Vec<&str> = options.profiles.iter().map(|profile| profile.as_str()).collect();
-    let source = options.source.as_ref().map_or(String::new(), |path| format!("   like {path}"));
+    let source = options.source.as_ref();
+    let source = source.map_or(String::new(), |path| format!("   workload modelled on {path}"));
     format!(
         "{engine}{}   seed {:x}   {}   {}   torn {}{source}\n{}\n",
         paint.strong(format!("profile {}", profiles.join(","))),
@@ -180,8 +182,8 @@ pub fn footer(outcome: &Outcome, paint: Paint) -> String {
     let effects = if is_raft_fastlog(result) {
         let resurrected = words::grouped(sum(|mode| mode.resurrected));
         format!(
-            "the loader rejects {refused} images and resurrects deleted entries in {resurrected}; \
-             votes lost in {}",
+            "the loader rejects {refused} images and resurrects deleted entries in {resurrected} \
+             images; votes lost in {}",
             words::count(votes, "image", "images")
         )
     } else {
@@ -226,7 +228,7 @@ fn faults(result: &Simulated, paint: Paint) -> String {
         (true, false) => "at each call (level 1, disk-first) or at random calls (other modes)",
         (false, _) => "at random calls",
     };
-    let title = format!("device faults, {calls}; damage to the closed log");
+    let title = format!("device faults injected {calls}, and damage done to the closed log");
     titled_table(&title, &fault_table(result), paint)
 }
 
@@ -291,8 +293,9 @@ fn clusters(result: &Simulated, paint: Paint) -> String {
     format!("\n{}\n{}\n{}\n", paint.strong(title), grid.render(paint, "  "), levels_text(result))
 }
 
-/// What a cluster loses at each level. Dkron's flag `--raft-duration` sets the level of
-/// raft-fastlog, not that of FastLog.
+/// Says what a cluster loses at each durability level. Dkron's flag `--raft-duration` sets the
+/// level of raft-fastlog, not that of FastLog. So a result for FastLog ends with the command that
+/// simulates raft-fastlog instead.
 fn levels_text(result: &Simulated) -> String {
     let has_disk_first = result.modes.iter().any(|mode| mode.strategy == "disk-first");
     let level = |level: i8| {
@@ -433,7 +436,8 @@ pub fn replayed(replayed: &Replayed, findings: &[Finding], paint: Paint) -> Stri
         text.push_str(&format!("  fault:     {fault}\n"));
     }
     text.push_str(&format!("  crash:     {}\n", replayed.before));
-    // A damaged log that is refused recovers nothing.
+    // The line is left out if there is neither a count nor a finding, as when a damaged log was
+    // rightly refused.
     if replayed.job.is_none() && (replayed.recovered.is_some() || !findings.is_empty()) {
         let recovered = replayed.recovered.map_or_else(|| "none".to_owned(), words::grouped);
         text.push_str(&format!(
@@ -461,7 +465,8 @@ pub fn replayed(replayed: &Replayed, findings: &[Finding], paint: Paint) -> Stri
         let shown = lines.iter().take(LINES_SHOWN);
         text.extend(shown.map(|line| format!("  {}\n", words::escaped(line))));
         if hidden > 0 {
-            text.push_str(&format!("  and {} more: --json\n", words::grouped(hidden as u64)));
+            let hidden = words::grouped(hidden as u64);
+            text.push_str(&format!("  and {hidden} more; --json shows them all\n"));
         }
     }
     text + &findings_text(findings, paint)

@@ -201,6 +201,7 @@ impl Stream {
 }
 
 /// A column of text: its heading, its initial width, and a function that formats an item's cell.
+/// A `>` before the heading aligns the column to the right.
 type Column<T> = (&'static str, usize, fn(&T, Paint) -> String);
 
 const ENTRY_COLUMNS: [Column<EntryLine>; 7] = [

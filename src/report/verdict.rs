@@ -44,7 +44,7 @@ pub struct StoreVerdict {
     /// Only for a backup: the verdict on the store when it was backed up.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recorded: Option<backup::Verdict>,
-    /// Only for an archive that is not a backup of raftlog: what it is.
+    /// Only for an archive that was not written by `raftlog backup`: what kind of archive it is.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub foreign: Option<String>,
     /// Why there is no verdict; null if there is one.

@@ -100,7 +100,7 @@ pub fn first_duplicate_name(nodes: &[Node]) -> Option<&str> {
 }
 
 /// Renders the procedure `name` for `nodes`, or for a single unnamed node if `nodes` is empty.
-/// `command` is the command line, which is quoted in the output.
+/// `command` is the raftlog command line, which the output repeats.
 pub fn render(name: Name, nodes: &[Node], form: Render, command: &str) -> String {
     match form {
         Render::Md => fill(TEMPLATE, ["{{", "}}"], &placeholders(name, nodes, command)),

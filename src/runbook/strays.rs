@@ -234,7 +234,9 @@ pub fn strays(
             return Ok(Verdict::Strays(if is_between { empty } else { Vec::new() }));
         }
     };
-    // Ignore an unreadable old log: the current log may still be the node's own.
+    // Compare the current log with the old log that the switch has kept, to see whether entries
+    // were lost. If the old log cannot be read, skip the comparison, because the current log may
+    // still be the node's own.
     if let Ok(Some(kept)) = open_log(places.kept) {
         let mut lost = 0;
         for group in &kept.groups {
@@ -431,7 +433,8 @@ fn first_expected_index(
     Ok(LogIndex(if last_covered.is_some_and(is_covered) { first } else { 0 }))
 }
 
-/// Finds snapshots next to `own` that were taken from a different log. Either sign is enough:
+/// Finds snapshots next to `own` that were taken from a different log. A snapshot counts as such if
+/// one of these two conditions holds:
 /// - `other` began after `own` ended, and the snapshot was taken after `other` began.
 /// - The snapshot was taken well after the last entry of `own` was appended, yet `own` has commands
 ///   that the snapshot does not cover.
@@ -481,7 +484,8 @@ fn check_server_can_start(own: &FoundLog, foreign: &[Snapshot]) -> Result<(), St
         StoreError::Refused { path: own.path.clone(), what, way_out: way_out.to_owned() }
     };
     // Vault's state machine, `vault.db`, is listed as a snapshot without a time. Vault would apply
-    // any log to it, even one that ends before its applied index.
+    // any log to this state machine, even a log that ends before the last index that the state
+    // machine has applied.
     if let Some(state) =
         list.iter().find(|snapshot| made_at(snapshot).is_none() && snapshot.index > bounds.last())
     {
@@ -519,8 +523,9 @@ fn refuse_unreadable_format(procedure: Name, log: &FoundLog) -> Result<(), Store
     Err(StoreError::Unsupported { path: log.path.clone(), what, way_out })
 }
 
-/// The process that has the log at `path` open. This only probes the locks and never holds them,
-/// because Vault gives up if one of its files stays locked for a second.
+/// The process that has the log at `path` open, or `None` if no such process is found. This
+/// function only probes the locks and never holds them, because Vault gives up if one of its files
+/// stays locked for a second.
 ///
 /// # Errors
 /// When the files or their locks cannot be examined.

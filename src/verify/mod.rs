@@ -55,7 +55,8 @@ pub struct Verdict {
     pub checked_bytes: u64,
     /// Bytes of an incomplete write at the end of the log.
     pub torn_bytes: u64,
-    /// Number of parts of the files, such as pages or segments, by their names in the format.
+    /// How many parts of each kind the files have. The keys are the names that the format uses for
+    /// these parts, such as pages or segments.
     pub containers: BTreeMap<String, u64>,
 }
 

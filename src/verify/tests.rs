@@ -107,7 +107,8 @@ fn faults_of_a_readable_entry_are_reported_once() {
     let last = store.group(&GroupId::Unnamed).1[1].as_mut().expect("readable");
     last.faults = vec![fault(Code::R124, 70)];
     assert_eq!(codes(&verify_all(&store)), [(Code::R124, Severity::Warning)]);
-    // The rules of Raft also report an index of 0.
+    // An index of 0 is detected twice, by the store and by the checker for the rules of Raft, but
+    // must be reported only once.
     let mut zero = with_membership(MemoryStore::of(&[(0, 1), (1, 1)]));
     let first = zero.group(&GroupId::Unnamed).1[0].as_mut().expect("readable");
     first.faults = vec![fault(Code::R127, 70)];

@@ -47,12 +47,12 @@ fn restore_prints_a_working_inspect_command_for_each_log() {
     support::archives::unpack("dkron-3node", dir.path());
     let logs = ["n1", "n2", "n3"].map(|node| format!("all/{node}/raft/raft.db"));
     // If the source is a single node, the printed command names the directory instead of the log.
-    for (source, again, logs) in
+    for (source, target, logs) in
         [("dkron-3node/n1", "one", vec!["one".to_owned()]), ("dkron-3node", "all", logs.to_vec())]
     {
-        let archive = format!("{again}.tar.gz");
+        let archive = format!("{target}.tar.gz");
         assert_eq!(raftlog_in(dir.path(), &["backup", source, &archive]).0, 0);
-        let (code, out, err) = raftlog_in(dir.path(), &["restore", &archive, again]);
+        let (code, out, err) = raftlog_in(dir.path(), &["restore", &archive, target]);
         assert_eq!(code, 0, "{err}");
         assert!(out.contains("do not start a server on this copy"), "{out}");
         let named: Vec<&str> =

@@ -179,7 +179,8 @@ fn an_archive_too_large_for_memory_is_refused_and_the_error_states_the_limit() {
         return;
     }
     let dir = tempfile::tempdir().unwrap();
-    // The archive stays small because it repeats one highly compressible MiB 513 times.
+    // The archive holds a file of 513 MiB. It stays small because that file is one highly
+    // compressible MiB, repeated 513 times.
     shell(
         dir.path(),
         "truncate -s 513M big; tar cf - big | head -c 512 | gzip > a.tgz; rm big; \
@@ -261,7 +262,9 @@ fn assert_sparse(file: &fs::File) {
 #[test]
 fn a_sparse_file_that_ends_in_a_hole_keeps_its_size() {
     let dir = temp_with_node();
-    // Four extents fill the header, so the closing extent needs a continuation block.
+    // An extent is a range of a sparse file that holds data, and a tar header has room for four of
+    // them. A file that ends in a hole gets one more extent, which marks its end. So with four
+    // extents of data, the header needs a continuation block.
     let extent_counts = [0, 1, 4];
     for count in extent_counts {
         let sparse = fs::File::create(dir.path().join(format!("node/raft/{count}"))).unwrap();

@@ -143,7 +143,7 @@ fn a_single_file_is_restored_below_the_target() {
 }
 
 #[test]
-fn equal_input_gives_equal_bytes_and_the_printed_digest() {
+fn the_same_input_gives_the_same_archive_and_its_reported_digest_matches_sha256sum() {
     let dir = tempfile::tempdir().unwrap();
     let data = data_dir(dir.path());
     let (one, two) = (dir.path().join("one"), dir.path().join("two"));

@@ -609,7 +609,8 @@ fn an_archive_with_a_flipped_bit_is_refused_or_has_the_same_contents() {
         let mut flipped = good.clone();
         flipped[bit / 8] ^= 1 << (bit % 8);
         fs::write(&path, &flipped).unwrap();
-        // If one of the first three bytes is wrong, the file is not recognised as an archive.
+        // If one of the first three bytes is wrong, the file is not recognised as an archive, and
+        // `verify` returns an error instead of findings. That also counts as noticed.
         let found = backup::verify(&os(), &path, Level::Full, &mut Unobserved);
         if found.is_err() || found.is_ok_and(|found| found.findings.errors() > 0) {
             noticed += 1;

@@ -1,7 +1,7 @@
-//! Runs `bench` with the real binary, so briefly that the figures mean nothing. The tests check
-//! what is measured, printed and refused, and that no files remain. A cell is one measurement of
-//! one engine. The `limit` engine is the baseline: it writes the same bytes with plain system
-//! calls.
+//! Runs `bench` with the real binary. The runs are too short for their figures to mean anything.
+//! The tests check what is measured, printed and refused, and that no files remain. A cell is one
+//! measurement of one engine. The `limit` engine is the baseline: it writes the same bytes with
+//! plain system calls.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;

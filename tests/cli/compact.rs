@@ -69,7 +69,8 @@ fn in_place_replaces_the_log_and_keeps_the_old_file() {
 fn a_failed_sync_before_the_swap_names_the_leftover_copy() {
     let (_temp, dir, log) = openbao();
     let (before, old) = (fs::read(&log).expect("log"), dir.join("raft/raft.db.old"));
-    // The second sync of the directory follows the rename of the copy.
+    // The copy is first renamed to `raft.db.old`, and then swapped with the log. The second sync of
+    // the directory comes between these two steps, so `raft.db.old` is still the small copy.
     let arguments = ["compact", text(&dir), "--in-place"];
     let Some(output) = strace::with_failing_sync(&dir.join("raft"), 2, &arguments) else { return };
     let (code, _, err) = result_of(&output);
@@ -173,8 +174,9 @@ fn run_with_tmpfs(dir: &Path, size: &str, script: &str) -> Option<(i32, String, 
     done.filter(|(code, _, err)| *code != 99 && !err.contains("unshare"))
 }
 
-/// If the log is a symlink, the printed commands replace the file that it points to. When the new
-/// log is on a different disk, that file has to be overwritten, so they must back it up first.
+/// If the log is a symlink, the printed commands replace the link's target. If the new log is on a
+/// different disk, the commands have to overwrite the target, so they must first make a backup of
+/// the target.
 #[test]
 fn a_symlinked_log_is_backed_up_before_it_is_overwritten() {
     let (temp, dir, log) = openbao();

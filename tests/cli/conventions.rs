@@ -334,7 +334,7 @@ fn errors_name_the_path_and_the_next_command_on_stderr() {
 }
 
 #[test]
-fn json_is_complete_if_the_command_fails() {
+fn json_output_is_complete_even_if_the_command_fails() {
     let (code, stdout, stderr) = run("inspect /nowhere/at/all --json");
     assert_eq!(code, 10);
     assert!(stderr.starts_with("error: "), "the error is also on stderr: {stderr}");

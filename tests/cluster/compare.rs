@@ -381,7 +381,7 @@ fn two_histories_after_a_forced_recovery_are_not_resolved_by_raft() {
         support::stores::write_server(node, &THREE_VOTERS, &entries(2..=36, 1));
     }
     set_members(&n2, &["n2"], 1);
-    // `write_server` gives every member this port.
+    // `write_server` gives every member port 1, so use that port in n2's snapshot too.
     change_port(&n2, ":8300", ":1");
     support::stores::write_bolt_log(&n2.join("raft/raft.db"), &entries(31..=33, 2));
     let (code, report, shown) = compare(&[&n1, &n2, &n3]);
@@ -422,7 +422,8 @@ fn two_copies_of_a_log_without_a_data_directory_count_once() {
     let (code, report, shown) = compare(&[&a, &b]);
     assert_eq!((code, left_out(&report)), (3, vec![(text(&b).to_owned(), "copy".to_owned())]));
     assert_eq!(report["result"]["groups"][0]["may_lead"], json!([]), "{shown}");
-    // If the same bytes are in two separate data directories, they count as two different members.
+    // Two logs with the same bytes count as two different members if they are in separate data
+    // directories, and these directories differ in some other file.
     let n3 = temp.path().join("compare/n3");
     fs::create_dir_all(n3.join("raft")).expect("a directory");
     fs::copy(&a, n3.join("raft/raft.db")).expect("copied");
@@ -524,7 +525,8 @@ fn the_members_in_a_snapshot_are_outdated_after_an_unreadable_change() {
         let voters = &compared["result"]["groups"][0]["voters"];
         json!([membership["servers"][0]["id"], voters, shown.contains("may be outdated")])
     };
-    // `inspect` shows no members. `compare` counts the last known voters, and warns about it.
+    // Once the change is committed, `inspect` shows no members. `compare` counts the last known
+    // voters, and warns that they may be outdated.
     assert_eq!(members_and_voters(6), json!([null, 1, true]));
     // An uncommitted change has no effect yet.
     assert_eq!(members_and_voters(5), json!(["1111", 1, false]));

@@ -242,12 +242,13 @@ fn a_majority_of_only_the_old_voters_needs_a_recovery() {
     // Member 4 cannot start, because its current term is below that of its last entry.
     let [m1, m2, m3, m4] = [(1, 2), (2, 2), (3, 2), (4, 1)].map(|(id, term)| member(id, term));
     let [m1, m2, m3, m4] = [&m1, &m2, &m3, &m4].map(|dir| text(dir));
-    // Repairing it would not give these three a majority of the new voters.
+    // Even if member 4 were repaired, members 2, 3 and 4 would not be a majority of the new voters.
     let (_, out, err) = result_of(&raftlog(["compare", m2, m3, m4]));
     let (code, plan, refusal) = result_of(&raftlog(["recover", m2, m3, m4]));
     assert!(code == 0 && plan.contains("--force-new-cluster"), "{plan}{refusal}");
     assert!(out.contains("NO MAJORITY") && err.contains("raftlog recover"), "{out}{err}");
-    // These three are a majority of both sets, so a repair is enough.
+    // Members 1, 2 and 4 are a majority of both the old and the new voters, so repairing member 4
+    // is enough.
     let (_, err) = support::expect_exit(12, &["recover", m1, m2, m4]);
     assert!(err.contains("would not start"), "{err}");
 }

@@ -117,9 +117,10 @@ const RAFT_FASTLOG: FormatRules = FormatRules {
         let changed = places.filter(|place| case.changes(place)).count();
         let is_lost = |key: &&_| !after.entries.contains_key(key);
         let lost = subject.sound.entries.keys().filter(is_lost).count();
-        // If the damage changes an entry's index, the entry is lost from its old index and counts
-        // as changed at its new one. But another entry may replace it at the new index, and then it
-        // is not counted as changed. That is why `lost` may exceed `changed` by one.
+        // If the damage changes an entry's index, the entry normally adds one to `lost`, for its
+        // old index, and one to `changed`, for its new index. But if another entry replaces it at
+        // the new index, it adds nothing to `changed`. That is why `lost` may exceed `changed` by
+        // one.
         damage.kind != Kind::Flip
             || touches_record(case, "delete range")
             || touches_record(case, "set")

@@ -80,7 +80,8 @@ fn wrong_boltdb_metas_with_correct_checksums_do_not_panic() {
 #[test]
 fn boltdb_shows_the_previous_commit_if_the_newest_meta_is_gone() {
     let dir = tempfile::tempdir().expect("directory");
-    // Leave out new files: their previous commit has no buckets yet.
+    // Leave out databases that were only just created, because their previous commit has no buckets
+    // yet.
     let files = bolt::DUMPED[..5].iter().chain(&bolt::UNDUMPED[..2]);
     for path in files.map(|one| bolt::file(one, dir.path())) {
         let subject = Subject::new(path, &WITH_CHECKSUMS);
@@ -253,7 +254,8 @@ fn missing_swapped_duplicated_or_renamed_etcd_segments_break_the_chain() {
     fs::rename(path(2), &renamed).expect("renamed");
     assert_eq!(count_errors(), [0, 1], "wrong sequence number");
     fs::remove_file(&renamed).expect("removed");
-    // If the newest segment is missing, only a commit index above the last entry could show it.
+    // Now the newest segment is missing. Only a commit index above the last entry could reveal
+    // that, so no error is expected.
     assert_eq!(count_errors(), [0, 0]);
     restore();
     // If the first segment is missing, the log begins after index 1 without a snapshot.

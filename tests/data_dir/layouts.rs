@@ -327,7 +327,8 @@ fn the_log_of_a_data_directory_is_migrated_and_its_snapshots_stay() {
 fn an_unreadable_neighbour_is_skipped_whether_the_log_or_its_directory_is_named() {
     let temp = tempfile::tempdir().expect("directory");
     let dir = unpack_dir(temp.path(), "dkron-single", "dkron-single");
-    // File permissions do not stop root, but nobody can read a broken link.
+    // The unreadable file is a broken link. Removing read permission from a file would not work if
+    // the test runs as root.
     fs::create_dir(dir.join("raft/other")).expect("directory");
     std::os::unix::fs::symlink("nowhere", dir.join("raft/other/1.wal")).expect("linked");
     for path in [dir.join("raft/raft.db"), dir] {
@@ -337,7 +338,7 @@ fn an_unreadable_neighbour_is_skipped_whether_the_log_or_its_directory_is_named(
 }
 
 #[test]
-fn the_steps_to_switch_logs_say_what_an_unknown_program_needs() {
+fn migrate_says_that_an_unknown_program_must_select_the_new_format() {
     let temp = tempfile::tempdir().expect("directory");
     let dir = unpack_dir(temp.path(), "filesnapshots", "snap/snap10_log11");
     let wal = dir.join("wal");

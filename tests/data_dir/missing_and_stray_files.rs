@@ -168,8 +168,8 @@ fn a_lost_log_is_an_error_even_if_a_copy_exists_elsewhere() {
     fs::rename(&log, dir.join("backup/raft/raft.db")).expect("moved");
     let (code, _, shown) = verify(&dir);
     assert!(code == 1 && shown.contains(text(&log)), "{shown}");
-    // A log that was moved away leaves no file at its path. If an empty file is there, raftlog
-    // therefore treats `raft.db.gz` as a copy from an earlier time.
+    // Now an empty file is at the log's path. Moving the log away would have left no file there, so
+    // raftlog concludes that `raft.db.gz` is not the moved log, but a copy from an earlier time.
     fs::rename(dir.join("backup/raft/raft.db"), log.with_extension("db.gz")).expect("moved");
     fs::write(&log, "").expect("an empty file");
     let (code, _, shown) = verify(&dir);
@@ -486,8 +486,9 @@ fn a_log_in_a_renamed_directory_is_not_found_by_its_server() {
     std::os::unix::fs::symlink("/not/mounted", &raft).expect("linked");
     let (code, _, shown) = verify(&dir);
     assert!(code == 1 && shown.contains("not mounted") && !shown.contains("mv "), "{shown}");
-    // A log that was moved away leaves no file at its path. If an empty file is there, raftlog
-    // therefore treats the log in `raft.old` as a copy from an earlier time.
+    // Now an empty file is at the log's path. Moving the log away would have left no file there, so
+    // raftlog concludes that the log in `raft.old` is not the moved log, but a copy from an earlier
+    // time.
     fs::remove_file(&raft).expect("removed");
     copy_tree(&old, &raft);
     fs::write(raft.join("raft.db"), "").expect("emptied");
@@ -511,7 +512,8 @@ fn the_vault_database_is_mentioned_if_the_log_is_lost() {
         assert!(shown.contains("Delete nothing"), "{shown}");
         let (_, _, err) = result_of(&raftlog(["inspect", text(&dir)]));
         assert!(err.contains(&format!("raftlog backup {} NEW.tar.gz", text(&dir))), "{err}");
-        // The second time, the file is already gone.
+        // Remove the log for the second iteration. In that iteration the removal fails, because the
+        // file is already gone, so the result is ignored.
         drop(fs::remove_file(&log));
     }
     let archive = temp.path().join("all.tar.gz");

@@ -199,7 +199,8 @@ fn damaged_etcd_snapshots_do_not_get_the_advice_for_hashicorp_raft() {
     assert!(!report.to_string().contains("existing snapshots"), "{report}");
 }
 
-/// OpenBao keeps all its data in `vault.db`, and rebuilds that database if the log has every entry.
+/// OpenBao keeps all its data in the database `vault.db`, which raftlog treats as its snapshot. If
+/// the log still has every entry, OpenBao can rebuild that database.
 #[test]
 fn damage_to_the_openbao_database_is_an_error() {
     let temp = tempfile::tempdir().expect("directory");
@@ -298,7 +299,8 @@ fn a_backup_includes_the_snapshots_and_their_findings() {
     );
 }
 
-/// hashicorp/raft never removes unfinished snapshots, and their names may sort first.
+/// hashicorp/raft never removes unfinished snapshots, so there may be very many of them. Their
+/// names may sort before that of the newest snapshot, which must still be found.
 #[test]
 fn the_newest_snapshot_is_found_among_very_many() {
     let temp = tempfile::tempdir().expect("directory");

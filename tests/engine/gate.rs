@@ -91,8 +91,8 @@ impl GatedFs {
 
     /// The disk after a power cut that loses all pending changes.
     pub fn after_power_cut(&self) -> SimFs {
-        let tries = ImageSampling { samples: 1, exhaustive_max: 1, ..ImageSampling::default() };
-        let mut images = self.fs.disk().images(tries).distinct();
+        let sampling = ImageSampling { samples: 1, exhaustive_max: 1, ..ImageSampling::default() };
+        let mut images = self.fs.disk().images(sampling).distinct();
         SimFs::on(images.next().expect("one image").disk)
     }
 

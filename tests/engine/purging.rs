@@ -28,7 +28,7 @@ fn entries_that_are_written_during_a_purge_are_kept() {
             scope.spawn(move || log.create_group(&GroupId::named(name)).expect("created"));
         }
         // The log must not accept these batches while the purge is blocked. Wait up to 20 ms, so
-        // that an implementation with this bug has time to accept them.
+        // that a faulty implementation has time to accept them anyway.
         for _ in 0..20 {
             if log.watermarks().accepted == ticket.op() {
                 std::thread::sleep(Duration::from_millis(1));

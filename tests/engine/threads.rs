@@ -153,6 +153,7 @@ fn a_compaction_is_accepted_while_another_thread_keeps_appending() {
 #[derive(Default)]
 struct CountingClock {
     readings: AtomicU64,
+    /// Time that the test adds to the clock, to make a sync seem to take that long.
     skipped_ns: AtomicU64,
 }
 
@@ -169,8 +170,10 @@ impl Clock for CountingClock {
     fn sleep(&self, _duration: Duration) {}
 }
 
-/// Lets many writers share a short sync, then blocks the next sync. A polling writer reads the
-/// clock constantly, so the number of clock readings shows whether any writer is polling.
+/// Lets many writers share a short sync, then blocks the next sync. With the option `follow_load`,
+/// writers that expect a short sync poll for its end before they go to sleep. Without the option,
+/// they must not poll at all. A polling writer reads the clock constantly, so the number of clock
+/// readings shows whether any writer is polling.
 fn assert_writers_poll_only_for_a_while(follow_load: bool) {
     let writers = 4 * u64::from(processors().expect("procfs"));
     let first_sync_ns = 100 * writers;

@@ -242,7 +242,7 @@ fn entries_before_damage_stay_in_the_log() {
     let wal = log.write(&data);
     let all: Vec<u64> = (1..=30).filter(|index| *index != 20).collect();
     assert_eq!(indexes(1, &wal), all);
-    // A marker covers the damage only if its `.snap` file exists.
+    // A snapshot marker covers the damage only if the `.snap` file of that snapshot exists.
     write_snap(&data, 25, 1);
     assert_eq!(indexes(1, &data), (26..=30).collect::<Vec<_>>());
 }

@@ -90,7 +90,7 @@ fn with_a_complete_log_but_no_key_value_store_the_snap_files_have_to_be_moved_aw
 }
 
 #[test]
-fn a_damaged_key_value_store_is_moved_away_if_the_log_is_complete() {
+fn a_damaged_key_value_store_has_to_be_moved_away_if_the_log_is_complete() {
     for (name, advice) in
         [(BASIC, "move this file out of"), (SNAP, "move db and the .snap files out of")]
     {

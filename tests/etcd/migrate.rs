@@ -52,7 +52,9 @@ fn a_log_converts_to_fastlog_without_losses_and_to_redb_with_listed_losses() {
         assert_eq!(written.len(), count, "{archive}");
         let foreign = written.iter().filter(|one| one["kind"] == "unknown");
         let codes: Vec<&Value> = foreign.map(|one| &one["kind_code"]).collect();
-        // Kind codes below 0x80 are reserved for hashicorp/raft. Two logs have a membership change.
+        // Two of the logs have an etcd membership change, a kind that this target does not know.
+        // Kind codes below 0x80 are reserved for hashicorp/raft, so such an entry gets etcd's code
+        // plus 0x80.
         let expected: &[u64] = match archive {
             BASIC => &[0x81],
             WRITTEN_BY_WAL_PACKAGE => &[0x82],
@@ -195,7 +197,7 @@ fn many_members_become_groups_of_one_log() {
 }
 
 #[test]
-fn migrate_refuses_invalid_arguments_for_the_group_of_option() {
+fn invalid_arguments_are_refused_when_logs_are_combined_into_groups() {
     let dir = tempfile::tempdir().expect("directory");
     let target = dir.path().join("groups.fl");
     let named = [BASIC, SNAP].map(|name| format!("{name}={}", unpacked(name).display()));

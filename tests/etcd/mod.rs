@@ -1,8 +1,9 @@
 //! Tests of etcd's write-ahead log and data directory. The tests that repair a damaged log are in
 //! `tests/repair/etcd.rs`.
 //!
-//! `log.state(1, 7, 24)` writes term 1, a vote for member 7 and commit index 24, and
-//! `log.marker(45, 1)` writes the marker for a snapshot through entry 45, term 1.
+//! Many tests write their log with a `WalBuilder`, here called `log`. `log.state(1, 7, 24)` writes
+//! term 1, a vote for member 7 and commit index 24. `log.marker(45, 1)` writes the marker for a
+//! snapshot through entry 45, term 1.
 
 mod damaged_records;
 mod key_value_store;

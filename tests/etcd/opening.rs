@@ -20,7 +20,7 @@ use crate::support::etcd_records::{ENTRY, HEAD, STATE};
 use crate::support::{json, raftlog, result_of, stdout_of, text};
 
 #[test]
-fn the_data_member_and_wal_directories_open_the_same_store() {
+fn the_data_dir_the_member_dir_and_the_wal_dir_open_the_same_store() {
     let dir = unpacked(SNAP);
     let member = dir.join("member");
     for path in [dir.as_path(), member.as_path(), wal(SNAP).as_path()] {

@@ -121,7 +121,7 @@ fn entries_agree_with_etcd_dump_logs_one_by_one() {
 }
 
 #[test]
-fn only_the_interrupted_write_is_reported() {
+fn verify_reports_findings_only_for_the_log_with_an_interrupted_write() {
     for archive in ALL {
         let dir = unpacked(archive);
         let before = contents(&dir);
@@ -190,7 +190,8 @@ fn records_show_what_was_overwritten() {
     let dir = tempfile::tempdir().expect("directory");
     unpack(OVERWRITE, dir.path());
     fs::remove_dir_all(dir.path().join(OVERWRITE).join("member/snap")).expect("removed");
-    // Without its snapshots, etcd reads the whole log, so entries that were replaced matter again.
+    // Above, the entries that later ones replaced were `dead`, because the snapshot covers them.
+    // Without its snapshots, etcd reads the whole log, so these entries are now `superseded`.
     let out = stdout_of(0, &["inspect", "--records", "--format", "csv", text(dir.path())]);
     assert!(out.matches(",superseded").count() > 5, "entries 19 to 23 of term 2 and old states");
 }

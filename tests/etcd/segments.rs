@@ -51,8 +51,8 @@ fn etcds_leftover_files_are_not_part_of_the_log() {
     assert_eq!((code, codes), leftovers(2), "{out}");
     let report: Value = serde_json::from_str(&out).expect("JSON");
     assert_eq!(report["result"]["stores"][0]["entries"], 20);
-    // A copy that etcd's repair left in the log directory adds one more warning. Segments that etcd
-    // preallocated only have severity `info`.
+    // A copy that etcd's repair left in the log directory adds one more warning. A segment that
+    // etcd has preallocated adds no warning, because its finding has the severity `info`.
     fs::write(wal.join("0000000000000000-0000000000000000.wal.broken"), b"x").expect("written");
     fs::write(wal.join("1.tmp"), [0; 64]).expect("written");
     fs::create_dir(wal.join("wal.tmp")).expect("directory");
@@ -188,7 +188,8 @@ fn more_than_a_thousand_renamed_segments_are_all_counted() {
     };
     let err = error_for(|number| format!("{number:016x}-{number:016x}.WAL"));
     assert_eq!(err.matches(" -> ").count(), 1_001, "{err}");
-    // Names derived from only some of the segments would be wrong, so none are suggested.
+    // With the old names lost, raftlog can derive new names for only a limited number of segments.
+    // Names derived from only some of the segments would be wrong, so it suggests none.
     let err = error_for(|number| format!("part{number}"));
     assert!(err.contains("1001 segments") && !err.contains(" -> "), "{err}");
     assert!(!["oldest", "arrow", "with mv"].iter().any(|words| err.contains(words)), "{err}");

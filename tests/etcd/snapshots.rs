@@ -72,7 +72,8 @@ fn snapshots_and_the_key_value_store_are_described_correctly() {
     fs::write(snap.join("0000000000000002-0000000000000066.snap.broken"), b"x").expect("written");
     let (code, codes, out) = verify(&data);
     assert_eq!((code, codes), (3, vec![LEFTOVER.to_owned()]), "{out}");
-    // A damaged snapshot does not replace the first entries of the log.
+    // A damaged snapshot cannot stand in for the first entries of the log, so `inspect` must not
+    // show it as the log's snapshot.
     let names = fs::read_dir(&snap).expect("snapshots").map(|name| name.expect("name").path());
     let newest = names.filter(|path| path.extension().is_some_and(|end| end == "snap")).max();
     let newest = newest.expect("a snapshot");
@@ -84,8 +85,8 @@ fn snapshots_and_the_key_value_store_are_described_correctly() {
     let name = newest.file_name().expect("a name").to_str().expect("UTF-8");
     assert!(out.contains("DAMAGED") && out.contains(DAMAGED_SNAPSHOT), "{out}");
     assert!(!out.contains(&format!("   {name}\n")), "{out}");
-    // For a truncated key-value store, the message must not claim that no server opens the store.
-    // It must not suggest `repair` either, which copies only the log.
+    // If the key-value store is truncated, the message must not claim that no server opens the
+    // store. Nor may the message suggest `repair`, because that command copies only the log.
     let db = fs::read(snap.join("db")).expect("read");
     fs::write(snap.join("db"), &db[..db.len().min(20_000)]).expect("written");
     let (_, out, err) = result_of(&raftlog(["verify", text(&data)]));
@@ -272,7 +273,7 @@ fn a_log_that_ends_with_a_leader_snapshot_needs_no_repair() {
     let out = stdout_of(0, &["repair", text(&data), "--out", text(&target)]);
     assert!(out.contains("the log needs no repair") && !out.contains("set aside"), "{out}");
     // If the key-value store is missing, raftlog must not advise moving the snapshot away, because
-    // the old entries cannot take its place.
+    // the old entries cannot replace the snapshot.
     fs::remove_file(store).expect("removed");
     let out = stdout_of(1, &["verify", text(&data)]);
     assert!(out.contains(STATE_MACHINE_DIFFERS) && !out.contains("move the .snap"), "{out}");

@@ -103,8 +103,9 @@ fn a_log_and_its_archive_are_read_as_one() {
         assert_eq!(shown_indexes(&log, &[]), (1..=60).collect::<Vec<_>>());
         assert_eq!(shown_indexes(&log, &["--alone"]), (51..=60).collect::<Vec<_>>());
         assert_eq!(result_of(&raftlog(["verify", text(&log)])).0, 0);
-        // With `--alone`, the archive is not read, so the log begins with a compaction record.
-        // boltdb cannot hold such a record, which is why that case migrates to fastlog.
+        // With `--alone`, the archive is not read, so the log begins with a compaction record. A
+        // boltdb target cannot hold such a record, so the migration with `--alone` uses fastlog as
+        // its target.
         for (flags, count, format) in [(&[][..], 60, "boltdb"), (&["--alone"], 10, "fastlog")] {
             let target = dir.path().join(format!("{count}.db"));
             let paths = [text(&log), text(&target)];
@@ -324,10 +325,10 @@ fn an_archive_next_to_its_log_is_not_treated_as_a_second_log() {
         let (code, report) = run_json(&["backup", text(dir.path()), text(&packed)]);
         let group = &report["result"]["groups"][0];
         assert_eq!((code, &group["last_index"]), (0, &json!(60)), "{report}");
-        // Every file is packed once.
+        // Every file is packed once. The one additional file is the lock file of the archive.
         let files = archived_segments(dir.path()).len()
             + fs::read_dir(dir.path().join("log")).unwrap().count();
-        assert_eq!(report["result"]["files"], json!(files + 1), "and the lock: {report}");
+        assert_eq!(report["result"]["files"], json!(files + 1), "{report}");
     }
 }
 
@@ -379,7 +380,7 @@ fn a_repair_says_that_a_group_lost_its_name_and_its_archive() {
 }
 
 #[test]
-fn the_printed_diff_reads_the_same_entries_as_the_migration() {
+fn the_suggested_diff_command_reads_the_same_entries_as_the_migration() {
     let dir = tempfile::tempdir().expect("a directory");
     let (log, target) = (log_with_archive(dir.path(), UNCOMPRESSED), dir.path().join("target"));
     let arguments = ["migrate", text(&log), text(&target), "--to", "fastlog", "--alone"];

@@ -60,7 +60,8 @@ fn raft_boltdb_reads_the_same_log_from_a_copy_and_its_original() {
         output_of(program, &["check", text(&target)]);
         for (version, form) in readers(bundled) {
             let lines = library_dump(program, version, form, &target);
-            // `library_dump` opened a `.read` copy, which the library may have changed.
+            // `library_dump` let the library open a copy with the extension `.read`. The library
+            // may have changed that copy, so check it too.
             output_of(program, &["check", text(&target.with_extension("read"))]);
             let expected = library_dump(program, version, form, &original);
             assert!(lines == expected, "{} through {version}", bundled.file);
@@ -135,7 +136,8 @@ fn raft_fastlog_finds_no_ghost_entries_in_migrated_files() {
         let original = raft_fastlog::unpacked(bundled, dir.path());
         let target = there_and_back(&original, dir.path(), "raft-fastlog");
         let lines = library_dump(program, "fast", "old", &target);
-        // The library also shows the ghosts of the original.
+        // In the original, the library also shows ghosts: deleted entries that it brings back. The
+        // migrated file must not have them.
         let mut expected = library_dump(program, "fast", "old", &original);
         expected.retain(|line| {
             let index = line["index"].as_u64();
@@ -235,7 +237,7 @@ fn choose_damage(round: u64, random: &mut Random, page: &[u8]) -> (usize, Vec<u8
     let at = at as usize;
     match round % 20 {
         19 => (0, vec![0; page.len()]),
-        // The number of elements in the page.
+        // Overwrite the number of elements in the page, which is at offset 10.
         18 => (10, vec![0xff, 0xff]),
         _ => (at, vec![page[at] ^ (1 << random.below(8))]),
     }

@@ -75,7 +75,8 @@ fn raft_wal_appends_to_and_truncates_migrated_logs() {
         let target = migrate_with_warnings(&original, dir.path().join("target"), "raft-wal", &[]);
         assert_eq!(dump(program, &target), dump(program, &original), "{shape}");
         output_of(program, &["append", "wal", text(&target), "150"]);
-        // raft-wal appends 150 entries and deletes the first one.
+        // The Go program's `append` command adds 150 entries, and also deletes the first entry of
+        // the log.
         let count = entries + 150 - 1;
         assert_eq!(count_sound_entries(&target), count, "{shape}: appended");
         // `cut` deletes three entries and appends two. After such a truncation, raft-wal 0.4.0 may

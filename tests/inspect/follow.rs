@@ -389,7 +389,8 @@ fn etcd_entries_after_a_conflict_or_a_snapshot_are_shown() {
         let at = entry.expect("an entry").at;
         let marker =
             frames(bytes).into_iter().rfind(|frame| frame.kind == SNAPSHOT_MARKER && frame.at < at);
-        // First write the log up to this entry, or up to the snapshot marker before it.
+        // At first, write the log only up to the first entry after the jump. If a snapshot caused
+        // the jump, stop earlier, at its marker.
         let at = if hole.is_some() { marker.expect("a marker").at } else { at };
         let file = path.join(name);
         fs::write(&file, &bytes[..at]).expect("written");
@@ -533,7 +534,8 @@ fn the_binary_reports_unreadable_bytes_unless_it_is_quiet() {
     let tail = wal.join("00000000000000000201-0000000000000001.wal");
     let whole = fs::read(&tail).expect("read");
     fs::write(&tail, &whole[..whole.len() - 20]).expect("written");
-    // Nobody reads the output of this run, so it must fit into a pipe.
+    // Nobody reads the output of the quiet run, so that output must fit into a pipe. `--index`
+    // keeps it short.
     let quiet = Following::start(&wal, &["--index", "390..", "--quiet"]);
     let mut following = Following::start(&wal, &["--index", "390.."]);
     let err = following.error_line();

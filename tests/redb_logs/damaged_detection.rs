@@ -11,7 +11,9 @@ use crate::support::redb_builder::{
 };
 use crate::support::{run_json, text};
 
-/// The offset and used length of each page of this kind in the newest commit.
+/// The offset and used length of each page of this kind in the newest commit. `kind` is a record
+/// kind as `inspect --records` prints it. For example, `leaf conf` is a leaf of the table that
+/// holds the term and the vote.
 fn pages(path: &Path, kind: &str) -> Vec<(usize, usize)> {
     let number = |value: &Value| usize::try_from(value.as_u64().expect("number")).expect("small");
     let records = support::inspect_records(path, &[0, 3]).into_iter();

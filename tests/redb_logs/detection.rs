@@ -158,7 +158,7 @@ fn tables_whose_names_differ_in_one_part_are_groups() {
 }
 
 #[test]
-fn logs_without_a_common_name_pattern_must_be_named() {
+fn a_log_must_be_chosen_with_a_flag_if_the_table_names_share_no_pattern() {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("two.redb");
     write_redb(&path, &[("europe", openraft_json(9)), ("us", openraft_json(8))], &[]);
@@ -225,8 +225,8 @@ fn a_log_with_few_entries_is_found_by_a_matching_vote() {
     for last in 1..=3 {
         for (votes, is_found, message) in [
             (vote(&[3, 1, 1]), true, ""),
-            (vote(&[2, 1, 1]), false, "has a lower term, or none"),
-            (vote(&[9]), false, "has a lower term, or none"),
+            (vote(&[2, 1, 1]), false, "has a lower term, or no term"),
+            (vote(&[9]), false, "has a lower term, or no term"),
             (
                 [("state", vec![("theme", vec![3, 1, 1])])],
                 false,

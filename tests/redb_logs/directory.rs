@@ -315,6 +315,7 @@ fn repair_names_the_group_that_lost_its_first_entry() {
     let out = |name: &str| dir.path().join(name);
     for (source, name) in [(&seven, "alone"), (&raft, "all")] {
         let report = result(&[4], &["repair", text(source), "--out", text(&out(name))]);
+        // `open_begin` means that entries before the first readable one may be lost.
         assert_eq!(report["open_begin"], true, "{report}");
         assert_eq!(report["covered_by_snapshot"], false, "{report}");
         // When the whole directory is repaired, the reported first index does not change, because
@@ -347,7 +348,8 @@ fn numbered_copies_of_a_single_file_are_not_groups() {
         assert!(files == 1 || out.is_empty() && err.contains(name), "{out}{err}");
         assert!(files == 1 || hint(&err) == "give the path of the one you want", "{err}");
     }
-    // `--redb-file-pattern` makes them groups. The target needs the same option.
+    // With `--redb-file-pattern`, the numbered files are read as groups. The same option is needed
+    // to read the directory that `migrate` writes.
     let into = dir.path().join("into");
     let pattern = ["--redb-file-pattern", "raft.{}.redb"];
     let migrate = ["migrate", text(&node), text(&into), "--to", "redb", "--quiet"];
@@ -360,8 +362,9 @@ fn the_pattern_in_a_hint_works() {
     let dir = tempfile::tempdir().expect("directory");
     let nodedb = || support::redb("redb-real", "real-nodedb-purged");
     let mocra = || support::redb("redb-real", "real-mocra-purged");
-    // The last field is the pattern in the hint. It is `None` when no pattern matches exactly the
-    // files of one store.
+    // Each case has a directory name, the files in that directory, and the pattern that the hint
+    // should suggest. The pattern is `None` if there is none that matches exactly the files of one
+    // store.
     let cases = [
         ("names", vec![("eu.redb", nodedb()), ("us.redb", nodedb())], Some("{}.redb")),
         (

@@ -30,7 +30,8 @@ const REFUSED: [(&str, i32); 7] = [
 const ACCEPTED: [(&str, &str); 2] =
     [("term-down", FALLING_TERM), ("term-future", WRONG_HARD_STATE)];
 
-/// The exit codes of `inspect` for a readable log: no findings, errors, warnings.
+/// The exit codes of `inspect` for a readable log: 0 if there are no findings, 1 for errors, and 3
+/// for warnings.
 const READABLE: [i32; 3] = [0, 1, 3];
 
 /// The archive and name of each file to test: every readable file that has a dump and uses the

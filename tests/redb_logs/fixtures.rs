@@ -471,7 +471,7 @@ fn logical_faults_are_distinguished_from_damaged_pages() {
 }
 
 #[test]
-fn the_fault_names_the_damaged_transaction_and_the_older_one_that_is_used() {
+fn the_message_mentions_the_damaged_transaction_and_the_older_one_that_is_used() {
     let opened = open_file(&support::redb("redb-damaged", "dmg-unclean-system")).expect("opens");
     let [fault] = opened.store.opening_faults() else { panic!("one fault") };
     let message = fault.to_string();

@@ -37,8 +37,8 @@ fn a_dry_run_agrees_with_a_real_run_if_the_purge_mark_does_not_fit_the_log() {
         let (code, done) = migrate_after_dry_run(&path, &into, &["--to", "fastlog"]);
         assert_eq!(code, expected, "{purged}: {done}");
         let _ = std::fs::remove_dir_all(&into);
-        // For raft-wal, only check that the dry run and the real run agree, as
-        // `migrate_after_dry_run` does.
+        // For raft-wal, the exit code does not matter here. `migrate_after_dry_run` itself checks
+        // that the dry run and the real run agree.
         let losses = "unknown-fields,stable-keys,vote-candidate";
         migrate_after_dry_run(&path, &into, &["--to", "raft-wal", "--allow-loss", losses]);
         let _ = std::fs::remove_dir_all(&into);

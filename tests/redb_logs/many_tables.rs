@@ -44,8 +44,8 @@ fn the_votes_of_many_groups_in_one_table_are_read_quickly() {
     let transaction = database.begin_write().expect("begin");
     let log = redb::TableDefinition::<u64, Vec<u8>>::new("log.0");
     let mut table = transaction.open_table(log).expect("table");
-    // An entry as the Raft library sorock writes it: previous term, index, term, and a barrier as
-    // the command.
+    // An entry as the Raft library sorock writes it: the previous term, the index, the term and the
+    // length of the command, followed by the command itself. Four zero bytes are a barrier command.
     let mut entry = [2, 1, 2, 4].map(u64::to_le_bytes).concat();
     entry.extend([0; 4]);
     table.insert(1, entry).expect("row");

@@ -524,7 +524,8 @@ fn a_directory_with_a_file_for_each_group_is_one_store() {
     assert_eq!(names, ["1", "12", "7"]);
     for group in &groups {
         assert_eq!(entries(&all, group), entries(&one, &GroupId::Unnamed));
-        // Ignore `note`, which records only that the file is one of several.
+        // The two states may differ in `note`, because in the directory it records that the file is
+        // one of several. So `note` is cleared before the comparison.
         let state_in_all = LogState { note: Default::default(), ..state(&all, group) };
         assert_eq!(state_in_all, state(&one, &GroupId::Unnamed));
     }

@@ -121,7 +121,7 @@ fn repair_mentions_a_snapshot_that_covers_the_holes_even_if_the_vote_is_lost() {
     let node = with_truncated_log("nomad-bolt", "server/raft/raft.db", 150_000, dir.path());
     let out = dir.path().join("new");
     let output = printed_by(4, &["repair", text(&node), "--out", text(&out)]);
-    let covers = "covers the holes: it has everything up to 76, but no term, no vote and no later";
+    let covers = "covers the holes only: it has everything up to 76, but no term, no vote and no later";
     assert!(output.contains(covers) && output.contains("term and vote are lost"), "{output}");
     assert!(output.contains("This node is the only voter"), "{output}");
     assert!(!output.contains("does not cover"), "{output}");
@@ -228,7 +228,7 @@ fn repair_is_suggested_for_a_damaged_meta() {
     let output = printed_by(3, &["migrate", text(&wiped), text(&copy), "--to", "redb"]);
     let repair_copy = format!("raftlog repair {0} --out {0}.repaired", text(&wiped));
     assert!(output.contains("612 entries") && output.contains(&repair_copy), "{output}");
-    assert!(output.contains("entries from 613 on, or a vote"), "{output}");
+    assert!(output.contains("a vote, or the entries from 613 on"), "{output}");
     // The new log may also have an outdated vote.
     let out = dir.path().join("of the older commit");
     let (code, output) = run_json(&["repair", text(&wiped), "--out", text(&out)]);

@@ -178,6 +178,7 @@ fn if_the_newest_meta_is_damaged_the_commit_before_it_is_saved() {
         };
         let damaged = Damaged::of(bundled, dir.path(), |bytes| {
             let page = newest_meta_page(bytes);
+            // Change two bytes of the meta, because `repair` would correct a single wrong byte.
             [30, 32].into_iter().for_each(|at| bytes[page + at] ^= 1);
         });
         let before = entries(&damaged.path);
@@ -297,7 +298,8 @@ fn verify_and_migrate_name_the_repair_command() {
     assert_eq!((code, out.is_file()), (3, true), "{err}");
 }
 
-/// The newest commit of this file adds the candidate of a vote, which `repair` must not drop.
+/// In the file `zerosum.db`, the newest commit stores the candidate that the node voted for.
+/// `repair` must not lose this candidate.
 #[test]
 fn a_newest_commit_without_a_checksum_is_kept_and_the_finding_says_so() {
     let dir = tempfile::tempdir().expect("directory");

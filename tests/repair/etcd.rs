@@ -145,7 +145,7 @@ fn repair_reports_that_dropping_an_incomplete_write_brings_back_an_overwritten_e
     let dir = tempfile::tempdir().expect("directory");
     let log = dir.path().join("log");
     fs::create_dir(&log).expect("directory");
-    // A leader of term 2 replaces entry 2, but the state that confirms it is damaged.
+    // A leader of term 2 replaces entry 2. The next state, which saves term 2, is damaged.
     let records: [(u8, &[u8]); 8] = [
         (SNAPSHOT_MARKER, &[8, 0, 0x10, 0]),
         (ENTRY, &entry(1, 1)),

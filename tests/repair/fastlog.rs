@@ -113,8 +113,8 @@ fn a_single_wrong_byte_in_a_fastlog_is_corrected() {
         assert_eq!((code, found == all), (3, true), "byte {byte}: {result:#}");
         assert_eq!(result["mended"].as_array().expect("corrections").len(), 1);
     }
-    // In a large frame, only a single-bit correction is certain. If two bits are wrong, the entry
-    // is reported as unchecked.
+    // In a large frame, `repair` can only be certain of a correction that flips a single bit. If
+    // two bits of the byte are wrong, it still corrects them, but reports the entry as unchecked.
     let (at, _) = frames[5];
     let (code, result, found) = repair_and_read(&path, |bytes| bytes[at + 200_000] ^= 0b100);
     assert_eq!((code, found == all), (3, true), "{result:#}");
@@ -135,7 +135,7 @@ fn a_lost_frame_loses_only_its_own_entries_and_those_after_them() {
     assert_eq!((code, small == all[1]), (4, true), "{result:#}");
     assert_eq!(large, all[0][..13], "{result:#}");
     assert_eq!(result["holes"], json!([{"first": 14, "last": 30}]), "{result:#}");
-    // The first frame gives a group its name. Without it, all entries are still found.
+    // The first frame gives a group its name. Even if that frame is lost, all entries are found.
     let (at, len) = frames[0];
     let (code, result) = repair_copy(dir.path(), &path, |bytes| bytes[at..at + len].fill(0xa5));
     assert_eq!((code, &result["entries"]), (4, &json!(60)), "{result:#}");

@@ -214,6 +214,8 @@ fn a_hole_that_the_snapshot_covers_does_not_stop_the_server() {
     assert!(case.dir.path().join("raft.db.damaged").is_file());
 }
 
+/// The report lists only the first 1,000 holes, and the snapshot covers all of those. `repair` must
+/// still notice the later holes, and tell the node to rejoin its cluster.
 #[test]
 fn a_hole_after_the_snapshot_is_found_even_if_the_report_cannot_list_it() {
     let dir = tempfile::tempdir().expect("directory");
@@ -343,7 +345,8 @@ fn a_wrong_initial_etcd_checksum_is_told_apart_from_wrong_metadata() {
     }
 }
 
-/// Without a second segment, either correction would satisfy all checksums.
+/// Without a second segment, `repair` cannot tell whether the initial checksum or the node id is
+/// wrong: changing either one would make all checksums match.
 #[test]
 fn the_node_id_in_the_only_etcd_segment_is_not_guessed() {
     for at in [12, 35] {

@@ -104,7 +104,7 @@ fn hole_len(hole: &Value) -> u64 {
 }
 
 #[test]
-fn a_hole_after_the_snapshot_is_not_called_covered() {
+fn a_hole_after_the_snapshot_is_not_reported_as_covered_by_it() {
     let dir = tempfile::tempdir().expect("directory");
     let path = support::redb("redb-real", "real-nodedb-purged");
     let fs: Arc<dyn Fs> = Arc::new(OsFs);
@@ -188,7 +188,8 @@ fn purged_entries_do_not_come_back() {
 #[test]
 fn rows_in_an_unknown_encoding_are_not_recovered_from_orphaned_pages() {
     let dir = tempfile::tempdir().expect("directory");
-    // Without its root page, a log can only be recovered from orphaned pages.
+    // Without its root page, a log can only be recovered from orphaned pages, which are pages that
+    // no sound page of the newest commit refers to.
     let path = without_pages(dir.path(), "redb-real", "real-tatara-full", &[69_632]);
     let out = dir.path().join("raw.redb");
     let flags = ["--redb-logs-table", "raft_log", "--redb-codec", "raw"];
@@ -210,8 +211,9 @@ fn a_log_without_its_root_page_is_reported_as_damaged() {
 #[test]
 fn purged_entries_do_not_come_back_if_the_purge_mark_is_lost() {
     let dir = tempfile::tempdir().expect("directory");
+    // Each case names a file and the offsets of the pages to zero.
     for (name, pages) in [
-        // Each case names a file and the pages to zero. This page holds the table list.
+        // In the first two cases, the page holds the list of tables.
         ("real-mocra-purged", &[561_152][..]),
         ("real-tatara-purged", &[77_824]),
         // The first entries, and the page with the purge mark.
@@ -281,8 +283,9 @@ fn repair_does_not_call_a_log_complete_if_verify_finds_errors() {
         format!(r#"{{"leader_id":{{"term":{term},"node_id":1}},"index":{index}}}"#)
     };
     let with = |name: &str, key: &str, value: &str| with_record(dir.path(), name, key, value);
-    // The case name, its file, the finding code, and the exit code and `state` that `repair`
-    // reports.
+    // Each case has a name, a file, and the finding code that both commands report. The last two
+    // fields are the exit code of `repair` and the `state` in its result, which says where the term
+    // and the vote come from.
     for (name, path, code, exit, state) in [
         ("vote", with("vote", "vote", r#"{"leader"#), IMPOSSIBLE_VALUE, 4, "lost"),
         ("other-term", with("other-term", "committed", &id(9, 20)), TERM_MISMATCH, 1, "newest"),
@@ -341,6 +344,7 @@ fn damage_in_the_header_alone_is_reported_and_loses_no_entry() {
         let message = verified["findings"][0]["message"].as_str().expect("a finding");
         let (code, result, found) = repaired(&path, dir.path(), name);
         assert_eq!((code, found.len()), (3, 400), "{name}: {result}");
+        // `renewed` lists the damage that cost no entries, and that the new file does not have.
         let renewed = result["renewed"][0]["reason"].as_str().expect("a reason");
         assert!(renewed.ends_with(message), "{name}: {message} {result}");
         let out = dir.path().join("again.redb");

@@ -161,7 +161,8 @@ fn a_single_log_that_lost_its_root_page_is_still_recovered_as_one_log() {
     }
 }
 
-/// The table records how many entries it had, but not which of them are lost.
+/// The table records how many entries it had, so `repair` can tell that one is lost, but not which
+/// one. Here it is the first entry, and `repair` must not report it as a hole at the end.
 #[test]
 fn an_entry_missing_at_the_beginning_is_not_reported_at_the_end() {
     let dir = tempfile::tempdir().expect("a directory");
@@ -437,21 +438,21 @@ fn the_newest_vote_is_found_after_many_old_versions_of_a_large_log() {
     };
     let mut bytes = std::fs::read(&old).expect("file");
     assert_eq!(bytes.len() % 4096, 0);
-    let (list, log) = list_of(&old, 1);
+    let (list, root_at) = list_of(&old, 1);
     // Together, the versions are 20 times as large as the file.
     for version in 0..20 * bytes.len() / ENTRY_BYTES {
         // A different checksum makes the root pointer look like another version of the log.
         let mut list = list.clone();
-        list[log + 8..log + 16].copy_from_slice(&version.to_le_bytes());
+        list[root_at + 8..root_at + 16].copy_from_slice(&version.to_le_bytes());
         bytes.extend(list);
     }
     // Add the page with the newest vote, and the newest table list. The vote table has three rows.
-    let (mut list, records) = list_of(&new, 3);
+    let (mut list, vote_root_at) = list_of(&new, 3);
     let (vote, _) = live_pages(&new, |kind| kind == "leaf conf")[0];
     // Page numbers do not count the header.
     let number = bytes.len() as u64 / 4096 - 1;
     bytes.extend(&std::fs::read(&new).expect("file")[vote..vote + 4096]);
-    list[records..records + 8].copy_from_slice(&number.to_le_bytes());
+    list[vote_root_at..vote_root_at + 8].copy_from_slice(&number.to_le_bytes());
     bytes.extend(list);
     // Damage both commit slots in the header.
     bytes[64..192].fill(0xaa);

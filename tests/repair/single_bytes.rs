@@ -222,6 +222,8 @@ fn id_of(report: &GroupRepair) -> GroupId {
 
 /// Whether the group's report lists `index` as missing or possibly missing.
 fn accounts_for(report: &GroupRepair, index: LogIndex) -> bool {
+    // `open_begin` and `open_end` mean that entries may be missing before the first entry or after
+    // the last one.
     let is_before = report.open_begin && report.first_index.is_none_or(|first| index < first);
     let is_after = report.open_end && report.last_index.is_none_or(|last| last < index);
     is_before || is_after || report.holes.iter().any(|hole| hole.contains(index))

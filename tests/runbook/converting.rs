@@ -1,5 +1,5 @@
 //! Runs the scripts that convert BoltDB logs to raft-fastlog and redb logs to FastLog, and rolls
-//! them back.
+//! these conversions back.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;

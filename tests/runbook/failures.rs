@@ -118,7 +118,7 @@ fn the_script_ends_if_a_server_does_not_stop_or_start_or_is_not_healthy() {
 }
 
 #[test]
-fn the_script_rolls_back_after_a_failure_if_on_failure_says_so() {
+fn the_on_failure_variable_can_make_the_script_roll_back_after_a_failure() {
     if support::skip_if_quick() {
         return;
     }

@@ -34,7 +34,7 @@ fn without_an_api_a_server_is_healthy_if_it_locks_its_log() {
 }
 
 #[test]
-fn a_server_that_does_not_lock_its_log_is_noticed_because_it_has_the_log_open() {
+fn a_server_that_has_its_log_open_is_noticed_even_if_it_holds_no_lock() {
     let cluster = Cluster::dkron();
     cluster.succeed("dkron-fastlog", &["convert", "switch"]);
     let servers = NODES.map(|node| {
@@ -42,16 +42,16 @@ fn a_server_that_does_not_lock_its_log_is_noticed_because_it_has_the_log_open() 
         Command::new("sleep").arg("600").stdin(log).spawn().expect("a server")
     });
     let run = |step: &str| cluster.run("dkron-fastlog", &[step], &[]);
-    let (started, _, running) = run("start");
-    let (frozen, _, refused) = run("freeze");
+    let (start_code, _, start_err) = run("start");
+    let (freeze_code, _, freeze_err) = run("freeze");
     for mut server in servers {
         server.kill().expect("killed");
         server.wait().expect("ended");
     }
-    assert_eq!(started, 0, "{running}");
-    assert!(running.contains("n3: already running"), "{running}");
-    assert_eq!(frozen, 11, "{refused}");
-    assert!(refused.contains("in use by sleep"), "{refused}");
+    assert_eq!(start_code, 0, "{start_err}");
+    assert!(start_err.contains("n3: already running"), "{start_err}");
+    assert_eq!(freeze_code, 11, "{freeze_err}");
+    assert!(freeze_err.contains("in use by sleep"), "{freeze_err}");
 }
 
 /// Starts an HTTP server that answers every request with `answer`. Returns its URL.

@@ -11,7 +11,7 @@ use crate::support::archives::unpack;
 use crate::support::etcd::contents;
 use crate::support::{ci_or_deep, expect_exit, migrate, migrate_with_warnings, redb, text};
 
-/// A group's old log may contain only no-ops or other non-command entries.
+/// An old log is protected even if one of its groups has no commands, but only no-ops.
 #[test]
 fn switch_refuses_an_empty_log_even_if_the_old_one_has_no_commands() {
     if support::skip_if_quick() {

@@ -58,11 +58,11 @@ impl Cluster {
     }
 
     /// Like [`Cluster::new`], with a different log directory.
-    fn with_dir(raft: &'static str, logs: Vec<Vec<u8>>) -> Cluster {
+    fn with_dir(log_dir: &'static str, logs: Vec<Vec<u8>>) -> Cluster {
         // Put a space into every path that the scripts use, to test their quoting.
         let temp = tempfile::Builder::new().prefix("a cluster").tempdir().expect("directory");
         for (node, log) in NODES.iter().zip(&logs) {
-            let dir = temp.path().join(node).join(raft);
+            let dir = temp.path().join(node).join(log_dir);
             fs::create_dir_all(dir.join("snapshots")).expect("data directory");
             fs::write(dir.join("raft.db"), log).expect("log");
         }
@@ -90,7 +90,7 @@ impl Cluster {
             );
             shim(name, &text);
         }
-        Cluster { temp, log_dir: raft, logs }
+        Cluster { temp, log_dir, logs }
     }
 
     fn dkron() -> Cluster {
@@ -212,8 +212,8 @@ impl Cluster {
         support::names_in(&self.data(node).join(self.log_dir))
     }
 
-    /// The format and the last index of each log. `verify` must find no error in the data
-    /// directories.
+    /// Returns the format and the last index of each log. Also asserts that `verify` finds no error
+    /// in the data directories.
     fn log_ends(&self) -> Vec<(String, u64)> {
         let log_end = |node: &&str| {
             let data = self.data(node);
@@ -312,8 +312,8 @@ fn write_snapshot(dir: &Path) {
     fs::write(snapshot.join("meta.json"), meta).expect("description");
 }
 
-/// Servers that support raft-wal, which they keep in a `wal` directory next to `raft.db`. Dkron's
-/// logs stand in for Consul's.
+/// The servers that support raft-wal, each with the function that creates its cluster. They keep
+/// such a log in a `wal` directory next to `raft.db`. Dkron's logs stand in for Consul's.
 const ON_RAFT_WAL: [(Create, &str); 3] =
     [(Cluster::dkron, "consul"), (Cluster::nomad, "nomad"), (Cluster::vault, "vault")];
 

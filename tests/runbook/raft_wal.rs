@@ -69,7 +69,8 @@ fn logs_are_converted_from_raft_wal_with_append_times_that_the_server_can_read()
         assert_eq!(cluster.log_dir_names("n1"), ["snapshots", "wal"], "{server}");
         cluster.succeed(&to_boltdb, &[]);
         assert_eq!(cluster.log_ends(), before, "{server}");
-        // Unreadable append times are only a warning, which `log_ends` accepts.
+        // `log_ends` accepts warnings, and unreadable append times are only a warning. So look for
+        // that warning in the output of `verify`.
         for node in NODES {
             let (_, out, _) = result_of(&raftlog(["verify", text(&cluster.data(node))]));
             assert!(!out.contains(support::codes::SERVER_REFUSES), "{server}: {out}");

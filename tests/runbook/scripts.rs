@@ -28,7 +28,8 @@ fn scripts_are_plain_sh_and_the_markdown_page_has_the_same_code() {
             fs::write(&file, &script).expect("script");
             let parsed = Command::new("sh").arg("-n").arg(&file).output().expect("sh runs");
             assert!(parsed.status.success(), "{}", result_of(&parsed).2);
-            // shellcheck takes seconds, and scripts for other nodes differ only in a few lines.
+            // shellcheck takes seconds, and the scripts for other nodes differ only in a few lines.
+            // So only the script without `--nodes` is checked.
             if has_shellcheck && nodes.is_empty() {
                 let checked = Command::new("shellcheck").args(["-s", "sh"]).arg(&file).output();
                 let checked = result_of(&checked.expect("shellcheck runs"));
@@ -47,7 +48,7 @@ fn scripts_are_plain_sh_and_the_markdown_page_has_the_same_code() {
 }
 
 #[test]
-fn the_script_asks_for_an_unknown_data_directory() {
+fn the_script_asks_for_a_data_directory_that_it_does_not_know() {
     let (_, script, _) = result_of(&raftlog(["runbook", "dkron-fastlog", "--nodes", "a,b"]));
     let temp = tempfile::tempdir().expect("directory");
     let file = temp.path().join("script.sh");

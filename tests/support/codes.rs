@@ -44,5 +44,6 @@ pub const OLDER_DATABASE_COMMIT: &str = "R123";
 pub const IMPOSSIBLE_VALUE: &str = "R125";
 /// The log begins after index 1, and raftlog has read no snapshot of the earlier entries.
 pub const NO_SNAPSHOT: &str = "R126";
-/// The format has no checksums or no lock, so the data cannot be checked.
+/// The data cannot be checked, for example because the format has no checksums, or has no lock that
+/// would reveal a running server.
 pub const UNCHECKABLE: &str = "R128";

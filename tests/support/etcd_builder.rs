@@ -118,8 +118,9 @@ impl WalBuilder {
     }
 }
 
-/// Appends a `ConfChangeV2` entry in term 1. `changes` holds (type, node) pairs. Type 0 adds the
-/// node as a voter, 1 removes it, and 3 makes it a learner.
+/// Appends a `ConfChangeV2` entry in term 1. `transition` says whether and how the change uses
+/// joint consensus: 0 is automatic, and 2 is explicit. `changes` holds (type, node) pairs. Type 0
+/// adds the node as a voter, 1 removes it, and 3 makes it a learner.
 pub fn change_members(log: &mut WalBuilder, index: u64, transition: u64, changes: &[(u64, u64)]) {
     let single = |(kind, node): &(u64, u64)| bytes(2, &numbers(&[(1, *kind), (2, *node)]));
     let mut change = numbers(&[(1, transition)]);

@@ -45,7 +45,8 @@ pub fn damage(bytes: &mut [u8], at: usize) {
 /// second segment holds the snapshot's marker. Returns the WAL directory and the bytes of each
 /// segment.
 pub fn write_log_with_snapshot(root: &Path) -> (std::path::PathBuf, Vec<Vec<u8>>) {
-    // This is not the path that a server uses, so the missing key-value store is not reported.
+    // A server would use `member/wal`. With this other path, raftlog does not report that the
+    // key-value store is missing.
     let (wal, snap) = (root.join("log/wal"), root.join("log/snap"));
     fs::create_dir_all(&wal).expect("directory");
     fs::create_dir_all(&snap).expect("directory");

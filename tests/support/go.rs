@@ -82,8 +82,8 @@ pub fn library_dump(program: &Path, library: &str, times: &str, path: &Path) -> 
     out.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect()
 }
 
-/// Copies `path` to the same name with `extension`, because some libraries modify the file that
-/// they open.
+/// Copies the file at `path`, and returns the path of the copy: `path` with its extension replaced
+/// by `extension`. A copy is needed because some libraries modify the file that they open.
 pub fn copied(path: &Path, extension: &str) -> PathBuf {
     let copy = path.with_extension(extension);
     std::fs::copy(path, &copy).expect("copy");
@@ -94,7 +94,7 @@ pub fn copied(path: &Path, extension: &str) -> PathBuf {
 /// stores integers big-endian, raft-fastlog and raft-wal little-endian.
 pub fn with_other_byte_order(line: &Value) -> Value {
     let mut line = line.clone();
-    // The value of `LastVoteCand` is an address.
+    // `LastVoteCand` is skipped, because its value is an address and not an integer.
     if line["stable"].as_str().is_some_and(|key| key != "LastVoteCand") {
         let hex = line["hex"].as_str().expect("hex").as_bytes();
         let mut bytes = data_encoding::HEXLOWER.decode(hex).expect("hex");

@@ -171,9 +171,9 @@ pub fn expected_dump(archive: &str, name: &str) -> Option<Vec<serde_json::Value>
     Some(text.lines().map(|line| serde_json::from_str(line).expect("JSON line")).collect())
 }
 
-/// Held while [`run`] starts raftlog. Between fork and exec, a child holds every descriptor of this
-/// process, even one that another test has just closed. A raftlog that started at the same time
-/// would report that file as in use.
+/// Lets [`run`] start only one raftlog at a time. Between fork and exec, a child has a copy of
+/// every descriptor of this process. So a file stays open in the child even after a test has closed
+/// it. If that test started raftlog at this moment, raftlog would report the file as in use.
 static STARTING: Mutex<()> = Mutex::new(());
 
 /// Runs the real binary with `arguments`, without a terminal.

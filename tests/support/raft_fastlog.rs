@@ -84,7 +84,7 @@ pub fn unpacked(bundled: &Bundled, dir: &Path) -> PathBuf {
             fs::write(&path, bytes).expect("write");
         }
     }
-    assert!(path.is_file(), "{} is no fixture", path.display());
+    assert!(path.is_file(), "{} is not a fixture", path.display());
     path
 }
 

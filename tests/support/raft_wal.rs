@@ -9,7 +9,7 @@ use data_encoding::{BASE64, HEXLOWER};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
-/// A bundled directory.
+/// A raft-wal log directory inside one of the fixtures in this repository.
 pub struct Bundled {
     /// The fixture that contains the directory.
     pub fixture: &'static str,

@@ -111,8 +111,9 @@ impl ArchiveDir {
         ArchiveDir { format: &lz4::FORMAT, ..self }
     }
 
-    /// Creates `dir`, one log's subdirectory of the archive, and locks it. The lock keeps out a
-    /// process that has a copy of the same log. `None` if the file system has no locks.
+    /// Creates `dir`, one log's subdirectory of the archive, and locks it. A copy of the log would
+    /// use the same subdirectory, so the lock keeps out any process that archives such a copy.
+    /// Returns `None` if the file system has no locks.
     fn lock_log(&self, dir: &Path) -> Result<Option<Box<dyn Held>>, IoError> {
         let exists = |error: &io::Error| error.kind() == ErrorKind::AlreadyExists;
         match self.vfs.create_dir(dir) {

@@ -163,8 +163,9 @@ impl Batch {
     }
 
     /// Records a snapshot that replaces all entries up to and including its index. The index may be
-    /// beyond the end of the log. Entries after it stay. So if the entry at that index has a
-    /// different term, a follower must truncate its log first.
+    /// beyond the end of the log. Entries after the index stay. If the entry at that index has a
+    /// different term than the snapshot, the batch is refused: a follower must truncate its log
+    /// first.
     ///
     /// # Errors
     /// `TooLarge`.
@@ -271,8 +272,8 @@ pub(super) struct GroupExtent {
 }
 
 impl GroupExtent {
-    /// Applies an effect and returns the new ends, or why the effect is refused. `term_at` returns
-    /// the term of the entry at an index, if readers can see an entry there.
+    /// Returns the extent after an effect, or why the effect is refused. `term_at` returns the term
+    /// of the entry at an index, if readers can see an entry there.
     pub(super) fn after(
         self,
         Effect { group, change }: &Effect,

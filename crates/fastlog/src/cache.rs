@@ -1,8 +1,9 @@
 //! The frame cache. A frame is a batch as it is stored in the file, or a part of a large batch.
 //!
 //! With the memory-first strategy, frames stay in the cache at least until they are written. With
-//! [`Memory::Eager`] and [`Memory::Lazy`], frames that were written or read are kept, too. Above
-//! the budget, blocks that were not read recently are evicted (second-chance policy).
+//! [`Memory::Eager`] and [`Memory::Lazy`], frames that were written or read are kept, too. Such
+//! frames are kept in blocks of consecutive frames. When the cache exceeds its memory budget, it
+//! evicts blocks that were not read recently (second-chance policy).
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
@@ -290,8 +291,10 @@ pub(super) fn load_uncompacted(
     blocks
 }
 
-/// Divides each segment into pieces of [`LOAD_BYTES`]. For each piece with needed frames, returns
-/// where the first and the last of them begin. The key is the segment and the piece number.
+/// Divides each segment into pieces of [`LOAD_BYTES`], and finds the frames that hold uncompacted
+/// entries. The result has an item for each piece in which such frames begin. The key is the
+/// segment and the piece number. The value is the offsets of the first and the last of these
+/// frames.
 fn uncompacted_pieces(tables: &Tables) -> BTreeMap<(SegmentNo, u64), (u64, u64)> {
     let mut needed = BTreeMap::new();
     for group in tables.groups.values() {

@@ -1,6 +1,6 @@
 //! Decides whether a flush bypasses the page cache. Bypassing is faster on some disks and slower on
-//! others, so the log times both ways as it runs. It then bypasses the cache until the next
-//! measurement, unless bypassing was clearly slower.
+//! others. So while the log runs, it measures how long flushes take with and without the cache.
+//! Unless bypassing was clearly slower, the log then bypasses the cache until the next measurement.
 //!
 //! The choice applies to small and large flushes alike, because switching is expensive: after a
 //! write has bypassed the cache, a cached write must first read its page from the disk.
@@ -25,7 +25,8 @@ const SIZE_FACTOR: u64 = 3;
 pub(super) struct CacheBypass {
     option: PastCache,
     trial: Trial,
-    /// Whether the current flush bypasses the cache; `None` if it had no choice.
+    /// Whether the current flush bypasses the cache. `None` if this was not decided by measurement,
+    /// so that the time of the flush is not recorded.
     current: Option<bool>,
 }
 
@@ -104,8 +105,8 @@ impl CacheBypass {
     }
 
     /// Records how long a flush took. The time is used only if [`CacheBypass::should_bypass`] was
-    /// called for this flush. Other flushes had no choice, and may be slower because their file
-    /// grows.
+    /// called for this flush. Other flushes could not have bypassed the cache, and they may be
+    /// slower because their file grows.
     pub(super) fn record_time(&mut self, time: Duration) {
         if let Some(bypassed) = self.current.take() {
             self.trial.record_time(bypassed, time);

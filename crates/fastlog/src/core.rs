@@ -159,7 +159,9 @@ impl Core {
         };
         let skip = index.0 - span.range.first().0;
         let at = usize::try_from(span.at).ok()?;
-        // Fast path: the span of a single plain entry has all its fields, so nothing is decoded.
+        // Fast path: the span (a run of similar entries in the index) consists of just this entry,
+        // and the entry has no optional field except its payload. The span then holds the entry's
+        // other fields and the position of the payload, so nothing has to be decoded.
         if let (0, Some(payload)) = (skip, span.payload()) {
             let Shape { term, kind, kind_code, .. } = span.shape;
             let payload = Some(records.slice(payload)?);
@@ -446,7 +448,7 @@ impl Core {
     /// Wakes all waiting threads. Must be called after every change that they may wait for.
     fn wake(&self, state: Locked<'_>) {
         let (has_sleepers, has_submitters) = (state.sleepers > 0, state.waiting_submitters > 0);
-        // The woken threads need the lock at once.
+        // Release the lock first, because the threads need it as soon as they wake up.
         drop(state);
         if has_submitters {
             self.wakeups.fetch_add(1, Ordering::Relaxed);
@@ -572,8 +574,8 @@ impl Core {
         drop(state);
         let mut synced = self.syncs.sync(now);
         if self.level == Durability::Low {
-            // Recovery learns from the sync point how far the log is synced. The other levels write
-            // the sync point when the log is idle.
+            // The sync point is a record on disk that tells recovery how far the log is synced.
+            // This durability level writes it here. The other levels write it when the log is idle.
             synced = synced.and_then(|()| self.syncs.write_sync_point());
         }
         synced.map_err(|error| self.notify_failure(error))?;
@@ -591,8 +593,8 @@ impl Core {
         self.sync_written()
     }
 
-    /// Writes all accepted batches if possible, and accepts no more. If `seals` is set,
-    /// also syncs them at every level and records that the log ends here.
+    /// Writes all accepted batches if possible, and accepts no more. If `seals` is set, also syncs
+    /// the batches, whatever the durability level, and records that the log ends here.
     pub(super) fn close(&self, seals: bool) -> Result<(), Error> {
         let (mut state, mut guard) = self.wait_for_writer();
         if std::mem::replace(&mut state.closed, true) {

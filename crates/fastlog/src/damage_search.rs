@@ -41,8 +41,9 @@ impl Walk<'_> {
         Ok((frames, first_frame))
     }
 
-    /// The first segment after the stop, up to `newest`, that is missing or has no valid header.
-    /// Also returns what is wrong with it.
+    /// Checks the segments after `stop`, the place where the replay stopped, up to `newest`.
+    /// Returns the first one that is missing or has no valid header, and what is wrong with it.
+    /// Returns `None` if there is no such segment.
     pub(super) fn first_segment_without_header(
         &self,
         stop: &Stop,
@@ -84,7 +85,8 @@ impl Walk<'_> {
     }
 
     /// Calls `visit` for every valid frame from `place` onward, including those in unread segments,
-    /// until `visit` returns `Break`. The frame is `None` if a newer version wrote it.
+    /// until `visit` returns `Break`. `visit` gets `None` instead of the frame if a newer version
+    /// of FastLog wrote that frame.
     fn search(
         &mut self,
         place: Option<FramePlace>,
@@ -129,8 +131,9 @@ impl Walk<'_> {
         Ok(())
     }
 
-    /// The first valid frame after the stop that begins a batch. Replay can resume there after
-    /// damage.
+    /// Searches after `stop`, the place where the replay stopped, for the first valid frame that
+    /// begins a batch. After damage, the replay can resume at that frame. Returns `None` if the
+    /// search finds no such frame.
     pub(super) fn find_next_batch(
         &mut self,
         stop: &Stop,

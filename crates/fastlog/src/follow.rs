@@ -111,9 +111,11 @@ impl Follower {
                 self.bytes_before = None;
                 continue;
             }
-            // The writer may have finished the previous segment and begun this one after
-            // `read_segment`. Then the next look succeeds. If the mismatch persists, the log
-            // continues from a different frame.
+            // If the next segment has a valid header here, that header does not continue from the
+            // last frame read. This can be harmless: since `read_segment` returned, the writer may
+            // have added frames to the current segment and begun the next one. The next look then
+            // reads those frames. But if the mismatch persists, the log continues from a different
+            // frame.
             let is_mismatch = found == Followed::Nothing && head.is_some();
             self.mismatches = if is_mismatch { self.mismatches.saturating_add(1) } else { 0 };
             return Ok(if self.mismatches >= MISMATCHES_MAX { Followed::Lost } else { found });
@@ -150,7 +152,7 @@ impl Follower {
         if self.unfinished.is_none() {
             return Ok(Followed::Nothing);
         }
-        // `files` may still have an older file of this name open.
+        // `files` may still hold a handle to an older file that had this segment's name.
         self.files.close(number);
         let mut scan = Scan::starting(Arc::clone(&file), self.uid, self.next)?;
         let mut found = Followed::Nothing;
@@ -160,7 +162,8 @@ impl Follower {
                 match self.visit_op(step.op, visit) {
                     Ok(ControlFlow::Continue(())) => {}
                     Ok(ControlFlow::Break(())) => return Ok(Followed::Ended),
-                    // These frames were valid a moment ago, so their segment is being removed.
+                    // The scan has just found these frames valid. If they cannot be read now, their
+                    // segment is being removed.
                     Err(Error::Gone { .. } | Error::Fault(_)) => return Ok(Followed::Lost),
                     Err(error) => return Err(error),
                 }

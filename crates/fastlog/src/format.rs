@@ -1,8 +1,8 @@
 //! The file format of FastLog, version 1. Field offsets are known only to this module.
 //!
 //! `FORMAT.md`, included below, explains the format and its terms, such as anchor, sync slot and
-//! filler. If a constant here or the layout changes, existing logs can no longer be read, and
-//! `tests/fastlog/file_format.rs` fails.
+//! filler. If the layout changes, or a constant that readers depend on, existing logs can no longer
+//! be read, and `tests/fastlog/file_format.rs` fails.
 #![doc = include_str!("FORMAT.md")]
 
 use raftlog_model::bytes::Crc32;
@@ -63,7 +63,7 @@ pub const FRAME_PAYLOAD_MAX: usize = 1 << 30;
 pub const FRAME_PAYLOAD_TARGET: usize = 256 << 10;
 /// Largest combined size of the payload, extensions and note of one entry.
 pub const ENTRY_CONTENT_MAX: usize = (1 << 29) - 1;
-/// Largest name, schema, key, id or candidate.
+/// Maximum length in bytes of a group name, schema, stable key, snapshot id or vote candidate.
 pub const TEXT_MAX: usize = 1 << 16;
 /// Largest batch with its frame headers.
 pub const BATCH_BYTES_MAX: u64 = 1 << 30;

@@ -7,14 +7,14 @@ use std::time::Duration;
 /// For flushes up to this duration, sleeping and waking would cost a large part of the flush time.
 /// The waiting threads poll instead, yielding the processor in a loop.
 const POLLED_FLUSH_MAX: Duration = Duration::from_micros(500);
-/// Threads poll only if there are at least this many per processor. With fewer, polling would
-/// keep many processors busy and save little.
+/// Threads poll only if at least this many threads per processor wait for a flush. With fewer
+/// threads, polling would keep many processors busy and save little.
 const THREADS_PER_PROCESSOR: usize = 4;
 /// If a polling thread gets the processor back this late, other work needs the processor. Sleeping
 /// is better then, because the scheduler favours a woken thread over one that has yielded.
 const LATE: Duration = Duration::from_millis(1);
 /// Threads stop polling for a while if delays of at least [`LATE`] take more than
-/// `1 / TIME_PER_DELAY` of the time.
+/// `1 / DELAY_SHARE_DIVISOR` of the time.
 const DELAY_SHARE_DIVISOR: u32 = 50;
 /// The share of delays is measured over this period, so a single short delay causes no pause. A
 /// pause is never longer than this period.
@@ -41,8 +41,8 @@ impl GroupCommit {
     /// `processors` is `None` if threads must not poll.
     pub(super) fn new(processors: Option<u32>) -> GroupCommit {
         let processors = processors.and_then(|count| usize::try_from(count).ok());
-        let polls_from = processors.map(|count| count.saturating_mul(THREADS_PER_PROCESSOR));
-        GroupCommit { min_threads_for_polling: polls_from, ..GroupCommit::default() }
+        let min_threads = processors.map(|count| count.saturating_mul(THREADS_PER_PROCESSOR));
+        GroupCommit { min_threads_for_polling: min_threads, ..GroupCommit::default() }
     }
 
     /// Records a synced flush for which `threads` threads waited.
@@ -51,14 +51,16 @@ impl GroupCommit {
     }
 
     /// The time until which a flush that has `batches` batches waits for more. It waits at most as
-    /// long as the previous flush took. `None` if all expected batches have arrived, so a single
-    /// thread never waits.
+    /// long as the previous flush took. One batch is expected from each thread that waited for the
+    /// previous flush. Returns `None` if that many batches have arrived, so a thread that writes
+    /// alone never waits.
     pub(super) fn wait_for_batches_until(&self, batches: usize) -> Option<Duration> {
         (batches < self.threads).then(|| self.ended.saturating_add(self.took))
     }
 
     /// The time until which a waiting thread polls before it sleeps: long enough to collect and
-    /// write the next flush.
+    /// write the next flush. `None` if the thread should not poll: polling is disabled or paused,
+    /// too few threads wait, or the previous flush was too slow.
     pub(super) fn polls_until(&self) -> Option<Duration> {
         let are_many = self.min_threads_for_polling.is_some_and(|from| self.threads >= from);
         let polls = are_many && self.took <= POLLED_FLUSH_MAX && self.ended >= self.paused_until;
@@ -96,8 +98,9 @@ mod tests {
         }
     }
 
-    /// Lets 16 writers poll for ten seconds. Each flush takes `took`, and the writers get the
-    /// processor `delay` after it. Returns how often they polled.
+    /// Lets 16 writers poll for ten seconds. Each flush takes `took`. After a flush, the time
+    /// `delay` passes before the polling writers get the processor back. Returns the number of
+    /// flushes during which they polled.
     fn polls(took: Duration, delay: Duration) -> u32 {
         let (mut group_commit, mut now, mut polls) = (GroupCommit::new(Some(2)), us(5_000_000), 0);
         while now < us(15_000_000) {

@@ -167,7 +167,8 @@ struct Slot {
     payload: u32,
     /// First index of the span, relative to the first index of the chunk.
     index_in_chunk: u16,
-    /// Position of the other fields in [`Chunk::shared`].
+    /// Position in [`Chunk::shared`] of the span's remaining fields, which it shares with other
+    /// spans.
     shared: u16,
 }
 
@@ -327,7 +328,7 @@ impl EntryIndex {
     }
 
     /// Removes the chunks in which all entries are compacted. `last` is the last compacted index.
-    /// The next chunk may still contain compacted entries.
+    /// The first of the remaining chunks may still contain compacted entries.
     pub(super) fn compact(&mut self, last: LogIndex) {
         while self.0.pop_front_if(|(_, chunk)| chunk.last <= last).is_some() {}
     }

@@ -11,7 +11,7 @@ use crate::policy::{BATCH_ENTRIES, QUEUE_ENTRIES};
 /// The range of an option. A value outside it is clamped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limit {
-    /// The field of [`Options`](crate::Options) that sets this limit.
+    /// The field of [`Options`](crate::Options) to which this range applies.
     pub option: &'static str,
     /// The default value.
     pub default: u64,

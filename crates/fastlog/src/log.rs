@@ -179,9 +179,10 @@ impl FastLog {
     /// Blocks while the write queue is full. In memory-first mode, readers see the batch as soon as
     /// it is accepted.
     ///
-    /// When a batch fails, so does every batch already queued after it. Batches submitted after the
-    /// failure are unaffected. So if a batch depends on an earlier one, wait for the earlier one
-    /// first.
+    /// When a batch fails, so does every batch already queued after it. A batch that is submitted
+    /// after the failure does not fail with it, and the caller may not know of the failure yet. So
+    /// if a batch depends on an earlier one, wait for the earlier batch to succeed before you
+    /// submit the later one.
     ///
     /// # Errors
     /// `Refused` (nothing was changed); `Io` if the queue was full and flushing it failed;
@@ -231,10 +232,11 @@ impl FastLog {
         self.core.state().group_marks(group)
     }
 
-    /// Waits until all operations up to `op` have reached `mark`. Returns `None` when
-    /// [`FastLog::now`] reaches `deadline` first. `op` is a number from [`FastLog::watermarks`] or
-    /// [`FastLog::group_watermarks`], or a higher one that is not assigned yet. If the operation
-    /// `op` failed, this waits until a later operation has reached `mark`.
+    /// Waits until all operations up to `op` have reached the stage `mark`: accepted, written or
+    /// durable. Returns `None` if [`FastLog::now`] reaches `deadline` first. `op` is a number from
+    /// [`FastLog::watermarks`] or [`FastLog::group_watermarks`], or a higher one that is not
+    /// assigned yet. If the operation `op` failed, this waits until a later operation has reached
+    /// `mark`.
     ///
     /// # Errors
     /// `Poisoned`, `Closed`.
@@ -298,9 +300,9 @@ impl FastLog {
         std::iter::from_fn(move || reader.as_mut()?.next_entry())
     }
 
-    /// Removes segments that are no longer needed, after copying them to the archive if there is
-    /// one. Before removing any, it writes and syncs the state of every group, because the segments
-    /// may hold the only record of that state.
+    /// Removes segments that are no longer needed. If the log has an archive, the segments are
+    /// copied there first. Before any segment is removed, the state of every group is written and
+    /// synced, because the segments may hold the only record of that state.
     ///
     /// # Errors
     /// `Io`, `Poisoned`. Segments that could not be archived are kept.

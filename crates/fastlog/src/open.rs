@@ -79,8 +79,9 @@ impl Opener<'_> {
     fn writer_options(&self, settings: &Settings) -> WriterOptions {
         let fill_step = match settings.level {
             Durability::High => self.options.fill_step(),
-            // Zero-filling speeds up syncs, but these levels do not sync each flush. Here it only
-            // lets the system write several pages in one call, so a small step is enough.
+            // Filling a segment with zeros in advance speeds up syncs, but these levels do not sync
+            // each flush. At these levels, zero-filling only lets the system write several pages in
+            // one call, so a small step is enough.
             Durability::Mid | Durability::Low => {
                 self.options.fill_step().min(UNSYNCED_FILL_STEP_MAX)
             }
@@ -138,8 +139,8 @@ impl Opener<'_> {
                 }
             }
         }
-        // An interrupted creation may have left this empty directory behind without making its name
-        // durable.
+        // Sync the parent even if the log's directory already existed: an interrupted creation may
+        // have left that directory behind without making its name durable.
         let parent = parent_of(self.dir);
         self.vfs.sync_dir(parent).map_err(|error| IoError::new("sync", parent, error))?;
         let files = self.files();

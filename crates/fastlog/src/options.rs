@@ -86,9 +86,10 @@ pub enum Stepping {
     Caller,
 }
 
-/// How a log is created or opened. For an option that is `None`, an existing log uses its recorded
-/// value, and a new log uses the default. An explicit value is recorded for the next open. Numbers
-/// are clamped to their limits ([`crate::limits`]).
+/// How a log is created or opened. A log records its `level`, `strategy`, `flush` and
+/// `segment_bytes`. If one of these options is `None`, an existing log uses its recorded value, and
+/// a new log uses the default. Otherwise the given value is recorded for the next open. Numbers are
+/// clamped to their limits ([`crate::limits`]).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Options {
     /// Durability level. The default is 1 (high).
@@ -116,9 +117,10 @@ pub struct Options {
     pub past_cache: Option<PastCache>,
     /// Which entries are kept in memory.
     pub memory: Memory,
-    /// Whether [`Flush::Batch`] flushes early when writers are blocked on the flush, as they are in
-    /// disk-first mode. The threshold and interval are then only upper bounds. Concurrent writers
-    /// still share a flush, but a lone writer does not wait for others.
+    /// Whether a log with [`Flush::Batch`] flushes early if writers are waiting for the flush, as
+    /// they do in disk-first mode. If this option is set, the threshold and the interval are only
+    /// upper bounds. Concurrent writers still share a flush, but a lone writer does not wait for
+    /// others.
     ///
     /// With any flush policy, this also lets concurrent writers poll instead of sleeping during
     /// short syncs.
@@ -182,8 +184,9 @@ impl Options {
         self
     }
 
-    /// Resolves each `None` to the value that an existing log has `recorded`, or else to the
-    /// default, and clamps the result.
+    /// The settings that a log records. Each option that is `None` takes its value from `recorded`,
+    /// the settings of an existing log. A new log has none, and gets the defaults. The values are
+    /// clamped to their limits.
     pub(super) fn settings(&self, recorded: Option<Settings>) -> Settings {
         let recorded = recorded.unwrap_or(Settings {
             level: Durability::High,

@@ -1,5 +1,8 @@
 //! Reads the entries of one Raft group: looks them up in the group's index, gets their frame from
 //! memory or from the file, and decodes them. A frame from the file is verified by its checksum.
+//!
+//! The index consists of chunks, and each chunk holds spans. A [`Span`] locates consecutive entries
+//! that are stored in the same record.
 
 use std::io::ErrorKind;
 use std::path::Path;
@@ -133,8 +136,9 @@ impl RangeReader {
         let old_chunk = self.chunk.replace(Arc::clone(&chunk));
         if let (true, Some(old_chunk), Some(previous)) = (*live, old_chunk, wanted.previous())
             && let Some(returned) = old_chunk.span(previous)
-            // A write replaces the entry `previous` before it adds a new entry `wanted`. So if
-            // `chunk` already has the new `wanted`, this later lookup finds the new `previous`.
+            // A write replaces the entry `previous` before it adds a new entry `wanted`. `previous`
+            // is looked up here, after `chunk` was fetched. So if `chunk` already has the new
+            // `wanted`, this lookup is sure to find the new `previous`.
             && let Some(current) =
                 lookup.chunk(self.group, previous).and_then(|chunk| chunk.span(previous))
             && (returned.frame, returned.at) != (current.frame, current.at)
@@ -239,7 +243,8 @@ impl RangeReader {
                 _ if self.source.live && self.source.files.is_purged(segment) => {
                     return Err(Error::Gone { index });
                 }
-                // The buffer may have been read before the frame was written.
+                // The reader may have filled its buffer before the frame was written, so try once
+                // more with a new reader.
                 Ok(_) if may_retry => (self.reader, may_retry) = (None, false),
                 Ok((other, _)) => {
                     // The index stores neither sequence nor checksum, so zeros stand in for them.

@@ -1,4 +1,6 @@
 //! Lists every record, header and slot in a log's files, and reports whether each is still in use.
+//! A slot is one of two sectors that are written alternately, so that a write never destroys the
+//! current value.
 
 use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
@@ -179,7 +181,7 @@ impl LogView {
             }
             match found {
                 Some(Found::Frame(_)) => {}
-                // This version cannot read the frame that was found, so the search continues.
+                // This version of FastLog cannot read the frame that was found, so keep searching.
                 Some(_) => reader.seek(end + 1),
                 None => return Ok(()),
             }

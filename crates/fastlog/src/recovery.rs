@@ -115,8 +115,9 @@ pub(super) struct Verdict {
     pub(super) frames: u64,
     /// The first segment in use that is missing or has no valid header, and what is wrong with it.
     lost_header: Option<(SegmentNo, FaultKind)>,
-    /// Highest sync point in the log, before or after the stop. If the log continues after damage,
-    /// this is the last lost frame instead.
+    /// Highest sync point in the log, before or after the stop. If [`judge_damage`] was given a
+    /// batch at which the log continues, this is instead the sequence number of the last frame that
+    /// is lost before that batch.
     pub(super) sync_point: Sequence,
     /// Like `sync_point`, but only from data before the stop, which recovery keeps.
     pub(super) sync_point_before: Sequence,
@@ -124,7 +125,8 @@ pub(super) struct Verdict {
     pub(super) expected: Sequence,
 }
 
-/// Examines what follows `stop`, and classifies it. `newest` is the anchor's newest segment.
+/// Examines what follows `stop`, and classifies it. `newest` is the newest segment that the anchor
+/// file lists as in use.
 pub(super) fn judge(
     walk: &mut Walk<'_>,
     stop: Stop,
@@ -149,7 +151,8 @@ pub(super) fn judge(
 }
 
 /// Like [`judge`], but for a log that is known to be damaged and has already been searched past the
-/// damage. Reading resumes at `next_batch`, so the damage ends there.
+/// damage. Reading resumes at `next_batch`, so the damage ends there. `next_batch` is `None` if the
+/// search found no batch after the damage.
 pub(super) fn judge_damage(
     walk: &mut Walk<'_>,
     stop: Stop,
@@ -170,7 +173,8 @@ pub(super) fn judge_damage(
     };
     let mut evidence = Evidence::of(walk, &stop, bytes > 0, lost_header.is_some());
     if Case::of(&evidence).may_end_here() {
-        // The log is known to continue, so treat the expected frame as synced.
+        // The caller already knows that the log is damaged, so the stop must not count as its end.
+        // Treating the expected frame as synced makes `Case::of` report damage.
         evidence.sync_point = walk.head.next;
     }
     let (case, expected) = (Case::of(&evidence), walk.head.next);
@@ -257,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn a_later_segment_that_does_not_continue_the_log_was_being_created() {
+    fn a_later_segment_that_does_not_continue_the_log_is_disconnected() {
         assert_eq!(
             Case::of(&Evidence { segments_follow: true, ..end_of_log() }),
             Case::Disconnected

@@ -65,8 +65,11 @@ pub(super) struct Section {
     pub(super) steps: Vec<Step>,
     pub(super) frames: u64,
     pub(super) frame_bytes: u64,
+    /// The highest sync point that these frames record. A sync point is the sequence number of the
+    /// last frame known to be synced.
     pub(super) sync_point: Sequence,
-    /// The first frame, and one every [`KNOWN_FRAME_BYTES`].
+    /// The sequence numbers and locations of a sample of the frames: the first frame, and then one
+    /// frame about every [`KNOWN_FRAME_BYTES`] bytes.
     pub(super) known_frames: Vec<(Sequence, FramePlace)>,
     /// Memory used by the steps, in bytes.
     memory_bytes: usize,
@@ -76,7 +79,8 @@ pub(super) struct Section {
 pub(super) struct Scan {
     reader: SegmentReader,
     batches: Batches,
-    /// How the scan ended; `None` until then. `Ok` holds the result of [`Scan::into_end`].
+    /// How the scan ended; `None` while it is still running. `Ok` holds what was found instead of
+    /// the next frame, and whether the scan ended in the middle of a batch.
     end: Option<Result<(FaultKind, bool), Error>>,
 }
 
@@ -332,7 +336,8 @@ fn read_ahead_with<T>(
         let spawned = (0..threads)
             .filter(|_| thread::Builder::new().spawn_scoped(scope, read).is_ok())
             .count();
-        // Without a thread, the walk would wait for sections forever.
+        // If no thread could be started, drop the channels. Otherwise the walk would wait forever
+        // for sections that nobody sends.
         sections.retain(|_, _| spawned > 0);
         work(ReadAhead { sections, stop: stop.clone() })
     })

@@ -104,8 +104,8 @@ impl NamedFile {
         Ok(head.get(..read).is_none_or(|head| first_nonzero(head).is_none()))
     }
 
-    /// Whether the header of the frame `sequence` seems to be at `offset`. Does not verify the
-    /// checksum.
+    /// Whether the bytes at `offset` look like the header of the frame with this sequence number.
+    /// Does not verify the checksum.
     pub(super) fn has_frame_header(
         &self,
         offset: u64,
@@ -197,9 +197,8 @@ impl Files {
         let file = opened.map_err(|error| IoError::new("open", &path, error))?;
         let broken_batches = self.broken_batches.iter().filter(|place| *place.file == *path);
         let end = |place: &Place| place.offset_bytes.saturating_add(place.len_bytes);
-        let split_ranges = broken_batches.map(|place| place.offset_bytes..end(place)).collect();
-        let file =
-            Arc::new(NamedFile { path: Arc::from(path), file, broken_batches: split_ranges });
+        let broken_batches = broken_batches.map(|place| place.offset_bytes..end(place)).collect();
+        let file = Arc::new(NamedFile { path: Arc::from(path), file, broken_batches });
         while open.len() >= self.open_max {
             open.pop_first();
         }
@@ -419,9 +418,9 @@ impl SegmentReader {
         Ok(false)
     }
 
-    /// Advances to the next valid frame whose sequence is in `range`, and returns it. Returns
-    /// `None` if there is none, or if the search has used up `budget`: the number of bytes that it
-    /// may checksum without finding a frame.
+    /// Advances to the next valid frame whose sequence is in `range`, and returns it. `budget` is
+    /// the number of bytes that the search may checksum without finding a frame. Returns `None` if
+    /// there is no such frame, or if the budget is used up.
     pub(super) fn find_valid(
         &mut self,
         range: std::ops::RangeInclusive<Sequence>,

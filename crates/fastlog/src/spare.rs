@@ -45,7 +45,8 @@ struct State {
     next: SegmentNo,
     /// The finished spares, numbered consecutively from `next`.
     ready: VecDeque<Spare>,
-    /// If another spare is requested, the size up to which it will be filled with zeros.
+    /// The size up to which the requested spare will be filled with zeros; `None` if no request is
+    /// waiting.
     requested: Option<u64>,
     /// A partly written spare, and the size up to which it will be filled. Its number is `next`,
     /// because a spare is only created when there is no other.
@@ -163,7 +164,8 @@ impl Spares {
         let filled = file.size().ok()?;
         write_zeros(&file, 0, FRAMES_OFFSET).ok()?;
         // This sync is not needed for safety: if a crash brought the old header back, recovery
-        // would remove the file. But with durable zeros, tools that only read the log see a spare.
+        // would remove the file. But tools that only read the log run no recovery, and they
+        // recognize the file as a spare only if the zeros are durable.
         file.sync().ok()?;
         drop(file);
         // The recycled spare is ready for use, so it replaces any unfinished spare.

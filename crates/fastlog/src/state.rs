@@ -38,9 +38,10 @@ const COLLECT_BYTES: u64 = 1 << 20;
 /// buffer. The thread's next batch then uses memory that is still in the CPU cache.
 const LARGE_BYTES: usize = 16 << 10;
 
-/// The error slot shared by all operations since the previous failed flush. When a flush fails, its
-/// error is stored here, together with the number of the last operation that is still in the log.
-/// All later operations that share the slot have failed.
+/// A slot for the error of a flush. All operations share one empty slot until a flush fails. The
+/// error is then stored in that slot, together with the number of the last operation that is still
+/// in the log. The operations with higher numbers that share the slot have failed. Operations that
+/// are accepted afterwards get a new, empty slot.
 #[derive(Default)]
 pub(super) struct Failure(OnceLock<(OpNo, Error)>);
 
@@ -172,8 +173,9 @@ pub(super) struct State {
     in_flight: Amount,
     /// When the oldest waiting batch was accepted. Only set if flushes are delayed.
     waiting_since: Duration,
-    /// Whether a queued batch needs a later mark than the mode usually requires, as a vote does. If
-    /// so, the queue is flushed without delay.
+    /// Whether the queue must be flushed without delay. This is set if the acknowledgement of a
+    /// queued batch waits for a later mark than is usual in this mode. For example, a vote may have
+    /// to be durable before it is acknowledged.
     urgent: bool,
     /// Flushed batches whose memory can be reused.
     reusable: Vec<Accepted>,
@@ -181,8 +183,9 @@ pub(super) struct State {
     pub(super) tail: Tail,
     /// A copy of [`Writer::oldest_file`].
     pub(super) oldest_file: SegmentNo,
-    /// The last operation that removes entries and was passed to `submit`. `submit` does not wait
-    /// for the flush, so its caller may go on to purge before the operation is written.
+    /// The most recent entry-removing operation that was passed to `submit`. Because `submit` does
+    /// not wait for the flush, its caller may start a purge before the operation is written. The
+    /// purge must then flush first; see [`State::purge_must_flush`].
     pub(super) submitted_removal: OpNo,
     /// The last operation whose ticket (the handle that `submit` returns) was dropped before the
     /// operation was written.
@@ -359,7 +362,7 @@ impl State {
         }
         let groups = (self.group_count + checked.added).saturating_sub(checked.removed);
         let limit = self.rules.groups_max;
-        // A log that already has more groups may keep them.
+        // A log that already has more groups than the limit may keep them, but may not gain more.
         if groups > limit.max(self.group_count) {
             return Err(self.undo(Refusal::TooManyGroups { limit }));
         }
@@ -459,8 +462,9 @@ impl State {
         })
     }
 
-    /// Whether a purge must flush first. It must if its caller may have submitted a compaction
-    /// without waiting for it, or if batches are queued and no other thread is about to flush them.
+    /// Whether a purge must flush first. This is so in two cases: the caller of the purge may have
+    /// submitted a compaction that is not visible yet, or batches are queued and no other thread is
+    /// about to flush them.
     pub(super) fn purge_must_flush(&self) -> bool {
         let nobody_flushes = self.writer.is_some() && self.waiting_submitters == 0;
         self.submitted_removal > self.marks.at(self.rules.promise.visible)
@@ -566,7 +570,8 @@ impl State {
     }
 
     /// Keeps flushed batches so that new ones can reuse their memory. Returns the batches that the
-    /// caller must free. `submits` is true if the calling thread submits batches.
+    /// caller must free. `submits` is true if the calling thread also submits batches. Such a
+    /// thread keeps the buffer of a large last batch for its own next batch; see [`LARGE_BYTES`].
     pub(super) fn keep_for_reuse(
         &mut self,
         mut flushed: Vec<Accepted>,

@@ -323,7 +323,7 @@ impl Syncs {
         let active = lock(&self.segments).last().cloned();
         if let Some(active) = &active {
             // The anchor may only list a segment whose header and directory entry are durable. If
-            // the segment has no frames, they may not be synced yet, so sync them here.
+            // the segment has no frames, these two may not be synced yet, so sync them here.
             let named = state.anchor.current().newest;
             if self.durable() > active.sync_point
                 || !state.anchor.is_durable()

@@ -150,8 +150,8 @@ impl Tables {
         }
     }
 
-    /// Stops treating missing records as errors. If the end of a base is missing, groups that the
-    /// base did not fully restore keep their previous state.
+    /// Stops treating missing records as errors. If a base is being applied, its remaining records
+    /// are missing, so the groups that it has not fully restored get their previous state back.
     pub(super) fn accept_missing_records(&mut self) {
         self.is_complete = false;
         let base = std::mem::replace(&mut self.base, BaseProgress::None);
@@ -312,7 +312,8 @@ impl Tables {
 
     /// Begins a base, which refers to entries in the segment `oldest_needed` and later ones.
     fn begin_base(&mut self, oldest_needed: SegmentNo) {
-        // Skip the base if that segment was removed, because a later base then exists. Also skip it
+        // Skip the base if the segment `oldest_needed` was removed. A segment is removed only after
+        // a base has been written that does not need it, so a later base must exist. Also skip it
         // if the state is complete and has history, because a base contains no history.
         if oldest_needed < self.oldest || (self.keeps_history && self.is_complete) {
             self.base = BaseProgress::Skipping;

@@ -74,8 +74,8 @@ impl Tail {
     }
 }
 
-/// Wraps `bytes` in an `Arc`. If no reader shares `old`, reuses that `Arc` and keeps its buffer for
-/// this thread's next batch.
+/// Wraps `bytes` in an `Arc`. `old` holds the bytes of an earlier batch. If no reader still shares
+/// `old`, its `Arc` is reused for `bytes`, and its old buffer is kept for this thread's next batch.
 fn share(bytes: Vec<u8>, old: Option<Arc<Vec<u8>>>) -> Arc<Vec<u8>> {
     if let Some(mut shared) = old
         && let Some(unused) = Arc::get_mut(&mut shared)

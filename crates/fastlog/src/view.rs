@@ -111,9 +111,9 @@ impl LogView {
         LogView::read(&vfs, dir, (live, with_archive), watch)
     }
 
-    /// Like [`LogView::open_watched`], or with `live` like [`LogView::open_live`], but reads the
-    /// log together with its [`ArchiveDir`](crate::ArchiveDir), if it has one. The view then also
-    /// shows the entries that were compacted.
+    /// Reads the log together with its [`ArchiveDir`](crate::ArchiveDir), if it has one. The view
+    /// then also shows the entries that were compacted. In all other respects, this works like
+    /// [`LogView::open_live`] if `live` is true, and like [`LogView::open_watched`] if it is false.
     ///
     /// Faults in the archive are reported as warnings. If the archive is damaged, the view shows
     /// only the log itself.
@@ -298,14 +298,15 @@ impl LogView {
         Some(state)
     }
 
-    /// The range of a group's compacted entries that the view can still read from the archive.
+    /// The range of a group's compacted entries that the view can still read from the archive;
+    /// `None` if there are no such entries.
     pub fn history(&self, group: &GroupId) -> Option<IndexRange> {
         let group = self.tables.group(*self.tables.names.get(group)?)?;
         IndexRange::new(group.bounds?.first(), group.history_end?)
     }
 
-    /// Streams the entries of a group inside `range`, in index order. An error with a fault means
-    /// that one part cannot be read; reading continues after it.
+    /// Streams the entries of a group inside `range`, in index order. An [`Error::Fault`] means
+    /// that one part of the log cannot be read. Reading continues after that part.
     pub fn entries(
         &self,
         group: &GroupId,
@@ -468,7 +469,8 @@ fn tail_fault(tail: &TornTail, case: Case, walk: &Walk<'_>) -> Fault {
     Fault::new(Code::R117, FaultKind::Note { found }).at(place)
 }
 
-/// Reports archived entries that do not connect to the log.
+/// Reports archived entries that a gap separates from the log, because the log continued after a
+/// snapshot. Returns `None` if the group has no such entries.
 fn skipped_history_fault(group: &Group) -> Option<Fault> {
     let found = format!(
         "the archive also has {}, but the log continued after a snapshot up to {}",

@@ -42,11 +42,11 @@ impl ChainHead {
         Sequence(self.next.0.saturating_sub(1))
     }
 
-    /// Whether `frame` is the next frame, given that `frames` frames of its batch were read.
-    pub(super) fn fits(&self, frame: &Frame, frames: u16) -> bool {
+    /// Whether `frame` is the next frame, given that `parts_read` frames of its batch were read.
+    pub(super) fn fits(&self, frame: &Frame, parts_read: u16) -> bool {
         let part_fits = match frame.kind {
-            FrameType::Filler => frames == 0,
-            FrameType::Batch | FrameType::Part => frames.checked_add(1) == Some(frame.part),
+            FrameType::Filler => parts_read == 0,
+            FrameType::Batch | FrameType::Part => parts_read.checked_add(1) == Some(frame.part),
         };
         part_fits && frame.sequence == self.next && frame.previous == self.previous
     }
@@ -175,7 +175,8 @@ impl<'f> Walk<'f> {
         }
     }
 
-    /// Makes segment `number` the current one. It is the first one, or it continues the log.
+    /// Makes segment `number` the current one. The segment must be the first of the walk, or must
+    /// continue the previous segment.
     fn begin_segment(&mut self, number: SegmentNo, header: SegmentHeader) -> Result<(), Error> {
         if self.walked.is_empty() {
             self.head = ChainHead::before(&header);
@@ -213,7 +214,8 @@ impl<'f> Walk<'f> {
             let fault = Fault::new(Code::R116, kind).at(file.place(offset, SECTOR_BYTES as u64));
             // This is only a warning, because the other slot and the frames also have sync points.
             let fault = fault.as_severity(Severity::Warning);
-            // The slots of segments that follow damage are read twice.
+            // The slots of a segment that follows damage are read twice, so make sure that each
+            // fault is reported only once.
             if !self.slot_faults.contains(&fault) {
                 self.slot_faults.push(fault);
             }

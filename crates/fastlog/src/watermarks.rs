@@ -35,10 +35,11 @@ impl Watermarks {
 pub(super) struct GroupOps(Vec<OpNo>);
 
 impl GroupOps {
-    /// Adds the newest operation. `watermarks` holds the log's current watermarks and the targets
-    /// of any running flush or sync. In the future, a watermark can only have one of these values,
-    /// or a value of at least `op`. So between two adjacent values in `watermarks`, only the
-    /// group's last operation needs to be kept.
+    /// Adds `op`, the group's newest operation, and forgets the operations that are no longer
+    /// needed. `watermarks` holds the log's current watermarks, and the operations up to which a
+    /// running flush or sync will move them. From now on, a watermark of the log is either one of
+    /// these values, or at least `op`. It never stops between two adjacent values of `watermarks`,
+    /// so of the group's operations between two such values, only the last needs to be kept.
     pub(super) fn push(&mut self, op: OpNo, watermarks: &[OpNo]) {
         self.0.push(op);
         self.0.dedup_by(|next, at| {

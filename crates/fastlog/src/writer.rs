@@ -1,6 +1,6 @@
-//! Writes frames to the active segment, and begins the next segment when it is full. Each batch
-//! arrives with its segment and offset already assigned. The writer also updates the anchor, the
-//! small file that lists the segments in use and records whether the log was closed.
+//! Writes frames to the active segment, and begins the next segment when the active one is full.
+//! Each batch arrives with its segment and offset already assigned. The writer also updates the
+//! anchor, the small file that lists the segments in use and records whether the log was closed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +22,8 @@ use raftlog_model::IoError;
 /// unit, and the larger the unit, the slower later small writes into it become.
 const ZEROS_BYTES: u64 = 64 << 10;
 static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
-/// If no sync follows, a write that extends the file is padded with zeros to a multiple of this.
+/// If no sync follows, a write that extends the file is padded with zeros until the file size is a
+/// multiple of this number.
 const PADDING_BYTES: u64 = 32 << 10;
 /// Files are zero-filled in advance as long as the average flush is at most this large. If flushes
 /// are larger, zero-filling only slows them down, because the disk writes every byte twice: first
@@ -240,16 +241,16 @@ impl Writer {
     /// Requests a spare file for the next segment once the active segment is full enough. Returns
     /// whether it made the request.
     pub(super) fn request_spare(&mut self) -> bool {
-        let WriterOptions { segment_bytes, fill_step, spares, rotation_sync: syncing, .. } =
-            self.options;
+        let WriterOptions { segment_bytes, fill_step, spares, rotation_sync, .. } = self.options;
         let is_small = self.average_bytes <= SMALL_FLUSH_BYTES_MAX;
-        let (due_after_quarters, size) = match syncing {
+        let (due_after_quarters, size) = match rotation_sync {
             RotationSync::Always if fill_step > 0 && is_small => (1, segment_bytes),
             // The spare will be empty. Such a file is quick to create, but slow to sync while it
             // grows. So request the spare late, in case a purge first provides a full-size file to
             // recycle.
             RotationSync::Always => (3, FRAMES_OFFSET),
-            // A zero-filled spare has to be synced, which is extra work below level 1.
+            // A zero-filled spare would have to be synced, which is extra work below level 1. So
+            // the spare is left empty at these levels.
             _ => (1, FRAMES_OFFSET),
         };
         let is_due = self.end().place.offset > segment_bytes / 4 * due_after_quarters;
@@ -276,8 +277,8 @@ impl Writer {
     /// Begins the next segment.
     #[cold]
     pub(super) fn rotate(&mut self, now: Duration) -> Result<(), Error> {
-        let WriterOptions { rotation_sync: syncing, unsynced_max, .. } = self.options;
-        if syncing == RotationSync::Always {
+        let WriterOptions { rotation_sync, unsynced_max, .. } = self.options;
+        if rotation_sync == RotationSync::Always {
             // This sync is not needed for safety, because every batch is synced before it is
             // acknowledged, whatever segment it is in. But it lets the next header record that all
             // of this segment is durable.
@@ -290,7 +291,7 @@ impl Writer {
             None => self.syncs.with_anchor(|anchor| anchor.current().newest.next()),
         };
         // A log's first segment and its directory entry are synced immediately at every level.
-        let is_synced = match syncing {
+        let is_synced = match rotation_sync {
             RotationSync::Always | RotationSync::OnRequest => true,
             RotationSync::Later => self.active.is_none(),
             RotationSync::AtTheEnd => false,
@@ -308,14 +309,14 @@ impl Writer {
             anchor.sync_point = sync_point;
             anchor.clean = false;
         };
-        match syncing {
+        match rotation_sync {
             RotationSync::AtTheEnd => self.syncs.with_anchor(|anchor| anchor.write(change))?,
             _ if is_synced => self.syncs.update_anchor(change)?,
             _ => {}
         }
         let file = Arc::clone(&active.file);
         // The bulk writer does not keep full segments open. It opens and syncs them at the end.
-        let keeps_full = syncing != RotationSync::AtTheEnd;
+        let keeps_full = rotation_sync != RotationSync::AtTheEnd;
         // The last frame is not known until the segment is full.
         let last = Sequence(u64::MAX);
         let segment = Unsynced { number, file, last, sync_point, slot_counter: 0, name_synced };
@@ -325,7 +326,8 @@ impl Writer {
         Ok(())
     }
 
-    /// Creates a segment with its header. Also returns whether its directory entry is durable.
+    /// Creates a segment with its header, and syncs it if `is_synced` is set. Returns the segment,
+    /// and whether its directory entry is durable.
     fn begin_segment(
         &mut self,
         number: SegmentNo,
@@ -421,11 +423,10 @@ impl Writer {
     /// never recycles: the old data may not be on disk yet, and removing the file saves the kernel
     /// from writing it.
     fn is_worth_recycling(&self, number: SegmentNo) -> bool {
-        let WriterOptions { segment_bytes: full, spares, rotation_sync: syncing, .. } =
-            self.options;
+        let WriterOptions { segment_bytes, spares, rotation_sync, .. } = self.options;
         let size = self.files.segment(number).and_then(|file| file.size());
-        let fits = size.is_ok_and(|size| size > full / 2 && size <= full);
-        spares && syncing != RotationSync::OnRequest && fits
+        let fits = size.is_ok_and(|size| size > segment_bytes / 2 && size <= segment_bytes);
+        spares && rotation_sync != RotationSync::OnRequest && fits
     }
 }
 
@@ -473,9 +474,13 @@ impl Active {
 
     /// Writes `bytes` after the last frame, and starts the writeback of each piece at once, so that
     /// the following sync is shorter.
-    fn write_before_sync(&mut self, bytes: &[u8], syncing: RotationSync) -> Result<(), IoError> {
+    fn write_before_sync(
+        &mut self,
+        bytes: &[u8],
+        rotation_sync: RotationSync,
+    ) -> Result<(), IoError> {
         let mut end = self.end;
-        if syncing == RotationSync::Always {
+        if rotation_sync == RotationSync::Always {
             // Everything before `end` was synced.
             self.written_out = end;
         }

@@ -123,7 +123,8 @@ impl Entry {
     }
 }
 
-/// With `time_form`, the times must also have the same encoding and zone.
+/// Whether two append times are the same moment. With `time_form`, they must also have the same
+/// encoding and zone.
 fn same_time(a: &AppendTime, b: &AppendTime, time_form: bool) -> bool {
     if time_form {
         return a == b;
@@ -221,12 +222,14 @@ impl LogState {
     }
 }
 
-/// With `stable_form`, the values must also have the same bytes.
+/// The stable keys whose values differ in meaning between two states. With `stable_form`, values
+/// also differ if their bytes do.
 fn stable_differences(a: &LogState, b: &LogState, stable_form: bool) -> Vec<StateDifference> {
     let same = |key: &Vec<u8>| match (a.stable.get(key), b.stable.get(key)) {
         (Some(a), Some(b)) if stable_form => a == b,
         (Some(a), Some(b)) => a.means_same(b),
-        // Some stores keep term and vote in stable keys, and others do not.
+        // Some stores keep term and vote in stable keys, and others do not. So if only one state
+        // has a key, and that key just repeats the term or vote, the states do not differ.
         (Some(_), None) => !stable_form && a.repeats_hard_state(key),
         (None, Some(_)) => !stable_form && b.repeats_hard_state(key),
         (None, None) => true,
@@ -256,7 +259,7 @@ fn vote_text(state: &LogState, with_candidate: bool) -> Option<String> {
     let term = vote.term.map_or("no term".to_owned(), |term| format!("term {term}"));
     let candidate = match vote.candidate.as_ref().filter(|_| with_candidate) {
         None => String::new(),
-        // Some programs show member ids in hexadecimal.
+        // Some programs show member ids in hexadecimal, so show both forms if they differ.
         Some(crate::Candidate::Id(id @ 10..)) => format!(" for {id} (hex {id:x})"),
         Some(crate::Candidate::Id(id)) => format!(" for {id}"),
         Some(crate::Candidate::Bytes(bytes)) => match std::str::from_utf8(bytes) {

@@ -22,7 +22,7 @@ pub enum EntryKind {
     ConfChange,
     /// A membership change for several members: etcd's raftpb.ConfChangeV2.
     ConfChangeV2,
-    /// A numeric code that the Raft libraries of this format do not define.
+    /// The entry's kind is stored as a number that the Raft libraries of its format do not define.
     Unknown,
 }
 
@@ -113,7 +113,7 @@ pub enum AppendTime {
 }
 
 impl AppendTime {
-    /// The time, if one was set.
+    /// The time; `None` if it is absent, nil or Go's zero time.
     pub fn instant(&self) -> Option<&AppendInstant> {
         match self {
             AppendTime::At(instant) if !instant.is_zero() => Some(instant),
@@ -129,8 +129,9 @@ pub struct EntryExtra {
     pub extensions: Option<SharedBytes>,
     /// When the leader added the entry.
     pub appended_at: AppendTime,
-    /// What the source format stores beyond this model, such as unknown fields or the leader's node
-    /// id. Only that format can read it. Usually empty.
+    /// Data that the source format stores with the entry, but for which [`Entry`] has no field,
+    /// such as unknown fields or the leader's node id. Only the code for that format can decode
+    /// these bytes. Usually empty.
     pub note: SharedBytes,
 }
 

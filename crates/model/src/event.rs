@@ -43,7 +43,8 @@ impl Phase {
     }
 
     /// Whether `bytes` in the events of this phase is really a number of bytes. A simulation uses
-    /// the field for its progress instead: 1000 for each completed part.
+    /// the field for its progress instead: its work is divided into parts, and each completed part
+    /// adds 1000.
     pub fn counts_bytes(self) -> bool {
         self != Phase::Simulating
     }
@@ -261,7 +262,7 @@ fn send(observer: &mut dyn Observer, event: &Event) -> Result<(), Stopped> {
 mod tests {
     use super::*;
 
-    /// Keeps all events. Stops the job at the first event after `events_max`.
+    /// Keeps all events. Stops the job once it has received more than `events_max` of them.
     struct Listener {
         events: Vec<Event>,
         events_max: usize,
@@ -317,7 +318,7 @@ mod tests {
     }
 
     #[test]
-    fn pages_are_not_reported_one_by_one() {
+    fn small_steps_are_reported_only_once_per_mebibyte() {
         let mut listener = Listener { events: Vec::new(), events_max: usize::MAX };
         let mut meter = Meter::start(Phase::Verifying, None, None, &mut listener).expect("go");
         for page in 1..=512 {

@@ -239,10 +239,11 @@ impl Fault {
         self
     }
 
-    /// Whether this fault adds nothing to `known`. The groups must match, because one damaged range
-    /// can hold entries of many groups. The indexes may differ, because the index in a reader's
-    /// fault is just the first entry that the reader tried to read. But a fault with an index does
-    /// add something if `known` has none.
+    /// Whether this fault only repeats `known`. Both must have the same code, place and kind. They
+    /// must also have the same group, because one damaged range can hold entries of many groups.
+    /// Their indexes may differ, because a reader that runs into damage simply reports the first
+    /// index that it tried to read. However, if this fault has an index and `known` has none, this
+    /// fault adds information and is not a repetition.
     pub fn repeats(&self, known: &Fault) -> bool {
         let group = |fault: &Fault| fault.group.clone().unwrap_or(GroupId::Unnamed);
         (self.code, &self.place, &self.kind) == (known.code, &known.place, &known.kind)

@@ -57,8 +57,9 @@ impl Findings {
         faults.keep(fault);
     }
 
-    /// Fills in a missing group, index or term from `fault`, in all kept faults with the same code
-    /// and location. This is for damage that was found before its entry could be identified.
+    /// Finds the kept faults that have the same code and location as `fault`. If they lack a group,
+    /// an index or a term, it is copied from `fault`. This is for damage that was found before its
+    /// entry could be identified.
     pub fn fill_in_entry_details(&mut self, fault: &Fault) {
         let faults = self.by_code.get_mut(&fault.code);
         let kept = faults.map(|faults| faults.kept.iter_mut()).into_iter().flatten();

@@ -19,8 +19,8 @@ pub struct Surroundings {
     pub index_usual_min: LogIndex,
     /// The largest payload that a server accepts.
     pub payload_bytes_max: u64,
-    /// Whether raftlog has looked for snapshots next to the log. If not, the log may have a
-    /// snapshot that is missing from its state.
+    /// Whether raftlog has looked for snapshots next to the log. If it has not, a snapshot may
+    /// exist even though [`LogState::snapshot`] is `None`.
     pub snapshots_in_view: bool,
     /// Whether the newest snapshot, or a database next to the log, contains the membership.
     pub membership_in_snapshot: bool,
@@ -469,7 +469,7 @@ impl<'s> Checker<'s> {
         for (what, id) in self.recorded_ids().filter(|(_, id)| current < id.term && is_missing(id))
         {
             let message = format!(
-                "current term {current} is below term {}, in which the log records entry {} as \
+                "current term {current} is below term {} of entry {}, which the log records as \
                  {what}",
                 id.term, id.index
             );

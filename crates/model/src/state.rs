@@ -26,7 +26,7 @@ pub struct Vote {
     pub candidate: Option<Candidate>,
 }
 
-/// What a Raft node must not forget. `None` means that the store does not record it.
+/// What a Raft node must not forget. A field is `None` if the store does not record its value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct HardState {
     /// Current term.

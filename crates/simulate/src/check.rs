@@ -1,4 +1,5 @@
-//! The simulator's checks: what must hold after a crash. `docs/codes.md` explains each code.
+//! The simulator's checks: what must hold after a crash. `docs/codes.md` explains each code. An
+//! operation is *promised* if it was synced, or acknowledged in a mode that guarantees to keep it.
 
 use std::fmt;
 

@@ -48,7 +48,8 @@ pub fn calls_before(disk: &Disk, trace: &[TracedCall], calls_max: usize) -> Vec<
     calls[calls.len().saturating_sub(calls_max)..].to_vec()
 }
 
-/// What the crash of `case` did to each pending change.
+/// Describes what the crash of `case` did to each pending change. A [`Decision`] says what became
+/// of one such change. If `case` has no image, the process was only killed, so nothing is lost.
 pub fn decisions_text(case: &Case, decisions: &[Decision], trace: &[TracedCall]) -> Vec<String> {
     match case.image {
         Some(_) => decisions.iter().map(|decision| decision_text(decision, trace)).collect(),
@@ -135,8 +136,9 @@ fn changed_part(decision: &Decision, trace: &[TracedCall]) -> Option<String> {
             Some(format!("{} at {size_bytes} bytes", file_name(path)))
         }
         Decision::Page { path, page, version, torn, .. } => {
-            // Version 0 is usually the page without any pending write, and the last version has all
-            // of them. A version in between, or a torn page, has only a part of the writes.
+            // Each pending write to a page creates a new version of that page. Version 0 is usually
+            // the page without any pending write, and the last version has all of them. A version
+            // in between, or a torn page, has only a part of the writes.
             let part = if *torn || *version > 0 && is_dropped(decision) { " in part" } else { "" };
             Some(format!("page {page} of {}{part}", file_name(path)))
         }

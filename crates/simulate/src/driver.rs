@@ -147,8 +147,9 @@ impl Run {
         Ok(())
     }
 
-    /// Lets time pass. The log has no background thread here: `step` does the work that is due, and
-    /// returns the time at which to call it again.
+    /// Lets time pass. In a simulation the log has no background thread. Instead, this function
+    /// calls [`FastLog::step`], which does the work that is due and returns the time at which it
+    /// must be called again.
     fn advance(&mut self, time: Duration) -> Result<(), Error> {
         let end = self.recorder.clock.monotonic() + time;
         loop {

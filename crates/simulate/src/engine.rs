@@ -167,8 +167,8 @@ pub fn judge(
     recovered.judge(history, promises)
 }
 
-/// Returns `failed_check`, a failed check from [`recover`], together with the other failures it
-/// implies.
+/// Takes a check that failed in [`recover`], and returns it together with the other failed checks
+/// that follow from it.
 pub fn with_consequences(failed_check: FailedCheck, promises: &Promises) -> Vec<FailedCheck> {
     let promised = promises.promised();
     let mut failed_checks = Vec::new();

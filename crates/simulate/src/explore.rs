@@ -2,8 +2,8 @@
 //!
 //! A point is a moment at which the power is cut. An image is one state of the disk that a power
 //! cut at a point may leave, and each point has many images. The same image can occur at several
-//! points. It is tried only once if, at each of these points, the log has accepted the same
-//! operations and has promised that the same ones will survive.
+//! points. Such an image is not tried again at a later point, unless the log has accepted more
+//! operations by then, or has promised that more of them will survive.
 
 use std::collections::HashMap;
 use std::ops::ControlFlow;
@@ -31,7 +31,8 @@ pub struct Budget {
     pub images: Option<u64>,
     /// Stop once all of these checks have failed. An empty list never stops the run.
     pub until: Vec<Check>,
-    /// How many nodes lose power together; `None` tries no clusters.
+    /// The number of nodes in a simulated cluster, all of which lose power together. If this is
+    /// `None`, no cluster is simulated.
     pub cluster: Option<u32>,
 }
 
@@ -41,8 +42,9 @@ pub type Watch<'w> = dyn FnMut(u64, u64) -> ControlFlow<()> + 'w;
 
 /// Opens images as a server would, and judges the logs in them. Each engine has its own trial.
 pub trait Trial {
-    /// Tries one image. `here` is the case and its point, and `build` creates the image. Returns
-    /// how many operations survived, or `None` if the log does not open.
+    /// Tries one image. `here` holds the case, which identifies this image in the run, and the
+    /// point at which the power was cut. `build` creates the image. Returns how many operations
+    /// survived, or `None` if the log does not open.
     fn try_image(
         &mut self,
         tally: &mut Tally,
@@ -72,9 +74,9 @@ pub fn complete_image(disk: &Disk) -> Image {
     Image { no, digest: images.digest(&choice), disk: images.build(&choice) }
 }
 
-/// Reseeds `tries` for point `number`, so that each point gets its own random sample.
-pub fn tries_at(tries: ImageSampling, seed: Seed, number: usize) -> ImageSampling {
-    ImageSampling { seed: seed.part(number as u64), ..tries }
+/// Reseeds `sampling` for point `number`, so that each point gets its own random sample.
+pub fn tries_at(sampling: ImageSampling, seed: Seed, number: usize) -> ImageSampling {
+    ImageSampling { seed: seed.part(number as u64), ..sampling }
 }
 
 /// Tries the images of one run.

@@ -41,8 +41,9 @@ const POINTS: usize = 6;
 /// The file system profile used when damaging a closed log. [`Profile::Drop`] keeps only what was
 /// synced, and closing a log syncs everything.
 pub const CLOSED_LOG_PROFILE: Profile = Profile::Drop;
-/// [`Watch`] expects the share of the work that was done since its previous call. A single fault
-/// reports a share of 0, because the caller adds the real share at the end.
+/// [`Watch`] expects the share of the work that was done since its previous call. After each fault,
+/// this module reports a share of 0, because its caller adds the real share once all faults were
+/// tried.
 const NO_SHARE: u64 = 0;
 
 /// What a device does wrong; `docs/crash-model.md` lists the faults.
@@ -246,9 +247,10 @@ pub fn with_short_run(options: &Options) -> Options {
     Options { shape: Shape { steps: STEPS, ..options.shape.clone() }, ..options.clone() }
 }
 
-/// Repeats a run with a different failing call each time. Then cuts the power, and judges what is
-/// left. At level 1 with disk-first, every call fails once in each possible way. In other modes, at
-/// most `options.images` of these faults are tried, chosen at random.
+/// Repeats a run, with a different failing call each time. After the failed call, the power is cut,
+/// and what is left on the disk is judged. At level 1 with disk-first, every call fails once in
+/// each possible way. In other modes, at most `options.images` of these faults are tried, chosen at
+/// random.
 pub fn try_failing_calls(
     options: &Options,
     config: RunConfig,
@@ -313,7 +315,8 @@ pub fn try_faults_after_run(
     let config = RunConfig { fault: Some(DeviceFault { kind, number: 0 }), ..config };
     let record = record_run(options, config, &options.steps_of(config));
     // Failing reads use a disk with everything that was written, as after a process kill. Damage is
-    // applied to what was synced, which is the only image under the profile `CLOSED_LOG_PROFILE`.
+    // applied to a disk with only what was synced. Under `CLOSED_LOG_PROFILE`, that is the only
+    // state that a power cut can leave, so it is image 0.
     let image = (kind != FaultKind::ReadEio).then_some(ImageNo(0));
     let case = Case { image, ..record.end_case(options.seed) };
     let Some(end) = record.points.last() else { return tried };
@@ -335,7 +338,7 @@ pub fn try_faults_after_run(
     tried
 }
 
-/// The result of a fault after a run.
+/// The result of trying a fault that happens after a run.
 pub struct TriedFault {
     /// The name of this kind of fault.
     pub name: &'static str,
@@ -393,8 +396,9 @@ fn try_failing_read(
     })
 }
 
-/// The effect of `damage` on a closed log, or the failed check if the log loses something silently.
-/// `damaged` is the disk with the damaged log.
+/// The effect of `damage` on a closed log. The error is a failed check: the log loses something
+/// silently, or it is refused without a fault that shows why. `damaged` is the disk with the
+/// damaged log.
 pub fn effect_of(
     damage: &FileDamage,
     damaged: Disk,

@@ -141,8 +141,8 @@ pub struct JobMoment {
     pub before: String,
 }
 
-/// Calls `run` and records the moment before each call that changes the disk, filtered by
-/// `is_wanted`. Returns these moments and the result of `run`.
+/// Runs `run`, and records the moment before each file system call that changes the disk and that
+/// `is_wanted` accepts. Returns these moments and the result of `run`.
 pub(crate) fn moments<T>(
     fs: &SimFs,
     is_wanted: fn(&Operation) -> bool,
@@ -163,7 +163,8 @@ pub(crate) fn moments<T>(
     (moments, result)
 }
 
-/// The moments before every call of `run` that changes the disk, and the moment after its end.
+/// Runs the job `run`. Returns the moment before each of the job's file system calls that changes
+/// the disk, followed by the moment after the job has ended.
 ///
 /// # Errors
 /// When the job fails.
@@ -242,7 +243,8 @@ struct Judge<'a> {
 }
 
 impl<'a> Judge<'a> {
-    /// Takes source and target from the first and the last moment. `None` if there are no moments.
+    /// Copies the source from the disk of the first moment, and the target from the disk of the
+    /// last moment. Returns `None` if there are no moments.
     fn of(moments: &[JobMoment], paths: &JobPaths<'a>) -> Option<Judge<'a>> {
         let source = copy_file_tree(&moments.first()?.disk, paths.source);
         Some(Judge {

@@ -65,8 +65,9 @@ impl DiskModel {
     }
 }
 
-/// Uses the syntax of `--disk`, such as `nvme`. A measured disk is printed as its latencies
-/// (`3,212`), so that another machine can simulate it.
+/// Uses the syntax of `--disk`, such as `nvme`. A measured disk is printed as its write and sync
+/// latencies in microseconds, separated by a comma (`3,212`), so that another machine can simulate
+/// the same disk.
 impl fmt::Display for DiskModel {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -92,7 +93,9 @@ impl FromStr for DiskModel {
         });
         // `measured` is not parsed here, because the command line must first measure the disk.
         parsed.ok_or_else(|| {
-            "write nvme, ssd, hdd, measured, or WRITE_US,SYNC_US as in 3,212".to_owned()
+            "expected nvme, ssd, hdd, measured, or the write and sync latencies in microseconds, \
+             separated by a comma: WRITE_US,SYNC_US"
+                .to_owned()
         })
     }
 }

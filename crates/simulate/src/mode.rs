@@ -59,7 +59,7 @@ impl FromStr for Flushing {
             })
         };
         batch().ok_or_else(|| {
-            "write immediate, or batch:THRESHOLD,INTERVAL_MS as in batch:8,20".to_owned()
+            "expected 'immediate' or 'batch:THRESHOLD,INTERVAL_MS', as in batch:8,20".to_owned()
         })
     }
 }

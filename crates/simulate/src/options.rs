@@ -86,8 +86,8 @@ pub struct Options {
     pub disk: DiskModel,
     /// Number of power cuts per mode; `None` cuts at every moment that matters.
     pub points: Option<usize>,
-    /// How many random images to try per moment. If a power cut at some moment can leave at most `8
-    /// * images` different images, all of them are tried instead.
+    /// How many random images to try per moment. If a power cut at some moment can leave at most
+    /// eight times this many different images, all of them are tried instead.
     pub images: u64,
     /// Whether to inject device faults too.
     pub faults: bool,
@@ -98,7 +98,8 @@ pub struct Options {
     pub psow: bool,
     /// How many nodes lose power together; `None` tries no clusters.
     pub cluster: Option<u32>,
-    /// Path of the store that the workload is modelled on, if any.
+    /// Names the store that the workload is modelled on, if any. This is usually its path. If only
+    /// the shape of the store was given, it is a description instead.
     pub source: Option<String>,
     /// The peak append rate of `source` in entries per second, if that store records timestamps.
     pub busiest_second: Option<u64>,
@@ -237,7 +238,8 @@ impl Options {
         }
     }
 
-    /// A sixth of the samples of [`Options::tries`], for faults and jobs, which need many runs.
+    /// Like [`Options::image_sampling`], but with a sixth of the samples. It is used for faults and
+    /// jobs, which need many runs.
     pub(crate) fn reduced_sampling(&self) -> ImageSampling {
         let samples = self.images.div_ceil(6).max(2);
         ImageSampling { samples, exhaustive_max: samples * 8, ..self.tries() }

@@ -23,7 +23,8 @@ use raftlog_model::{GroupId, LogIndex, Severity, Term};
 pub struct Outcome {
     /// The figures.
     pub result: Simulated,
-    /// Broken promises, and hazards: losses that the mode allows, but that are dangerous.
+    /// The broken promises and the hazards. A hazard is a loss that the mode allows, but that is
+    /// dangerous.
     pub findings: Vec<Finding>,
 }
 
@@ -34,7 +35,8 @@ pub struct Simulated {
     pub engine: &'static str,
     /// The seed, in hexadecimal.
     pub seed: String,
-    /// What the file system may do with unsynced writes. Several names are separated by commas.
+    /// The names of the profiles that were used, separated by commas. A profile says what the file
+    /// system may do with unsynced writes.
     pub profile: String,
     /// How finely a power cut may mix two versions of a page.
     pub torn: &'static str,
@@ -44,11 +46,12 @@ pub struct Simulated {
     pub workload: WorkloadShape,
     /// How long calls to the simulated disk take.
     pub disk: DiskShape,
-    /// Each mode under each profile.
+    /// One result for each combination of a mode and a profile.
     pub modes: Vec<ModeResult>,
     /// Device faults during short runs in every mode, and damage to a closed log.
     pub faults: Vec<FaultResult>,
-    /// Other raftlog jobs, such as `migrate`, during which the power was cut at each call.
+    /// The results of other raftlog jobs, such as `migrate`. During such a job, the power was cut
+    /// at each call to the disk.
     pub jobs: Vec<JobResult>,
     /// The case that was replayed; null unless `--replay` was given.
     pub replayed: Option<Replayed>,
@@ -231,8 +234,8 @@ pub struct FaultResult {
     pub masked: u64,
     /// How often the log reported it.
     pub refused: u64,
-    /// How often the log refused only the groups concerned. Always 0, because FastLog refuses the
-    /// whole store.
+    /// How often the log refused to serve the affected groups, but still served the others. Always
+    /// 0, because FastLog refuses the whole store.
     pub flagged: u64,
     /// How often recovery truncated the damaged part as a torn tail, and warned that it could be
     /// damage.
@@ -348,15 +351,15 @@ impl Simulated {
 
 impl Finding {
     /// A finding about a failed check that was seen once.
-    pub(crate) fn new(wrong: &FailedCheck, severity: Severity, mode: String) -> Finding {
+    pub(crate) fn new(failed_check: &FailedCheck, severity: Severity, mode: String) -> Finding {
         Finding {
-            code: wrong.check,
+            code: failed_check.check,
             severity,
             mode,
-            group: wrong.group.clone(),
-            index: wrong.index,
-            term: wrong.term,
-            message: wrong.message.clone(),
+            group: failed_check.group.clone(),
+            index: failed_check.index,
+            term: failed_check.term,
+            message: failed_check.message.clone(),
             count: 1,
             details: Vec::new(),
             case: None,
@@ -367,7 +370,7 @@ impl Finding {
     /// Like [`Finding::new`], but adds the failing case and the command that replays it. `flags`
     /// are the flags that the command needs besides `mode`.
     pub(crate) fn of_case(
-        wrong: &FailedCheck,
+        failed_check: &FailedCheck,
         severity: Severity,
         mode: String,
         flags: &str,
@@ -376,7 +379,7 @@ impl Finding {
         Finding {
             case: Some(case.to_string()),
             command: Some(format!("raftlog simulate --replay {case} {mode}{flags}")),
-            ..Finding::new(wrong, severity, mode)
+            ..Finding::new(failed_check, severity, mode)
         }
     }
 }

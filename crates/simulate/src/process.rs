@@ -1,6 +1,6 @@
 //! Checks that a log in a real directory keeps its promises when the process that writes to it is
-//! killed. The caller starts these child processes and kills them. [`Rounds`] plans each child's
-//! work and judges the log that the child leaves behind.
+//! killed. The writing processes are children of the caller, which starts and kills them one after
+//! the other. [`Rounds`] plans each child's work and judges the log that the child leaves behind.
 
 use std::collections::VecDeque;
 use std::io;
@@ -65,7 +65,7 @@ pub enum ChildMessage {
     Acknowledged(usize),
 }
 
-/// Length of an encoded report.
+/// The length of each encoded message that a child process sends to its parent.
 pub const TOLD_BYTES: usize = 9;
 
 impl ChildMessage {
@@ -314,8 +314,8 @@ mod tests {
             assert!(round.task.from >= from);
             from = round.task.from;
             let mut reports = Vec::new();
-            let mut report = |told| -> io::Result<()> {
-                reports.push(told);
+            let mut report = |message| -> io::Result<()> {
+                reports.push(message);
                 if reports.len() > 120 { Err(io::ErrorKind::BrokenPipe.into()) } else { Ok(()) }
             };
             let _broken_pipe = work(Arc::new(OsFs), clock(), dir.path(), &round.task, &mut report);

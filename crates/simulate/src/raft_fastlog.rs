@@ -60,9 +60,9 @@ struct Planner<'s> {
 
 impl Planner<'_> {
     fn step(&mut self) -> Step {
-        let held = self.model.group(&GroupId::Unnamed).cloned().unwrap_or_default();
-        let first = held.entries.first().map_or(0, |entry| entry.index.0);
-        let (next, count) = (held.next().0, held.entries.len() as u64);
+        let log = self.model.group(&GroupId::Unnamed).cloned().unwrap_or_default();
+        let first = log.entries.first().map_or(0, |entry| entry.index.0);
+        let (next, count) = (log.next().0, log.entries.len() as u64);
         let actions = match self.dice.below(20) {
             0 => return Step::Wait { ms: 3 },
             1 => return Step::Wait { ms: 120 },
@@ -71,14 +71,14 @@ impl Planner<'_> {
             5 if count > 1 => {
                 // A new leader replaces entries that were never committed.
                 let from = LogIndex(next - 1 - self.dice.below((count - 1).min(4)));
-                let mut held = held;
-                held.entries.retain(|entry| entry.index < from);
-                vec![Action::Truncate(from), Action::Append(self.entries(&held, from))]
+                let mut log = log;
+                log.entries.retain(|entry| entry.index < from);
+                vec![Action::Truncate(from), Action::Append(self.entries(&log, from))]
             }
             6 if count > 4 => {
                 vec![Action::Forget(LogIndex(first + self.dice.below(count - 2)))]
             }
-            _ => vec![Action::Append(self.entries(&held, LogIndex(next)))],
+            _ => vec![Action::Append(self.entries(&log, LogIndex(next)))],
         };
         let operation = |action| -> Actions { vec![(GroupId::Unnamed, action)] };
         let operations: Vec<Actions> = actions.into_iter().map(operation).collect();
@@ -100,9 +100,9 @@ impl Planner<'_> {
         keys
     }
 
-    fn entries(&mut self, held: &GroupContents, first: LogIndex) -> Vec<Entry> {
+    fn entries(&mut self, log: &GroupContents, first: LogIndex) -> Vec<Entry> {
         let count = if self.dice.below(3) == 0 { 2 + self.dice.below(4) } else { 1 };
-        let term = next_entry(held).term.max(Term(self.term));
+        let term = next_entry(log).term.max(Term(self.term));
         (first.0..first.0 + count)
             .map(|index| {
                 let len = payload_len(&mut self.dice, self.shape, count);
@@ -116,6 +116,7 @@ impl Planner<'_> {
 pub fn run(options: &Options, config: RunConfig, steps: &[Step], fs: &SimFs) -> Record {
     let level = config.mode.durability;
     let writer = Writer::create(fs, level, options.shape.segment_bytes);
+    // `raft_fastlog_row` returns what raft-fastlog promises at this level.
     let history = History::starting_with(raft_fastlog_row(level), empty_log());
     let recorder = Recorder::start(fs, history, options.disk.times());
     let mut pace = Pace::default();
@@ -139,10 +140,10 @@ fn run_steps<'s>(
     let wait_until = |until: Duration| recorder.wait(until.saturating_sub(now()));
     let mut next_sync = SYNC_INTERVAL;
     // The current content of the log, according to the model.
-    let held = || recorder.notes().history.model().group(&GroupId::Unnamed).cloned();
+    let current_log = || recorder.notes().history.model().group(&GroupId::Unnamed).cloned();
     for step in steps {
         for operation in step.operations() {
-            let bounds = held().and_then(|held| held.state.bounds);
+            let bounds = current_log().and_then(|log| log.state.bounds);
             let (began, op) = (now(), recorder.begin_operation(operation));
             for (_, action) in operation {
                 writer.apply(action, bounds)?;
@@ -156,7 +157,7 @@ fn run_steps<'s>(
             recorder.acknowledge(op, None);
             if writer.end_bytes >= writer.rewrite_bytes {
                 // raft-fastlog does this in the background, so it is not part of the caller's wait.
-                writer.rewrite(&held().unwrap_or_default())?;
+                writer.rewrite(&current_log().unwrap_or_default())?;
             }
         }
         let until = match step {
@@ -242,11 +243,11 @@ impl Writer {
 
     /// Replaces the file with a smaller one that contains only the live data. Like raft-fastlog,
     /// this syncs neither the new file nor its directory entry.
-    fn rewrite(&mut self, held: &GroupContents) -> io::Result<()> {
+    fn rewrite(&mut self, log: &GroupContents) -> io::Result<()> {
         let shrunk = self.path.with_extension("fastlog.shrink");
-        let keys = held.state.stable.iter().map(|(key, value)| set_record(key, &value.bytes));
+        let keys = log.state.stable.iter().map(|(key, value)| set_record(key, &value.bytes));
         // raft-fastlog writes the entries in random order. Reverse order is one possibility.
-        let entries = held.entries.iter().rev();
+        let entries = log.entries.iter().rev();
         let entries = entries.map(|entry| entries_record(std::slice::from_ref(entry)));
         let content: Vec<u8> = keys.chain(entries).flatten().collect();
         let file = self.fs.open(&shrunk, OpenMode::CreateNew)?;
@@ -312,21 +313,21 @@ pub fn read(disk: Disk) -> Result<Content, FailedCheck> {
     }
     // R104 reports ghosts. `Reading::Loader` includes them, and `Reading::Meant` does not.
     let has_ghosts = store.opening_faults().iter().any(|fault| fault.code == Code::R104);
-    let held = held_of(&store).map_err(failed)?;
+    let log = contents_of(&store).map_err(failed)?;
     let mut ghosts = Vec::new();
     if has_ghosts {
-        let loaded = held_of(&open(Reading::Loader).map_err(failed)?).map_err(failed)?;
-        let is_held = |entry: &Entry| {
-            held.entries.binary_search_by_key(&entry.index, |entry| entry.index).is_ok()
+        let loaded = contents_of(&open(Reading::Loader).map_err(failed)?).map_err(failed)?;
+        let is_live = |entry: &Entry| {
+            log.entries.binary_search_by_key(&entry.index, |entry| entry.index).is_ok()
         };
-        ghosts = loaded.entries.into_iter().filter(|entry| !is_held(entry)).collect();
+        ghosts = loaded.entries.into_iter().filter(|entry| !is_live(entry)).collect();
     }
-    Ok(Content { state: State::from([(GroupId::Unnamed, held)]), ghosts })
+    Ok(Content { state: State::from([(GroupId::Unnamed, log)]), ghosts })
 }
 
 /// The content of a store in the form that the oracle compares. Fields that the workload never sets
 /// are empty.
-fn held_of(store: &RaftFastlogStore) -> Result<GroupContents, StoreError> {
+fn contents_of(store: &RaftFastlogStore) -> Result<GroupContents, StoreError> {
     let state = store.state(&GroupId::Unnamed)?;
     let mut entries = Vec::new();
     for located in store.entries(&GroupId::Unnamed, IndexRange::ALL)? {
@@ -356,8 +357,8 @@ impl Content {
     /// The check that fails if there are ghosts: S07 after a compaction, S06 after a truncation.
     fn check_ghosts(&self) -> Option<FailedCheck> {
         let ghost = self.ghosts.first()?;
-        let held = self.state.get(&GroupId::Unnamed)?;
-        let first = held.entries.first().map(|entry| entry.index);
+        let log = self.state.get(&GroupId::Unnamed)?;
+        let first = log.entries.first().map(|entry| entry.index);
         let (check, by) = match first.is_some_and(|first| ghost.index < first) {
             true => (Check::S07, "a compaction"),
             false => (Check::S06, "a truncation"),
@@ -374,7 +375,7 @@ impl Content {
     }
 }
 
-/// Tries images as raft-fastlog loads them.
+/// Checks each disk image by reading it the way raft-fastlog would load it.
 pub struct LoaderTrial<'a> {
     pub history: &'a History,
 }
@@ -400,7 +401,8 @@ impl Trial for LoaderTrial<'_> {
         tally.counts.resurrected += u64::from(!read.ghosts.is_empty());
         tally.counts.recovered_ok += u64::from(kept.is_some() && read.ghosts.is_empty());
         tally.add_failures(failed_checks, case, point);
-        // raft-fastlog loads the file anyway, and the node continues without the missing entries.
+        // `kept` is `None` if the content matches no allowed prefix of the history. raft-fastlog
+        // loads such a file anyway, and the node continues without the missing entries.
         Some(kept.unwrap_or_else(|| self.history.intact_prefix(promises, &read.state)))
     }
 

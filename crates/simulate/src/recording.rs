@@ -75,7 +75,8 @@ pub struct Failure {
 }
 
 impl Point {
-    /// What must survive the crash that `case` describes.
+    /// What must survive the crash that `case` describes. A case with a disk image is a power cut,
+    /// and a case without one is a process kill.
     pub fn must_survive(&self, case: &Case) -> &Promises {
         if case.image.is_some() { &self.power_cut_promises } else { &self.kill }
     }
@@ -97,7 +98,8 @@ impl Record {
         self
     }
 
-    /// Number of the first point that differs from a run without the fault.
+    /// Number of the first point that differs from a run without the fault; 0 if the run reached no
+    /// fault.
     pub fn first_point(&self) -> usize {
         self.failure.map_or(0, |failure| failure.first_point)
     }
@@ -123,6 +125,8 @@ pub struct Recorder {
     notes: Arc<Mutex<Notes>>,
 }
 
+/// What has been recorded so far. The [`Recorder`] shares it with the callback that watches the
+/// disk.
 pub struct Notes {
     pub history: History,
     points: Vec<Point>,
@@ -222,7 +226,8 @@ pub fn record_run(options: &Options, config: RunConfig, steps: &[Step]) -> Recor
         Engine::RaftFastlog => raft_fastlog::run(options, config, steps, &fs),
     };
     if options.stop.is_requested() {
-        // The run ended early, so a replay with the same seed would have different points.
+        // The run ended early, so a replay with the same seed would have different points. Nothing
+        // found in this run could be reproduced, so leave nothing to judge.
         record.points.clear();
         record.failed_checks.clear();
     }

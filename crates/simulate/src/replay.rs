@@ -103,7 +103,8 @@ pub struct Found {
 pub struct Verdict {
     /// What the last crash left.
     image: Disk,
-    /// How many operations the recovered log holds; `None` if its content is wrong.
+    /// How many operations the recovered log holds. `None` if the log does not open or its content
+    /// is wrong, and always if the fault is damage to a closed log or a read error.
     kept: Option<OpNumber>,
     text: String,
     pub failed_checks: Vec<FailedCheck>,

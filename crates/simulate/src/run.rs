@@ -131,6 +131,8 @@ impl Work<'_> {
         let mut all = BTreeMap::new();
         let mut reported = 0;
         let phase = Phase::Simulating;
+        // A simulation has no bytes or entries to count. Its events carry the progress in the
+        // fields for bytes, and the number of images in the field for entries.
         let total_bytes = Some(PROGRESS_PER_PART * self.parts.len() as u64);
         self.stop_if_asked(watch.on(&Event::Started { phase, total_bytes, total_entries: None }));
         std::thread::scope(|scope| {

@@ -99,8 +99,8 @@ fn options_of(search: Search, seed: u64, profile: Profile) -> Options {
     }
 }
 
-/// Runs `search` with one seed. A power-cut search stops after `images` distinct images, or as soon
-/// as all checks in a non-empty `until` have failed.
+/// Runs `search` with one seed. A power-cut search stops after `images` distinct images. If `until`
+/// names any checks, it also stops as soon as all of them have failed.
 fn try_seed(
     mode: Mode,
     search: Search,
@@ -149,7 +149,7 @@ fn try_seed(
 fn assert_engine_passes(profile: Profile) {
     let (mut images, images_min) = (0, amount(1_000, 20 * IMAGES_MAX));
     for (seed, mode) in (100..10_000).zip(Mode::all().into_iter().cycle()) {
-        // There are twelve modes, and each must be tried.
+        // Each of the twelve modes must be tried, which takes the seeds 100 to 111.
         if images >= images_min && seed >= 112 {
             return;
         }

@@ -141,8 +141,9 @@ impl FromStr for StepList {
     }
 }
 
-/// The part of a shape that comes from a store, as the value of `--shape`. With this flag, a case
-/// can be replayed on a machine without the store, or after the store has changed.
+/// The part of a shape that comes from a store, written as the value of `--shape`. With this flag,
+/// a simulated crash can be replayed on a machine without the store, or after the store has
+/// changed.
 ///
 /// The syntax is `GROUPS:PAYLOAD_SIZES:SEGMENT_SIZE:FIRST_TERM:STABLE_KEYS`, as in
 /// `-.6f7264:0.10.700:16384:7:6b30`. Groups and keys are in hexadecimal, and `-` is the unnamed
@@ -160,7 +161,8 @@ impl ShapeText {
         ShapeText(Shape { steps: 0, left_out, payload_max_bytes, ..shape.clone() })
     }
 
-    /// Replaces the part of `shape` that comes from a store with this one.
+    /// Returns `shape` with its groups, payload sizes, segment size, first term and stable keys
+    /// replaced by those in `self`.
     pub fn applied_to(self, shape: Shape) -> Shape {
         let Shape { steps, left_out, payload_max_bytes, .. } = shape;
         Shape { steps, left_out, payload_max_bytes, ..self.0 }

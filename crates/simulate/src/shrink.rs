@@ -108,8 +108,9 @@ impl Search<'_> {
         self.workloads_left -= 1;
         let options = Options { shape, ..self.options.clone() };
         let calls = self.calls_of(&options);
-        // A fault identifies the failing disk call by number. Leaving out earlier steps lowers that
-        // number.
+        // A fault identifies the failing disk call by number. If the steps that were left out come
+        // before that call, its number is now lower. If they come after it, the number is
+        // unchanged. So both numbers are tried.
         let removed_calls = self.calls.saturating_sub(calls);
         let renumbered = |fault: DeviceFault| {
             let number = fault.number.checked_sub(removed_calls)?;
@@ -128,8 +129,8 @@ impl Search<'_> {
         false
     }
 
-    /// How many calls change the disk if none of them fails. 0 if the case has no device fault,
-    /// because the number is only needed to renumber a fault.
+    /// Counts the calls that change the disk when the workload runs without any fault. The count is
+    /// only needed to renumber a device fault, so this returns 0 if the case has no such fault.
     fn calls_of(&self, options: &Options) -> u64 {
         if self.config.fault.is_none() {
             return 0;

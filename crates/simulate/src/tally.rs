@@ -136,7 +136,8 @@ impl Tally {
         }
     }
 
-    /// Records a failed check in an image or in the run itself. [`Tally::finish_image`] counts it.
+    /// Records a check that failed in an image or in the run itself. The failure is only counted
+    /// when [`Tally::finish_image`] is called.
     pub fn add_failure(&mut self, failed_check: FailedCheck, case: &Case, before: Option<&String>) {
         self.current_failures.insert(failed_check.check);
         self.violations.entry(failed_check.check).or_insert_with(|| Violation {
@@ -253,23 +254,23 @@ fn mode_promise(mode: &Mode, options: &Options) -> ModePromise {
     }
 }
 
-/// The mode's promise in its printed form, assuming that a flush or a sync takes `flush`. The
-/// images were judged by the same limits.
-fn reported_promise(mode: &Mode, options: &Options, flush: Duration) -> Promise {
-    let row = mode_promise(mode, options);
+/// The mode's promise in its printed form, assuming that each flush and each sync lasts
+/// `flush_time`. The images were judged by the same limits.
+fn reported_promise(mode: &Mode, options: &Options, flush_time: Duration) -> Promise {
+    let promise = mode_promise(mode, options);
     let bound = |loss: MayLose| match loss {
         MayLose::Nothing => Bound { entries: Some(0), ms: Some(0) },
         MayLose::SinceSyncPoint => Bound { entries: None, ms: None },
         MayLose::Recent { entries, age } => Bound {
             entries: entries.map(u64::from),
-            ms: age.map(|age| milliseconds(age.bound(flush, flush))),
+            ms: age.map(|age| milliseconds(age.bound(flush_time, flush_time))),
         },
     };
     Promise {
-        ack: row.ack.as_str(),
-        vote: row.vote.as_str(),
-        kill: bound(row.kill),
-        power: bound(row.power),
+        ack: promise.ack.as_str(),
+        vote: promise.vote.as_str(),
+        kill: bound(promise.kill),
+        power: bound(promise.power),
     }
 }
 

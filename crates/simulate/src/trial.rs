@@ -63,8 +63,8 @@ impl<'a> FastlogTrial<'a> {
     }
 
     /// Looks up an image in the cache. Returns the number of operations that survived, and whether
-    /// the torn tail could be damage. `None` if the image is not cached, or if its log breaks the
-    /// promises in `promises`.
+    /// the torn tail, if there was one, could be damage. Returns `None` if the image is not cached,
+    /// or if the log that was recovered from it breaks one of the `promises`.
     fn known_result(
         &self,
         image_digest: u128,
@@ -159,8 +159,9 @@ impl Trial for FastlogTrial<'_> {
         let kept = match recovered.judge(history, promises) {
             Ok(kept) => {
                 tally.counts.recovered_ok += 1;
-                // If the log also holds a failed operation, the history cannot predict what the log
-                // must hold after more writes.
+                // An operation that returned an error may still have reached the disk. If the log
+                // holds such an operation, the history cannot predict what the log must hold after
+                // more writes, so nothing more is written.
                 let is_known = history.has_digest_after(kept, recovered.digest);
                 if self.recovered.is_multiple_of(CONTINUE_EVERY) && is_known {
                     self.write_and_crash(tally, (case, point), recovered, kept);
@@ -173,8 +174,8 @@ impl Trial for FastlogTrial<'_> {
             }
             Err(failed_checks) => {
                 tally.add_failures(failed_checks, case, point);
-                // A node would continue with this log, so count the operations before the first
-                // missing one.
+                // The log has failed a check, but a real node would continue with it. The
+                // operations before the first missing one therefore count as kept.
                 history.intact_prefix(promises, &recovered.state)
             }
         };
@@ -257,9 +258,10 @@ impl Continuation {
         Continuation { operations, digest: model.digest() }
     }
 
-    /// Replaces the entries of the first lost operation with different ones of the same length;
-    /// `None` if that operation was not a single append. Later lost entries may still be in the
-    /// file, right after the new ones, and must not come back.
+    /// Replaces the entries of the first lost operation with different entries of the same length.
+    /// Returns `None` if no operation was lost, if the first lost operation was not a single
+    /// append, or if the model does not allow the new append. Later lost entries may still be in
+    /// the file, right after the new ones, and must not come back.
     fn replacing(history: &History, kept: OpNumber) -> Option<Continuation> {
         let mut model = history.model_after(kept);
         let (actions, _) = history.op(kept.0)?;

@@ -17,14 +17,15 @@ use raftlog_vfs::sim::{Dice, Seed};
 pub enum Step {
     /// Operations that are all submitted before the caller waits for any of them.
     Submit(Vec<Actions>),
-    /// A snapshot marker, entries and a HardState that a Raft library stores in one operation. etcd
-    /// calls this a Ready. The caller waits until the operation is durable.
+    /// One operation in which a Raft library stores a HardState, and possibly a snapshot marker and
+    /// entries. etcd calls this a Ready. The caller waits until the operation is durable.
     Ready(Actions),
     /// Removes segments that are no longer needed.
     Purge,
     /// Makes everything durable.
     Sync,
-    /// Reopens the log. If `closing` is false, the log is just dropped, as when a process ends.
+    /// Reopens the log. If `closing` is true, the log is closed first. Otherwise it is just
+    /// dropped, as when a process ends.
     Reopen { closing: bool },
     /// Lets time pass.
     Wait { ms: u64 },
@@ -64,8 +65,9 @@ pub fn plan(seed: Seed, shape: &Shape) -> Vec<Step> {
     reduced(Model::default(), endless_steps(seed, shape).take(count).collect(), shape)
 }
 
-/// Truncates payloads to `shape.payload_max_bytes`, and removes the steps in `shape.left_out` along
-/// with any that become invalid without them. `log` is the state before the first step.
+/// Truncates payloads to `shape.payload_max_bytes`, and removes the steps in `shape.left_out`.
+/// Operations that become invalid without those steps are removed too. `log` is the state before
+/// the first step.
 pub fn reduced(log: Model, mut steps: Vec<Step>, shape: &Shape) -> Vec<Step> {
     if let Some(payload_max) = shape.payload_max_bytes {
         steps.iter_mut().for_each(|step| truncate_payloads(step, payload_max));
@@ -119,15 +121,16 @@ pub fn without_invalid_operations(
         .collect()
 }
 
-/// An entry that can be appended to a group whose contents are `held`.
-pub fn next_entry(held: &GroupContents) -> Entry {
-    let last = held.entries.last().map_or(Term(1), |entry| entry.term);
-    let term = held.state.hard.term.unwrap_or_default().max(last);
-    Entry::command(held.next(), term, &[0xee; 40])
+/// An entry that can be appended to `group`.
+pub fn next_entry(group: &GroupContents) -> Entry {
+    let last = group.entries.last().map_or(Term(1), |entry| entry.term);
+    let term = group.state.hard.term.unwrap_or_default().max(last);
+    Entry::command(group.next(), term, &[0xee; 40])
 }
 
-/// Picks a payload size from `shape` for an entry in a batch of `count`. Batches of several entries
-/// get small payloads, so that one operation does not fill a segment.
+/// Picks a payload size from `shape` for an entry in a batch of `count` entries. A batch of several
+/// entries does not use the last two sizes, which are the largest in the usual shape, so that one
+/// operation does not fill a segment.
 pub fn payload_len(dice: &mut Dice, shape: &Shape, count: u64) -> usize {
     let sizes = &shape.payload_bytes;
     let choices = if count > 1 { sizes.len().saturating_sub(2).max(1) } else { sizes.len() };
@@ -196,7 +199,7 @@ impl Planner {
         actions
     }
 
-    /// A random group that behaves like a Raft node.
+    /// A random group that behaves like a Raft node; `None` if no such group exists yet.
     fn node(&mut self) -> Option<GroupId> {
         let is_node = |id: &&GroupId| self.shape.is_node(id);
         let nodes: Vec<GroupId> = self.model.groups().filter(is_node).cloned().collect();
@@ -210,22 +213,22 @@ impl Planner {
     /// Acts like a leader between two [`Step::Ready`]s: appends entries, or compacts committed
     /// ones.
     fn proposal(&mut self, id: &GroupId) -> Vec<Action> {
-        let held = self.held(id);
-        let Some(term) = held.state.hard.term else {
+        let group = self.held(id);
+        let Some(term) = group.state.hard.term else {
             let term = Some(Term(self.shape.first_term));
             return vec![Action::Hard(HardState { term, ..HardState::default() })];
         };
-        let commit = held.state.hard.commit.unwrap_or_default();
-        match (self.dice.below(4), held.id_at(commit)) {
-            (0, Some(committed)) => self.compaction(&held, committed),
-            _ => vec![Action::Append(self.entries(held.next(), term))],
+        let commit = group.state.hard.commit.unwrap_or_default();
+        match (self.dice.below(4), group.id_at(commit)) {
+            (0, Some(committed)) => self.compaction(&group, committed),
+            _ => vec![Action::Append(self.entries(group.next(), term))],
         }
     }
 
     /// Removes the entries up to and including `through`. If the recorded snapshot does not cover
     /// them, a newer snapshot is recorded first.
-    fn compaction(&mut self, held: &GroupContents, through: LogId) -> Vec<Action> {
-        let known = held.state.snapshot.as_ref();
+    fn compaction(&mut self, group: &GroupContents, through: LogId) -> Vec<Action> {
+        let known = group.state.snapshot.as_ref();
         let is_behind = known.is_some_and(|snapshot| snapshot.index < through.index);
         let note = is_behind.then(|| Action::Note(self.snapshot(through.index, through.term)));
         note.into_iter().chain([Action::Compact(through)]).collect()
@@ -233,10 +236,10 @@ impl Planner {
 
     /// The operation of a [`Step::Ready`]. Raft libraries store its parts in this order.
     fn ready(&mut self, id: &GroupId) -> Actions {
-        let held = self.held(id);
-        let mut hard = held.state.hard.clone();
-        let mut next = held.next();
-        let last_term = held.entries.last().map(|entry| entry.term);
+        let group = self.held(id);
+        let mut hard = group.state.hard.clone();
+        let mut next = group.next();
+        let last_term = group.entries.last().map(|entry| entry.term);
         let term = hard.term.max(last_term).unwrap_or(Term(self.shape.first_term));
         let elected = self.dice.below(3) == 0;
         let term = if elected { Term(term.0 + 1) } else { term };
@@ -249,9 +252,9 @@ impl Planner {
             hard.commit = Some(index);
         } else if elected && self.dice.below(2) == 0 {
             // A new leader overwrites entries that were never committed.
-            let snapshot = held.state.snapshot.as_ref().map(|snapshot| snapshot.index);
+            let snapshot = group.state.snapshot.as_ref().map(|snapshot| snapshot.index);
             let commit = hard.commit.max(snapshot).unwrap_or_default().0;
-            let first = held.entries.first().map_or(next.0, |entry| entry.index.0);
+            let first = group.entries.first().map_or(next.0, |entry| entry.index.0);
             let lowest = first.max(commit + 1).min(next.0);
             next = LogIndex(lowest + self.dice.below(next.0 - lowest + 1));
         }
@@ -275,30 +278,30 @@ impl Planner {
 
     /// A random change of any kind that a log allows.
     fn change(&mut self, id: &GroupId) -> Vec<Action> {
-        let held = self.held(id);
-        let next = held.next();
-        let Some(term) = held.state.hard.term else { return vec![self.next_hard_state(&held)] };
-        let first = held.entries.first().map_or(next.0, |entry| entry.index.0);
+        let group = self.held(id);
+        let next = group.next();
+        let Some(term) = group.state.hard.term else { return vec![self.next_hard_state(&group)] };
+        let first = group.entries.first().map_or(next.0, |entry| entry.index.0);
         let mut random_entry_from = |lowest: u64| {
             let index = (lowest < next.0).then(|| lowest + self.dice.below(next.0 - lowest));
-            index.and_then(|index| held.id_at(LogIndex(index)))
+            index.and_then(|index| group.id_at(LogIndex(index)))
         };
         let at = random_entry_from(first);
         // Entries that are committed or covered by a snapshot must not change.
-        let snapshot = held.state.snapshot.as_ref().map(|snapshot| snapshot.index);
-        let committed = held.state.hard.commit.max(snapshot).unwrap_or_default();
+        let snapshot = group.state.snapshot.as_ref().map(|snapshot| snapshot.index);
+        let committed = group.state.hard.commit.max(snapshot).unwrap_or_default();
         let uncommitted = random_entry_from(first.max(committed.0 + 1));
         vec![match (self.dice.below(20), at, uncommitted) {
             (0 | 1, _, Some(entry)) => Action::Truncate(entry.index),
             (2 | 3, _, Some(entry)) => Action::Append(self.entries(entry.index, term)),
-            (4..=7, Some(at), _) => return self.compaction(&held, at),
+            (4..=7, Some(at), _) => return self.compaction(&group, at),
             (8, ..) => {
                 let index = LogIndex(next.0 + self.dice.below(3));
                 Action::Marker(self.snapshot(index, term))
             }
             (9, Some(at), _) => Action::Marker(self.snapshot(at.index, at.term)),
             (10, Some(at), _) => Action::Note(self.snapshot(at.index, at.term)),
-            (11 | 12, ..) => self.next_hard_state(&held),
+            (11 | 12, ..) => self.next_hard_state(&group),
             (13, ..) => {
                 let number = self.dice.next_u64().to_be_bytes();
                 Action::Put(self.key(), StableValue::bytes(&number))
@@ -360,12 +363,12 @@ impl Planner {
     }
 
     /// A new term, perhaps a vote, and a commit index that is not lower than before.
-    fn next_hard_state(&mut self, held: &GroupContents) -> Action {
-        self.term = self.term.max(held.state.hard.term.unwrap_or_default().0) + 1;
+    fn next_hard_state(&mut self, group: &GroupContents) -> Action {
+        self.term = self.term.max(group.state.hard.term.unwrap_or_default().0) + 1;
         let term = Some(Term(self.term));
         let vote = Vote { term, candidate: None };
-        let commit = held.state.hard.commit.unwrap_or_default().0;
-        let further = self.dice.below(held.next().0.saturating_sub(commit).max(1));
+        let commit = group.state.hard.commit.unwrap_or_default().0;
+        let further = self.dice.below(group.next().0.saturating_sub(commit).max(1));
         Action::Hard(HardState {
             term,
             vote: (self.dice.below(2) == 0).then_some(vote),
@@ -432,12 +435,12 @@ mod tests {
                 for actions in step.operations() {
                     model.apply(actions);
                     for id in shape.groups.iter().filter(|id| shape.is_node(id)) {
-                        let Some(held) = model.group(id) else { continue };
-                        let hard = &held.state.hard;
+                        let Some(group) = model.group(id) else { continue };
+                        let hard = &group.state.hard;
                         let commit = hard.commit.unwrap_or_default();
-                        assert!(commit < held.next(), "{id:?} {held:?}");
-                        let last = held.entries.last().map(|entry| entry.term);
-                        assert!(hard.term.is_none() || hard.term >= last, "{id:?} {held:?}");
+                        assert!(commit < group.next(), "{id:?} {group:?}");
+                        let last = group.entries.last().map(|entry| entry.term);
+                        assert!(hard.term.is_none() || hard.term >= last, "{id:?} {group:?}");
                     }
                 }
             }

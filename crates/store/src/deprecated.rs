@@ -116,13 +116,13 @@ impl ValueCodec {
     }
 
     #[doc(hidden)]
-    #[deprecated(note = "it is now called `proven_term`")]
+    #[deprecated(note = "it is now called `term_if_index_matches`")]
     pub fn proves(self, value: &[u8], key: LogIndex) -> Option<Term> {
         self.term_if_index_matches(value, key)
     }
 
     #[doc(hidden)]
-    #[deprecated(note = "it is now called `proven_term_and_kind`")]
+    #[deprecated(note = "it is now called `term_and_kind_if_index_matches`")]
     pub fn proves_kind(self, value: &[u8], key: LogIndex) -> Option<(Term, EntryKind)> {
         self.term_and_kind_if_index_matches(value, key)
     }

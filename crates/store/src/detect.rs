@@ -1,7 +1,9 @@
 //! Recognises stores by their content.
 //!
-//! File names are only used to decide which of several stores a server would open, and which server
-//! owns a directory. `content` recognises a file, and `directory` finds the log in a directory.
+//! File names are only used to decide which of several stores a server would open, which server
+//! owns a directory, and whether an empty file should have been a log.
+//!
+//! `content` recognises a file, and `directory` finds the log in a directory.
 //! `missing` explains why a server finds no log, and `neighbours` reports other files and logs next
 //! to a store. `description` has the types that describe the result.
 
@@ -64,8 +66,8 @@ pub enum Detected {
 ///
 /// # Errors
 /// `NotFound` if the path holds no known format (the error lists what it holds), `Ambiguous` if
-/// there are several stores, `Unsupported` for a store that raftlog cannot read, `Io` if a system
-/// call fails.
+/// there are several stores, `Unsupported` for a store that raftlog cannot read, `Fault` if a
+/// server's log is empty or missing, `Io` if a system call fails.
 pub fn detect(
     fs: &Arc<dyn Fs>,
     path: &Path,
@@ -218,9 +220,9 @@ fn describe(
     })
 }
 
-/// The path from which the data directory of a store is derived: usually `store` itself. If the
-/// operator named a relative path that does not contain the data directory, its parent directory is
-/// canonicalized.
+/// The path from which the data directory of a store is derived: usually `store` itself. If `store`
+/// is a relative path too short to name the data directory, such as `raft.db`, it is made absolute
+/// by canonicalizing its parent directory.
 fn path_with_data_dir(fs: &dyn Fs, driver: &dyn Driver, store: &Path) -> PathBuf {
     let has_whole_path = driver.data_dir(store).is_some_and(|root| !root.as_os_str().is_empty());
     let directory =

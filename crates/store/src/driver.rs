@@ -94,8 +94,8 @@ impl Format {
         self.driver().why_not_smaller()
     }
 
-    /// Whether `raftlog repair` may recover more than a plain read from a store that has a fault
-    /// with this code.
+    /// Whether, for a store that has a fault with this code, `raftlog repair` may recover more data
+    /// than a plain read would return.
     pub fn repair_may_help_with(self, code: Code) -> bool {
         self.driver().can_salvage() && self.driver().repair_may_help_with(code)
     }

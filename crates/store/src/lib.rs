@@ -488,9 +488,10 @@ pub trait Store: LogSource + RecordScan {
     /// Whether the store shows that a server has written to it. Only BoltDB stores show this, so
     /// the answer is false for all other formats.
     ///
-    /// The answer helps to recognise copies. Once servers have written to them, the stores of two
-    /// nodes differ in their bytes, even if their logs are equal. By contrast, raftlog writes
-    /// identical bytes for equal logs.
+    /// The answer helps to recognise that one store is a file copy of another. The stores of two
+    /// nodes differ in their bytes once servers have written to them, even if their logs are equal.
+    /// By contrast, raftlog writes identical bytes for equal logs. So identical bytes indicate a
+    /// file copy only if a server has written to the store.
     fn is_in_use(&self) -> bool {
         false
     }
@@ -505,13 +506,14 @@ pub trait Store: LogSource + RecordScan {
     fn unfinished_from(&self, _group: &GroupId) -> Option<LogIndex> {
         None
     }
-    /// The payload length of an encrypted or damaged entry that [`LogSource::entries`] omits;
-    /// `None` if the unnamed group has no such entry at this index.
+    /// If an entry is encrypted or damaged, [`LogSource::entries`] may omit its payload. This
+    /// method returns the length of the omitted payload. Returns `None` if the unnamed group has no
+    /// such entry at this index.
     fn withheld_bytes(&self, _index: LogIndex) -> Option<u64> {
         None
     }
-    /// The last index applied by the state machine database next to the log. Entries up to it are
-    /// committed.
+    /// The last index that was applied to the state machine database next to the log. All entries
+    /// up to this index are committed. Returns `None` if the index is not known.
     fn applied(&self) -> Option<LogIndex> {
         None
     }
@@ -537,8 +539,8 @@ pub trait Store: LogSource + RecordScan {
     fn follow(&self) -> Option<Box<dyn follow::Follow>> {
         None
     }
-    /// Whether redb 2.x wrote this file in file format 3. redb 2.x cannot open format 3 files
-    /// written by newer releases.
+    /// Whether this file has redb's file format 3 and was written by redb 2.x. The writer matters,
+    /// because redb 2.x cannot open a file of format 3 that a newer release wrote.
     fn is_of_redb_2_in_format_3(&self) -> bool {
         false
     }

@@ -87,15 +87,19 @@ pub(crate) fn wait_for_writers(
 /// Describes what is known about the writers of a store whose format has no lock.
 pub fn describe_writers(writers: &Writers) -> String {
     let seen = match writers {
-        Writers::Seen(_) => "a process has it open for writing".to_owned(),
-        Writers::NoneSeen { hidden: 0 } => "no visible process has it open for writing".to_owned(),
-        Writers::NoneSeen { hidden: 1 } => "no visible process has it open for writing; 1 process \
-                                            could not be checked"
-            .to_owned(),
+        Writers::Seen(_) => "a process has the log open for writing".to_owned(),
+        Writers::NoneSeen { hidden: 0 } => {
+            "no visible process has the log open for writing".to_owned()
+        }
+        Writers::NoneSeen { hidden: 1 } => {
+            "no visible process has the log open for writing; 1 process could not be checked"
+                .to_owned()
+        }
         Writers::NoneSeen { hidden } => format!(
-            "no visible process has it open for writing; {hidden} processes could not be checked"
+            "no visible process has the log open for writing; {hidden} processes could not be \
+             checked"
         ),
-        Writers::Unknown => "this system does not report who has it open".to_owned(),
+        Writers::Unknown => "this system does not report who has the log open".to_owned(),
     };
     format!("this format has no lock, so a running server may go unnoticed: {seen}")
 }

@@ -16,7 +16,7 @@ use raftlog_model::{
     LogIndex, LogState, Place, SharedBytes, Term,
 };
 
-/// The profile of a store that can hold everything.
+/// The profile of a store that supports every feature. Entries are limited to 1 MiB.
 pub static EVERYTHING: Profile = Profile {
     format: Format::FastLog,
     schema: "",

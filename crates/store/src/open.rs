@@ -198,8 +198,9 @@ pub fn with_newest_commit(
     Ok(Opened { store, description, snapshots })
 }
 
-/// The first index of the log, if there are snapshots to compare it with. `None` if the log is
-/// damaged; the damage is reported later, when the log is read.
+/// The first index of the log, which is needed for a comparison with the snapshots. `None` if there
+/// are no snapshots, if the store has no unnamed log with entries, or if the log is damaged. Damage
+/// is reported later, when the log is read.
 fn first_index(store: &dyn Store, snapshots: &Snapshots) -> Result<Option<LogIndex>, StoreError> {
     if snapshots.is_empty() {
         return Ok(None);
@@ -267,7 +268,7 @@ pub fn can_salvage(format: Format) -> bool {
     format.driver().can_salvage()
 }
 
-/// How a store of `format` is recognised, one line.
+/// A line of text that says how a store of `format` is recognised.
 pub fn recognised_by(format: Format) -> &'static str {
     format.driver().recognised_by()
 }

@@ -109,8 +109,8 @@ fn set_owner_and_mode(
     synced.map_err(io_error("sync", path))
 }
 
-/// The owner that root must still set on `target` so that it can replace `source`; `None` if
-/// `target` already has the right owner.
+/// The owner that `target` must have before it can replace `source`. Root must still set this
+/// owner. Returns `None` if `target` already has the right owner.
 ///
 /// # Errors
 /// When the metadata of either path cannot be read.

@@ -69,7 +69,8 @@ impl ReadAhead {
 impl Drop for ReadAhead {
     fn drop(&mut self) {
         drop(self.pieces.take());
-        // The thread must not keep the file open, because another process may wait for its lock.
+        // Wait until the thread has ended. The thread keeps the file open, and another process may
+        // be waiting for the file's lock.
         let _panicked = self.thread.take().map(JoinHandle::join);
     }
 }

@@ -171,7 +171,8 @@ impl Server {
         self.refuses.iter().find(|refusal| refusal.trouble == trouble)
     }
 
-    /// Describes a range of releases of this server: "Dkron" for all, "Vault before 1.16".
+    /// Describes a range of releases of this server, as in "Vault before 1.16". If the range covers
+    /// all releases, the result is only the name, as in "Dkron".
     pub fn in_words(&self, releases: Releases) -> String {
         match releases {
             Releases::All => self.name.to_owned(),
@@ -287,7 +288,8 @@ static DKRON: Server = Server {
     }),
     refuses: &[refuses_times(TimeForm::New, Releases::All)],
     lock_wait_s: None,
-    source: "dkron/agent.go; go.mod (raft-boltdb 1); Dkron 4.0.9 run with both forms of times",
+    source: "dkron/agent.go; go.mod (raft-boltdb 1); Dkron 4.0.9 was run with both forms of \
+             append times",
 };
 
 static NOMAD: Server = Server {
@@ -318,7 +320,7 @@ static NOMAD: Server = Server {
     }),
     refuses: &[],
     lock_wait_s: None,
-    source: "nomad/server.go, helper/raftutil/state.go; Nomad 2.0.6 run on both stores",
+    source: "nomad/server.go, helper/raftutil/state.go; Nomad 2.0.6 was run on both stores",
 };
 
 static CONSUL: Server = Server {
@@ -411,7 +413,7 @@ static OPENBAO: Server = Server {
     }),
     refuses: &[refuses_times(TimeForm::Old, Releases::Before(Release(2, 5, 0)))],
     lock_wait_s: Some(1),
-    source: "internal/physical/raft/raft.go; go.mod (go-msgpack); OpenBao 2.3.2 run",
+    source: "internal/physical/raft/raft.go; go.mod (go-msgpack); OpenBao 2.3.2 was run",
 };
 
 static NACOS: Server = Server {
@@ -459,7 +461,7 @@ static ETCD: Server = Server {
         },
     ],
     lock_wait_s: None,
-    source: "server/storage/wal; etcd 3.5.6, 3.6.14 and 3.7.1 run on such directories",
+    source: "server/storage/wal; etcd 3.5.6, 3.6.14 and 3.7.1 were run on such directories",
 };
 
 static TIKV: Server = Server {
@@ -467,6 +469,7 @@ static TIKV: Server = Server {
     stores: &[
         LogStore {
             format: Format::RaftEngine,
+            // TiKV can open this format from 5.4 on, and uses it by default from 6.1 on.
             releases: Releases::From(Release(5, 4, 0)),
             opened: "by TiKV from 6.1 on, unless raft-engine.enable is false",
             configure: "",
@@ -484,7 +487,7 @@ static TIKV: Server = Server {
     peers: None,
     refuses: &[],
     lock_wait_s: None,
-    source: "TiKV's components/raft_log_engine and raftstore; raft-engine 0.4.2 run",
+    source: "TiKV's components/raft_log_engine and raftstore; raft-engine 0.4.2 was run",
 };
 
 static DGRAPH_ALPHA: Server = Server {
@@ -511,7 +514,7 @@ static DGRAPH_ZERO: Server = Server {
     peers: None,
     refuses: &[],
     lock_wait_s: None,
-    source: "raftwal of Dgraph 20.11 to 25.4; Dgraph 25.3.8 run",
+    source: "raftwal of Dgraph 20.11 to 25.4; Dgraph 25.3.8 was run",
 };
 
 static RAFTLOG: Server = Server {

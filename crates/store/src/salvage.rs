@@ -52,7 +52,9 @@ pub struct Salvaged {
     pub from_orphans: u64,
     /// Number of copies of missing entries that were found but rejected as unproven.
     pub unproven: u64,
-    /// Number of entries that were used although their page checksum is lost.
+    /// Number of entries that were used although they could not be checked: either their page
+    /// checksum is lost or, in a format without pages, damage elsewhere may have changed or
+    /// replaced them.
     pub unchecked: u64,
     /// Where the stable keys (the term, the vote and other non-entry values) came from.
     pub state: StateOrigin,
@@ -64,8 +66,8 @@ pub enum StateOrigin {
     /// From the newest commit.
     #[default]
     Newest,
-    /// From the newest readable commit, but either their page checksum is lost or there may have
-    /// been a newer commit.
+    /// From the newest readable commit. However, the checksum of the page that holds the keys is
+    /// lost, or there may have been a newer commit.
     Unproven,
     /// From an older commit, so the newest vote may be missing.
     CommitBefore,
@@ -74,7 +76,7 @@ pub enum StateOrigin {
 }
 
 impl Salvaged {
-    /// The result for a group that does not exist.
+    /// The value that [`Salvage::salvaged`] returns for a group that does not exist.
     pub(crate) fn empty() -> &'static Salvaged {
         static EMPTY: LazyLock<Salvaged> = LazyLock::new(Salvaged::default);
         &EMPTY
@@ -102,7 +104,9 @@ pub struct DatabaseAheadOfLog {
     pub restore: Option<&'static str>,
 }
 
-/// A damaged store, opened to recover everything that can still be proven correct.
+/// A damaged store, opened to recover everything that can still be proven correct. In the comments
+/// below, the source is the damaged store, and the result is the repaired store that is written
+/// from it.
 pub trait Salvage {
     /// The format of the store and of the result.
     fn format(&self) -> Format;
@@ -129,7 +133,8 @@ pub trait Salvage {
     fn other_contents(&self) -> Vec<(String, u64)> {
         Vec::new()
     }
-    /// The locations of corrupt bytes that were corrected. A checksum confirms each correction.
+    /// The locations of corrupt bytes that were corrected. In formats that have checksums, a
+    /// checksum confirms each correction.
     fn mended(&self) -> &[Place] {
         &[]
     }
@@ -181,7 +186,8 @@ pub fn is_sound(located: &Located) -> bool {
     located.faults.iter().all(|fault| fault.code != Code::R120)
 }
 
-/// Extends the last run with `next` if the two are adjacent, and otherwise starts a new run.
+/// Adds `next` to `runs`, a list of ranges of consecutive indexes. Extends the last range if `next`
+/// directly follows it, and otherwise appends `next` as a new range.
 pub(crate) fn add_run(runs: &mut Vec<IndexRange>, next: IndexRange) {
     match runs.last_mut().filter(|run| run.last().next() == Some(next.first())) {
         Some(run) => *run = IndexRange::new(run.first(), next.last()).unwrap_or(*run),
@@ -203,9 +209,10 @@ pub(crate) fn indexes_not_kept(
     before.into_iter().chain(after)
 }
 
-/// Chooses one of the `runs` to keep, because a server cannot use a log with holes. Prefers the run
-/// that continues the newest snapshot. `last_covered` is that snapshot's last index. `None` if the
-/// snapshot ends in a hole or after all runs.
+/// Chooses which of the `runs` of consecutive entries to keep, because a server cannot use a log
+/// with holes. Prefers the run that continues the newest snapshot. `last_covered` is that
+/// snapshot's last index. Returns `None` if there are no runs, or if the snapshot ends in a hole or
+/// after all runs.
 pub(crate) fn usable_run(
     runs: &[IndexRange],
     last_covered: Option<LogIndex>,

@@ -80,8 +80,9 @@ impl SpaceEstimator {
         if self.kind == Kind::Records {
             return state_bytes.saturating_mul(2).saturating_add(4 * RECORD_OVERHEAD_BYTES);
         }
-        // Two tables of at least one page each, plus up to two pages for their rows in the table
-        // list.
+        // A group has two tables, one for its entries and one for its state, and each needs at
+        // least one page. The rows that name these tables in the file's list of tables need up to
+        // two more pages.
         state_bytes.saturating_mul(4).saturating_add(4 * self.page_bytes)
     }
 
@@ -147,8 +148,9 @@ impl SpaceEstimator {
     }
 }
 
-/// Returns at least half the size of an empty redb file. An empty file has 1 MiB in format 3, and
-/// 3.5 MiB in format 2. Half is enough because [`SpaceEstimator::file_bytes`] doubles the result.
+/// Returns a size that is at least half that of an empty redb file. An empty file has 1 MiB in
+/// format 3, and 3.5 MiB in format 2. Half is enough, because [`SpaceEstimator::file_bytes`] adds
+/// this size to the used bytes and then doubles the sum to allow for growth.
 fn half_of_empty_file(format: RedbFormat) -> u64 {
     match format {
         RedbFormat::V2 => 2 << 20,
@@ -165,8 +167,8 @@ mod tests {
     fn each_file_of_a_target_may_grow_by_a_whole_step() {
         const GROUP_BYTES: u64 = 6 << 30;
         let needed = |file_per_group| {
-            let room = SpaceEstimator::of_redb(None, file_per_group);
-            room.target_bytes([GROUP_BYTES; 4].into_iter())
+            let estimator = SpaceEstimator::of_redb(None, file_per_group);
+            estimator.target_bytes([GROUP_BYTES; 4].into_iter())
         };
         assert!(needed(true) >= 8 * GROUP_BYTES);
         assert!(needed(false) < 6 * GROUP_BYTES);

@@ -44,9 +44,10 @@ pub struct Piece<A = ()> {
     skipped: u16,
     /// How many live entries follow the skipped ones.
     count: u16,
-    /// For formats with many entries per record: how many entries of the first record begin at or
-    /// after `offset_bytes`. All values from 1,024 up are equivalent, because that is the maximum
-    /// length of a piece.
+    /// If a format stores many entries in one record, a piece may begin in the middle of a record.
+    /// This is the number of entries that are left in that record, counted from the entry at
+    /// `offset_bytes`. All values from 1,024 up are equivalent, because a piece never has more
+    /// entries than that.
     pub left_in_record: u16,
     /// Format-specific data about the piece.
     pub facts: A,
@@ -270,7 +271,8 @@ impl<A: PieceFacts> Pieces<A> {
         })
     }
 
-    /// The hole before the first entry, for a log that should begin at `expected` or below.
+    /// The hole before the first entry, for a log that should begin at `expected` or below. `None`
+    /// if the log does begin there, is empty, or lacks these entries because of damage.
     pub fn hole_before_first(&self, expected: u64) -> Option<Hole> {
         let (first, piece) = self.map.first_key_value()?;
         let is_hole = *first > expected && piece.facts.damage_before().is_none();
@@ -409,8 +411,8 @@ impl<'s, A: PieceFacts + Send + Sync, R: EntryReader<A>> Walk<'s, A, R> {
         None
     }
 
-    /// Moves to the first wanted entry of the next piece. Returns an error if data before the piece
-    /// is unreadable.
+    /// Moves to the first wanted entry of the next piece. Returns `None` if there are no more
+    /// pieces, and an error if data before the piece is unreadable.
     fn begin_piece(&mut self) -> Option<Result<(), StoreError>> {
         let (first, piece) = self.pieces.next()?;
         let begin = first.max(self.range.first().0);
@@ -497,7 +499,8 @@ pub fn until_disk_error<T>(
     })
 }
 
-/// Joins neighbouring runs that differ only in their lengths.
+/// Joins neighbouring runs whose indexes are consecutive and whose entries have the same term and
+/// kind.
 pub fn join_runs<'s>(
     pieces: impl Iterator<Item = Result<HeadPiece, StoreError>> + 's,
 ) -> HeadRuns<'s> {

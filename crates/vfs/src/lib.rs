@@ -333,7 +333,8 @@ pub trait Fs: Vfs {
         Ok(Writers::Unknown)
     }
     /// Looks for a process that still uses the deleted file `path`, or a file in the deleted
-    /// directory `path`. Returns the process and a path through which the file can still be opened.
+    /// directory `path`. Returns the process and a path through which the file can still be opened,
+    /// or `None` if no such process is found.
     fn deleted_file(&self, _path: &Path) -> Option<(Holder, PathBuf)> {
         None
     }

@@ -200,7 +200,8 @@ impl super::Log for Log {
 pub(super) fn reopen(setup: &Setup<'_>, reads_entries: bool) -> Result<(u64, Box<dyn Any>), Error> {
     let dir = log_path(Engine::FastLog, setup.dir);
     let (vfs, clock) = (Arc::clone(setup.fs), Arc::clone(setup.clock));
-    // In memory, an entry's frame adds less than 256 bytes to its payload.
+    // `extent` is the number of entries, and `value` the size of each payload. In memory, an
+    // entry's frame adds less than 256 bytes to its payload.
     let budget_bytes = setup.cell.extent.saturating_mul(setup.cell.value.0 as u64 + 256);
     let memory = if reads_entries { Memory::Eager { budget_bytes } } else { Memory::Index };
     let options = Options { memory, ..Options::default() };

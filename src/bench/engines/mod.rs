@@ -32,8 +32,8 @@ pub(super) trait Log: Send + Sync {
     /// promises.
     fn append(&self, group: u32, entries: &[Entry]) -> Result<(), Error>;
 
-    /// Appends during setup, before timing starts. Need not wait for the acknowledgement, because
-    /// waiting for a later append covers this one.
+    /// Appends during setup, before timing starts. An engine need not wait for the acknowledgement
+    /// here: once a later append is acknowledged, the entries of this one are acknowledged too.
     fn append_unmeasured(&self, group: u32, entries: &[Entry]) -> Result<(), Error> {
         self.append(group, entries)
     }
@@ -49,8 +49,9 @@ pub(super) trait Log: Send + Sync {
         Ok(())
     }
 
-    /// Waits until every acknowledged entry has been passed to the operating system. This time is
-    /// measured too: without it, the figures would show how fast an engine fills memory.
+    /// Waits until every acknowledged entry has been passed to the operating system. The time spent
+    /// waiting here counts towards the measurement. Otherwise the figures would only show how fast
+    /// an engine fills memory.
     fn drain(&self) -> Result<(), Error> {
         Ok(())
     }
@@ -97,7 +98,7 @@ fn not_implemented() -> Error {
     Error::Engine { engine: "the engine", message }
 }
 
-/// Time between two syncs at durability level 0.
+/// Time between two syncs at durability level 0 ([`Durability::Mid`]).
 const SYNC_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Decides which writes are synced, for engines that leave the choice to the caller.

@@ -158,8 +158,9 @@ impl super::Log for Log {
 }
 
 /// Opens an existing database. FastLog verifies every checksum on open, but redb skips that after a
-/// clean shutdown, so this function runs redb's integrity check explicitly. Returns the number of
-/// entries, and an object that keeps the database open.
+/// clean shutdown, so this function runs redb's integrity check explicitly, to make both engines do
+/// the same work. If `reads_entries` is set, all entries are also read into memory. Returns the
+/// number of entries, and an object that keeps the database open.
 pub(super) fn reopen(setup: &Setup<'_>, reads_entries: bool) -> Result<(u64, Box<dyn Any>), Error> {
     let mut database = Database::open(log_path(Engine::Redb, setup.dir)).map_err(failed)?;
     database.check_integrity().map_err(failed)?;

@@ -42,7 +42,7 @@ pub struct Outcome {
     pub latency_us: Latency,
     /// Peak memory of the process, if the system reports it.
     pub rss_bytes: Option<u64>,
-    /// Why the cell could not be measured here.
+    /// Why the cell could not be measured here; `None` if it was measured.
     pub not_measured: Option<String>,
 }
 
@@ -86,17 +86,19 @@ fn wrong_answer(setup: &Setup<'_>, message: String) -> Error {
 
 /// Appends at least `entries` entries to group 0, in whole batches, and returns the next index.
 ///
-/// FastLog gets one entry per call, as it would from a node. This affects read speed, because
-/// FastLog stores each call's entries in one frame, while other engines store entries separately.
-/// Workload S never reads, so it uses batches to fill the log faster.
+/// FastLog gets one entry per call, as it would from a node. The number of entries per call affects
+/// FastLog's read speed, because FastLog stores each call's entries in one frame, while other
+/// engines store entries separately. Workload S never reads, so in that workload FastLog also gets
+/// batches, which fill the log faster.
 fn fill(log: &dyn Log, setup: &Setup<'_>, entries: u64) -> Result<u64, Error> {
     let has_single_entries =
         setup.cell.engine == Engine::FastLog && setup.cell.workload != Workload::S;
     let batch = if has_single_entries { 1 } else { FILL_BATCH };
     let mut batches = BatchSource::new(setup.cell.value, batch);
-    // `append_unmeasured` does not wait, so the engine may still be preparing the next segment when
-    // the log is filled. That would disturb the measurement of `delete-range`, which writes to the
-    // disk. For that operation, the log is therefore filled with `append` only.
+    // `append_unmeasured` does not wait for the acknowledgement, so the engine may still be
+    // preparing its next segment after the last append has returned. That work would disturb the
+    // measurement of `delete-range`, which writes to the disk. For that operation, the log is
+    // therefore filled with `append` only.
     let must_wait = setup.cell.operation == Operation::DeleteRange;
     while !must_wait && batches.next_index().0 + u64::from(batch) <= entries {
         log.append_unmeasured(0, batches.next_batch())?;

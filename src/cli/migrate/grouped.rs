@@ -55,7 +55,7 @@ pub(super) fn migrate(
         time_form: arguments.time_form,
         product: None,
     };
-    // The target gets the owner of the first store.
+    // The target's files get the same owner as the files of the first store.
     let first = paths.first().map_or(Path::new(""), PathBuf::as_path);
     let source = migrate::Source { store: &store, path: first, snapshots: None };
     let formats: Vec<&str> = store.formats().iter().map(|format| format.as_str()).collect();
@@ -147,8 +147,8 @@ fn open(
         let opened = session.open_and_describe((path, source), &options)?;
         let opened = with_newest_commit(&session.fs, &session.clock, opened)
             .map_err(|error| session.opening_failure(path, error))?;
-        let kept = opened.snapshots.as_ref().and_then(migrate::unmigrated_snapshots_note);
-        notes.lines.extend(kept.map(|kept| format!("{}: {kept}", escaped(group))));
+        let note = opened.snapshots.as_ref().and_then(migrate::unmigrated_snapshots_note);
+        notes.lines.extend(note.map(|note| format!("{}: {note}", escaped(group))));
         paths.push(opened.description.store);
         stores.push((group.clone(), opened.store));
     }

@@ -122,8 +122,8 @@ fn start_and_kill(session: &Session, round: &Round, dir: &Path) -> Result<Ended,
         .stderr(Stdio::piped())
         .spawn()
         .map_err(failed("start"))?;
-    // Start the kill timer at the child's first message, because killing a child that has done
-    // nothing yet proves nothing.
+    // Wait for the child's first message, which is `TOLD_BYTES` long, and only then start the kill
+    // timer. Killing a child that has not done anything yet would prove nothing.
     let mut messages = vec![0; process::TOLD_BYTES];
     let began = child.stdout.as_mut().is_some_and(|out| out.read_exact(&mut messages).is_ok());
     if !began {

@@ -157,10 +157,11 @@ fn have_incompatible_members(a: &Log, b: &Log) -> bool {
         let is_there = |one: &Server| all.servers.iter().any(|other| is_same_server(one, other));
         some.as_ref().is_some_and(|some| some.servers.iter().all(is_there))
     };
-    let (kept_a, kept_b) = (snapshot_founders(a), snapshot_founders(b));
-    let founders = |log: &Log, kept: &Option<Membership>| log.founders.clone().or(kept.clone());
-    if let (Some(a), Some(b)) = (founders(a, &kept_a), founders(b, &kept_b)) {
-        return !a.means_same(&b) && !is_subset(&kept_a, &b) && !is_subset(&kept_b, &a);
+    let (snapshot_a, snapshot_b) = (snapshot_founders(a), snapshot_founders(b));
+    let founders =
+        |log: &Log, in_snapshot: &Option<Membership>| log.founders.clone().or(in_snapshot.clone());
+    if let (Some(a), Some(b)) = (founders(a, &snapshot_a), founders(b, &snapshot_b)) {
+        return !a.means_same(&b) && !is_subset(&snapshot_a, &b) && !is_subset(&snapshot_b, &a);
     }
     let (Some(a), Some(b)) = (&a.membership, &b.membership) else { return false };
     !a.servers.iter().any(|one| b.servers.iter().any(|other| is_same_server(one, other)))
@@ -217,8 +218,9 @@ pub enum IncompatiblePair {
     OtherClusters(usize, usize, [u64; 2]),
 }
 
-/// Finds the first pair of stores that cannot be distinct nodes of one cluster. `None` proves
-/// little, because most logs do not record which node they belong to.
+/// Finds the first pair of stores that cannot be distinct nodes of one cluster. Returns `None` if
+/// it finds no such pair. That does not prove that the stores fit together, because most logs do
+/// not record which node they belong to.
 ///
 /// # Errors
 /// When a store cannot be read.
@@ -228,19 +230,19 @@ pub fn find_incompatible_pair(
     let mut known = Vec::new();
     for (at, node) in nodes.iter().enumerate() {
         for group in node.store.groups()? {
-            let Some(whose) = MemberAndCluster::of(&node.store.state(&group)?) else { continue };
+            let Some(ids) = MemberAndCluster::of(&node.store.state(&group)?) else { continue };
             let earlier = known.iter().find(|(_, of, other): &&(usize, _, MemberAndCluster)| {
-                *of == group && (*other == whose || other.cluster != whose.cluster)
+                *of == group && (*other == ids || other.cluster != ids.cluster)
             });
             if let Some((other, _, before)) = earlier {
-                return Ok(Some(match before.cluster == whose.cluster {
-                    true => IncompatiblePair::OneMember(*other, at, whose.member),
+                return Ok(Some(match before.cluster == ids.cluster {
+                    true => IncompatiblePair::OneMember(*other, at, ids.member),
                     false => {
-                        IncompatiblePair::OtherClusters(*other, at, [before.cluster, whose.cluster])
+                        IncompatiblePair::OtherClusters(*other, at, [before.cluster, ids.cluster])
                     }
                 }));
             }
-            known.push((at, group, whose));
+            known.push((at, group, ids));
         }
     }
     Ok(None)

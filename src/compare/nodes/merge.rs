@@ -58,7 +58,9 @@ pub(super) struct Lane<'n> {
     /// The first of the [gaps](Log::gaps) in the log.
     first_gap: Option<IndexRange>,
     pub(super) last: Option<LogId>,
+    /// The first index at which this log and another one both have an entry.
     pub(super) compared_from: Option<LogIndex>,
+    /// The last index through which this log has the same entries as most nodes.
     pub(super) agrees_through: Option<LogIndex>,
     /// Whether all entries so far are the same as on most nodes.
     agrees: bool,
@@ -124,10 +126,12 @@ pub(super) struct LogMerge<'n> {
     /// that was already compared.
     diverged_pairs: Vec<Vec<bool>>,
     has_conflict: bool,
+    /// The first conflict that is not [`ConflictKind::Impossible`].
     pub(super) diverged: Option<Conflict>,
     /// Set at the first index where some node's entry has a higher term than the most common entry.
     /// Holds that higher term, and which nodes have the common entry.
     pub(super) higher_term_in_minority: Option<(Term, Vec<bool>)>,
+    /// The first conflict that Raft cannot produce.
     pub(super) impossible: Option<Conflict>,
     /// How the payload of a membership entry is encoded.
     dialect: Dialect,
@@ -208,8 +212,8 @@ impl<'n> LogMerge<'n> {
     /// snapshot.
     fn compare_snapshots(&mut self, snapshot_ends: &[LogIndex], through: Option<LogIndex>) {
         let Some(previous) = self.previous else {
-            // There is nothing to compare below the first entry of all logs. If no log has an
-            // entry, compare the snapshots.
+            // No entry has been compared yet. Indexes below the very first entry need no
+            // comparison. But if no log has any entry, compare the snapshots.
             if through.is_none() {
                 snapshot_ends.iter().for_each(|end| self.compare_without_entries(*end));
             }
@@ -239,6 +243,8 @@ impl<'n> LogMerge<'n> {
         let common_term = self.find_common_entry(index, row).map(|entry| entry.term);
         let entry_count = row.iter().flatten().count();
         let common_count = self.has_common_entry.iter().filter(|has_it| **has_it).count();
+        // The common entry is proven if at least two logs have it, or if a snapshot ends at this
+        // index with the same term.
         let is_proven = common_count > 1
             || self.lanes.iter().any(|lane| {
                 let committed = lane.committed_term(index);
@@ -285,8 +291,8 @@ impl<'n> LogMerge<'n> {
     }
 
     /// Returns the entry that most nodes have, and marks these nodes in `has_common_entry`. A tie
-    /// goes to the highest term. If a snapshot ends at this index, only entries of its term are
-    /// candidates.
+    /// goes to the highest term. If a snapshot ends at this index, only entries with the snapshot's
+    /// term are candidates. Returns `None` if there is no candidate.
     fn find_common_entry<'r>(
         &mut self,
         index: LogIndex,

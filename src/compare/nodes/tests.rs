@@ -143,7 +143,7 @@ fn different_entries_of_one_index_and_term_cannot_come_from_raft() {
 }
 
 #[test]
-fn an_equal_entry_after_different_ones_is_impossible_and_reported_first() {
+fn logs_that_agree_again_after_diverging_are_reported_as_impossible() {
     let a = log(&[(1..=3, 1), (4..=4, 1), (5..=5, 3)]);
     let b = log(&[(1..=3, 1), (4..=4, 2), (5..=5, 3)]);
     let found = cluster(&[&a, &b]);
@@ -293,7 +293,7 @@ fn entries_through_a_recorded_commit_index_are_certainly_committed() {
 }
 
 #[test]
-fn two_histories_in_a_later_group_are_reported_before_a_harmless_conflict() {
+fn a_fork_in_a_later_group_is_reported_before_a_harmless_conflict() {
     let named = GroupId::named("g");
     let node = |term: u64| {
         let mut node = log(&[(1..=3, 1), (4..=4, term)]);

@@ -29,8 +29,8 @@ pub(super) fn judge(
     let committed_through = cluster.committed();
     let lanes = &merge.lanes;
     let has_terms = merge.has_terms();
-    // The last index through which the logs of enough nodes agree. `are_enough` decides this for
-    // the set of nodes that a filter selects.
+    // Returns the last index through which the logs of enough nodes agree. `are_enough` is given a
+    // filter that selects the nodes that agree, and decides whether these nodes are enough.
     let agreed_through = |are_enough: &dyn Fn(&NodeFilter<'_>) -> bool| {
         let is_agreed = |index: LogIndex| {
             are_enough(&|node| {
@@ -95,8 +95,9 @@ pub(super) fn judge(
         }
     }
     if let Some(conflict) = conflict.as_ref().filter(|one| one.kind == ConflictKind::Impossible) {
-        // One of the logs was changed outside of Raft. It takes a majority with equal logs to tell
-        // which one. Without such a majority, no node may lead.
+        // One of the logs was changed outside of Raft. If a majority of the nodes have equal logs,
+        // only the nodes that differ from this majority must not lead. Without such a majority,
+        // there is no way to tell which log was changed, so no node may lead.
         let has_equal_majority = equal_on_majority >= Some(conflict.index);
         let may_be_changed =
             |view: &&mut NodeView| !has_equal_majority || view.differs_from.is_some();
@@ -143,7 +144,8 @@ pub(super) fn judge(
 ///   older entry would not have voted for the leader that wrote the newer entry, so that leader was
 ///   elected by a different set of members.
 ///
-/// For the second case, `outvoted` holds the newer term, and which nodes have the older entry.
+/// For the second case, `outvoted` holds the newer term and one flag per node, which says whether
+/// that node has the older entry.
 fn are_both_committed(
     lanes: &[Lane<'_>],
     outvoted: Option<&(Term, Vec<bool>)>,
@@ -278,6 +280,7 @@ impl NodeView {
             last_index: log.and_then(|log| Some(log.last?.index)),
             last_term: log.and_then(|log| Some(log.last?.term)),
             hard_state: state.map(|state| HardStateView::from(&state.hard)).unwrap_or_default(),
+            // Whether this is an etcd log.
             is_etcds: state.and_then(product_of) == Some(Product::Etcd),
             snapshot,
             other_logs: content.other_logs.clone(),

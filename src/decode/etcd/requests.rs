@@ -72,7 +72,7 @@ const TXN: Shape = &[
 const NAME: Shape = &[(1, "name", Kind::Text)];
 const NONE: Shape = &[];
 
-/// Requests that can hold a password, by their number.
+/// The field numbers and names of the requests that can hold a password.
 const SECRETS: &[(u64, &str)] =
     &[(1012, "authenticate"), (1100, "auth_user_add"), (1103, "auth_user_change_password")];
 
@@ -104,9 +104,9 @@ const REQUESTS: &[(u64, &str, Shape)] = &[
     (1201, "auth_role_delete", &[(1, "role", Kind::Text)]),
     (1202, "auth_role_get", &[(1, "role", Kind::Text)]),
     (1203, "auth_role_grant_permission", &[(1, "name", Kind::Text), (2, "permission", Kind::Key)]),
-    // The key of the permission is not shown, because the field could hold a password: an
-    // `authenticate` request has its password in the field with the same number, and one corrupt
-    // byte can change that request's number from 1012 to 1204.
+    // One corrupt byte can turn an `authenticate` request (1012) into this request (1204). The
+    // password would then be in the field that normally holds the key of the permission, so that
+    // key is not shown.
     (1204, "auth_role_revoke_permission", &[(1, "role", Kind::Text)]),
     (1300, "cluster_version_set", &[(1, "version", Kind::Text)]),
     (1301, "cluster_member_attr_set", &[(1, "member", Kind::Id), (2, "attributes", Kind::Value)]),
@@ -145,7 +145,8 @@ pub(in crate::decode) fn request(payload: &[u8], values: Values) -> Option<Value
     decode_request(payload, values).ok().filter(|_| is_canonical).map(Value::from)
 }
 
-/// The request type, identified by the number of the first bytes field other than the header.
+/// The type of a request. It is identified by the number of the first length-delimited field that
+/// is not the header. Returns `None` if no such field can be read.
 pub(in crate::decode) fn request_type(payload: &[u8]) -> Option<RequestType> {
     for field in fields(payload) {
         let (number, field) = field.ok()?;
@@ -260,8 +261,9 @@ fn fields_in_order(
     })
 }
 
-/// Returns `bytes` as text, unless they contain a control character or a quote. Such bytes may be a
-/// nested message instead: the protobuf tags of its fields 1 to 4 look like these characters.
+/// Returns `bytes` as text. Fails if they are not UTF-8, or if they contain a control character or
+/// a double quote. The protobuf tags of the fields 1 to 4 have the same byte values as these
+/// characters, so such bytes may be a nested message instead of text.
 fn text_unless_nested_message(bytes: &[u8]) -> Result<&str, InvalidMessage> {
     let text = std::str::from_utf8(bytes).map_err(|_| InvalidMessage)?;
     let is_plain = !text.chars().any(|one| one.is_control() || one == '"');

@@ -55,7 +55,8 @@ pub(super) fn type_of(
     })
 }
 
-/// Decodes an Alpha proposal: its type and size. Values are user data and are not shown.
+/// Decodes an Alpha proposal into its type and size; `None` if the payload is not a valid proposal.
+/// The values in a proposal are user data, so they are not shown.
 pub(super) fn decode_alpha(payload: &[u8]) -> Option<Value> {
     decode_proposal(payload, &ALPHA_TYPES, |number, bytes| match number {
         MUTATIONS => decode_mutations(bytes),

@@ -70,7 +70,8 @@ const EXECUTION: Fields = &[
 const JOB_NAME: Fields = &[(1, "job_name", Kind::Text)];
 
 /// Decodes a command. protobuf leaves out fields that are zero or empty, so the JSON lacks them
-/// too. Unknown fields, which a newer Dkron may write, are listed by number.
+/// too. Unknown fields, which a newer Dkron may write, are listed by number. Returns `None` if the
+/// type byte is unknown or the message is malformed.
 pub(super) fn command(payload: &[u8]) -> Option<Value> {
     let (kind, body) = payload.split_first()?;
     Some(match kind {

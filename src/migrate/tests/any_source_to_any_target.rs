@@ -1,5 +1,5 @@
-//! Migrates random logs into random formats, and checks that plan, copy and comparison agree on
-//! what the target can hold.
+//! Migrates random logs into random formats, and checks that the three steps of a migration
+//! (planning, copying and comparing) agree on what the target can hold.
 
 use proptest::prelude::*;
 

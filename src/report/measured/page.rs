@@ -39,8 +39,9 @@ pub fn html(result: &BenchResult, command: &str) -> String {
 const ASSUMED: &str = "Every figure is the median of all rounds, followed by the minimum and \
                        maximum. Each measurement ran in a new process and a new directory. The \
                        engines and jobs being compared took turns within each round, and ratios \
-                       were computed per round. If a write is acknowledged early, it is not \
-                       counted until it has reached the operating system.";
+                       were computed per round. Some engines acknowledge a write while it is \
+                       still in their memory. Such a write is not counted until it has reached the \
+                       operating system.";
 
 /// The page's headline: how fast FastLog is on this machine, in one sentence.
 fn headline(result: &BenchResult) -> String {

@@ -90,6 +90,7 @@ pub fn table(rows: &[&Row], repeats_subject: bool) -> Grid {
     let is_opening = rows.iter().any(|row| row.seconds.is_some());
     let compares_sizes = rows.iter().any(|row| row.ratio_to_smallest.is_some());
     let has_targets = rows.iter().any(|row| row.met.is_some());
+    // A `>` before a heading marks a column of numbers. The first column has no heading.
     let mut headings = vec![">", "engine"];
     headings.extend(match (is_opening, compares_sizes) {
         (true, _) => [">seconds", ">times the limit"],
@@ -300,7 +301,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn figures_have_three_digits_or_more() {
+    fn rates_and_times_are_rounded_to_a_few_digits() {
         let rate = |median| rate_with_range(&Spread { min: median, median, max: median });
         assert_eq!(rate(87.4), "87 (87-87)");
         assert_eq!(rate(9_994.0), "9,994 (9,994-9,994)");

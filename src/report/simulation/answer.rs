@@ -46,10 +46,11 @@ pub fn table(result: &Simulated, each_mode: bool) -> Grid {
     grid
 }
 
-/// Describes what `bound` allows a crash to lose. With immediate flushing, a crash that can lose
-/// entries may lose as many as the write queue holds. The simulation uses a shorter queue than a
-/// real log does, so in this case the default queue length is shown instead of the number in
-/// `bound`.
+/// Describes what `bound` allows a crash to lose.
+///
+/// With immediate flushing, a nonzero entry count in `bound` comes from the length of the write
+/// queue. The simulation uses a shorter queue than a real log does, so the default queue length is
+/// shown instead.
 fn loss_words(bound: &Bound, mode: &ModeResult, busiest_second: Option<u64>) -> String {
     let entries = |count| words::count(count, "entry", "entries");
     match (bound.entries, bound.ms) {

@@ -13,7 +13,8 @@ pub(in crate::runbook) struct Program {
     pub(super) service: &'static str,
     /// The address of a server's API, as a shell expression; empty if the program is not known.
     pub(in crate::runbook) address: &'static str,
-    /// What the health check tests. The template puts it after "if" or "whether".
+    /// A clause that says what the health check tests. The template of the generated script puts
+    /// this clause after "if" or "whether".
     sign_of_health: &'static str,
     /// The shell commands that check whether a server works. `$1` is the node, `$2` its data
     /// directory, and `$3` the address of its API. `$LAST` is the last index that every node had

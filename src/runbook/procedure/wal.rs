@@ -73,8 +73,8 @@ pub(super) static NOMAD_WAL: Procedure = Procedure {
     to: NOMAD_WAL_LOG,
     title: "Nomad servers from BoltDB to the write-ahead log",
     purpose: "\
-Nomad refuses to start with the backend `wal` while `raft.db` is there, and its own migration
-stops at a node that never voted and at the hole that a restored snapshot leaves. This procedure
+Nomad refuses to start with the backend `wal` while `raft.db` is there. Nomad's own migration stops
+if the node has never voted, or if a restored snapshot has left a hole in the log. This procedure
 converts the log: entries, terms, votes, membership and snapshots stay, and the cluster sees an
 ordinary restart.",
     preparations: "",

@@ -129,7 +129,8 @@ impl LogStore for Stores {
         self.read(range)
     }
 
-    /// d-engine purges only entries that a saved snapshot covers, so they are applied and synced.
+    /// FastLog may only remove entries whose effect the application has applied and synced. That is
+    /// the case here, because d-engine purges only entries that a saved snapshot covers.
     async fn purge(&self, cutoff_index: LogId) -> Result<(), Error> {
         let compacted = self.state()?.compacted.map_or(0, |compacted| compacted.index.0);
         if cutoff_index.index <= compacted {

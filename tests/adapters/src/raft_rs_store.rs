@@ -67,7 +67,7 @@ impl GroupStore {
     /// Adds entries and, if it changed, the HardState to `batch`.
     ///
     /// # Errors
-    /// If the batch refuses it.
+    /// If the batch refuses the entries or the HardState.
     pub fn put_entries(
         &self,
         batch: &mut Batch,

@@ -28,7 +28,8 @@ fn json(arguments: &str, expected_code: i32) -> Value {
     serde_json::from_str(&stdout).expect("one object")
 }
 
-/// Flags that skip device faults and jobs such as `backup` at the `quick` test level.
+/// At the `quick` test level, returns flags that skip device faults and jobs such as `backup`. At
+/// the other levels, returns no flags.
 fn flags_for_test_level() -> &'static str {
     quick_or_ci("--no-faults --jobs none", "")
 }

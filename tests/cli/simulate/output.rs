@@ -15,8 +15,8 @@ fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
     let store = tempfile::tempdir().expect("a directory");
     support::archives::unpack("dkron-single", store.path());
     let log = store.path().join("dkron-single/raft/raft.db");
-    // The busiest second of this store had 47 entries. Level 0 can lose slightly more than a
-    // second, hence the 48 below.
+    // The busiest second of this store had 47 entries. Level 0 can lose the entries of slightly
+    // more than one second, so its row below shows 48 entries.
     let (code, stdout, stderr) = run(&format!("{small} {}", log.display()));
     assert_eq!(code, 0, "{stdout}{stderr}");
     let lines: Vec<&str> = stdout.lines().collect();

@@ -165,7 +165,8 @@ fn killed_processes_lose_nothing_that_is_promised_to_survive_a_kill() {
 
 #[test]
 fn a_child_that_fails_before_its_first_message_is_not_counted_as_killed() {
-    // The file size limit makes the child fail. Repeated, because its exit races with the parent.
+    // The file size limit makes the child fail. The test is repeated because the outcome could
+    // depend on timing: the child's exit races with the parent process.
     let script = "ulimit -f 0; exec \"$0\" simulate --process 1 --dir log";
     for _ in 0..10 {
         let dir = tempfile::tempdir().expect("a directory");
@@ -187,8 +188,9 @@ fn callers_do_not_wait_forever_with_the_smallest_queues() {
     assert_eq!(stdout.lines().filter(|line| line.ends_with(" yes")).count(), 4, "{stdout}");
 }
 
-/// Later operations can return a small group to an earlier state. If a reader sees that state, the
-/// simulator must not conclude that the reader also saw the later operations.
+/// A small group can be in the same state twice, because later operations can restore an earlier
+/// state. If a reader sees such a state, it may have seen the first occurrence. So the simulator
+/// must not conclude that the reader also saw the later operations.
 #[test]
 fn a_state_that_occurs_twice_is_not_mistaken_for_its_later_occurrence() {
     if support::skip_if_quick() {

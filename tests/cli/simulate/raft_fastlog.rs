@@ -38,8 +38,9 @@ fn raft_fastlog_breaks_its_promises_after_power_cuts() {
     let [level_1, level_0, level_minus_1] =
         [0, 1, 2].map(|at: usize| modes[at]["lost"]["max"].as_u64().expect("a count"));
     // raft-fastlog rewrites its file without a sync. This can lose previously synced data, so even
-    // level 1 has losses. Lower levels lose more. Only the `deep` test level tries enough images to
-    // hit level 0's worst loss, so the other test levels compare level 1 with level -1.
+    // durability level 1 has losses. Lower durability levels lose more. Only a `deep` test run
+    // tries enough disk images to hit the worst loss of level 0, so other test runs compare level 1
+    // with level -1 instead.
     let lower_level = ci_or_deep(level_minus_1, level_0);
     assert!(0 < level_1 && level_1 <= lower_level && level_0 <= level_minus_1, "{modes:#?}");
     for (at, mode) in modes.iter().enumerate() {
@@ -89,7 +90,7 @@ fn nodes_whose_log_does_not_load_count_as_a_loss() {
 }
 
 #[test]
-fn files_kept_from_raft_fastlog_cases_get_the_same_verdict_from_verify() {
+fn verify_confirms_the_findings_in_the_files_that_a_replay_keeps() {
     if support::skip_if_quick() {
         return;
     }

@@ -1,5 +1,9 @@
 //! Tests that a simulation can be repeated from its seed, and that a single simulated crash can be
 //! replayed and kept as files.
+//!
+//! A case such as `7f3a:21:0` identifies one crash. Its parts are the seed, the point of the run at
+//! which the crash happens, and the image: one of the disk states that a power cut at this point
+//! may leave.
 
 use serde_json::Value;
 
@@ -142,7 +146,7 @@ fn the_printed_command_fails_with_the_printed_message() {
 }
 
 #[test]
-fn files_kept_after_a_crash_get_the_same_verdict_from_verify() {
+fn verify_agrees_with_the_simulator_about_the_files_kept_after_a_crash() {
     let flags = "--durability -1 --strategy disk-first --flush immediate";
     let temp = tempfile::tempdir().expect("a directory");
     let mut torn = 0;

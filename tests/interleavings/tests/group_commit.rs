@@ -52,9 +52,9 @@ impl SlowDisk {
 
     fn begin_sync(&self) -> io::Result<()> {
         shuttle::thread::yield_now();
-        // Before a flush, FastLog may wait for new batches from the threads that the previous flush
-        // woke. The length of this wait depends on how long flushes take. If syncs took no time,
-        // FastLog would never wait.
+        // A flush wakes the threads that waited for it. FastLog may then delay the next flush, so
+        // that these threads can submit new batches. The delay depends on how long flushes take. If
+        // syncs took no time, there would never be a delay.
         self.clock.advance(SYNC_TIME);
         let number = self.syncs.fetch_add(1, Ordering::SeqCst);
         if self.fails_at != Some(number) {

@@ -160,9 +160,10 @@ pub fn assert_inspect_agrees(file: &Path, read: &Contents) {
     assert_eq!(group["compacted"]["index"].as_u64(), read.purged.map(|id| id.index));
 }
 
-/// Migrates a bundled log with `entries` entries to FastLog and back. `store` opens a file with the
-/// storage of the project that wrote the log. That storage must read the same contents as before,
-/// and be able to append to the log.
+/// Migrates the bundled log `fixture`, which has `entries` entries, to FastLog and back. `store`
+/// opens a file with the `RaftLogStorage` of the project that wrote the log. That storage must read
+/// the same contents as before, and be able to append to the log. `command` builds one of the
+/// project's commands from a random number.
 pub async fn assert_converted_and_continued<C, S>(
     fixture: &str,
     entries: usize,

@@ -29,8 +29,8 @@ fn pack(bytes: &[u8]) -> Vec<u8> {
 }
 
 /// Reads a compressed file as if it were not compressed. A block that cannot be decompressed reads
-/// as zeros, and an impossible length ends the file. Other damage yields wrong bytes. The checksums
-/// inside the segment reveal all three.
+/// as zeros, and an impossible length ends the file. Other damage yields wrong bytes. In all three
+/// cases, the checksums inside the segment reveal the damage.
 pub(super) struct Unpacked {
     file: Box<dyn VfsFile>,
     /// Offset of each block in the file, and its length with the [`UNCOMPRESSED`] bit.

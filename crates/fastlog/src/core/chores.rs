@@ -53,7 +53,8 @@ impl Core {
     pub(crate) fn step(&self) -> Result<Option<Duration>, Error> {
         let mut due = None;
         for chore in Chore::ALL {
-            // If the log has threads, only they create segments and load frames.
+            // If the log has background threads, creating segments and loading frames is left to
+            // those threads.
             if self.stepping == Stepping::Caller || matches!(chore, Chore::Flush | Chore::Sync) {
                 due = earlier(due, self.work(chore)?);
             }
@@ -66,10 +67,12 @@ impl Core {
         Ok(due.map(|due| due.max(now)))
     }
 
-    /// Runs a chore if it is due. The sync chore also writes a sync point (a record of how far the
-    /// log is durable) once the log is idle. [`Core::due`] does not cover sync points, so this
-    /// returns the time at which the next one is due. Returns `None` if none is waiting, and for
-    /// all other chores.
+    /// Runs a chore if it is due.
+    ///
+    /// Once the log is idle, the sync chore also writes a sync point, which is a record of how far
+    /// the log is durable. [`Core::due`] does not take sync points into account. So for the sync
+    /// chore, this function returns the time at which the next sync point is due, or `None` if no
+    /// sync point is waiting to be written. For all other chores it returns `None`.
     fn work(&self, chore: Chore) -> Result<Option<Duration>, Error> {
         let mut state = self.state();
         let now = state.clock.now();

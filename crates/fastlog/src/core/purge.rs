@@ -1,6 +1,6 @@
-//! Removes the segments that no group needs. A purge first hands them to the archive, if there is
-//! one. Then it writes a base: a batch with the state of every group, which makes the old segments
-//! unnecessary.
+//! Removes the segments that no group needs. A purge first hands these segments to the archive, if
+//! there is one. Then it writes a base: a batch with the state of every group. Once the base is
+//! written, the old segments hold nothing that the log needs, so they can be removed.
 
 use std::convert::Infallible;
 
@@ -16,8 +16,9 @@ impl Core {
         // lock is taken only for this check, and is not held during the sync.
         let has_archive = lock(&self.archive).is_some();
         // A node may call `purge` after each group's snapshot, and most of these calls can remove
-        // nothing. They return here, without pausing the log. A log with an archive runs the full
-        // purge, because it may still have to record the archive's path.
+        // nothing. Such calls return here, without pausing the log. But a log with an archive
+        // always runs the full purge, because the path of the archive may not have been recorded in
+        // the log directory yet.
         if !has_archive && let Some(nothing) = self.noop_purge() {
             return self.check_open(&self.state()).map(|()| nothing);
         }
@@ -27,15 +28,16 @@ impl Core {
         let newest = self.syncs.with_anchor(|anchor| anchor.current().newest);
         let mut archived = if has_archive { self.sync() } else { Ok(()) };
         let archive = lock(&self.archive);
-        // The first segment that must stay because it is not archived; no limit without an archive.
+        // The first segment that must stay because it is not archived yet. Without an archive, no
+        // segment has to stay for this reason, so the highest possible number is used.
         let mut unarchived = SegmentNo(u64::MAX);
         if let Some(archive) = archive.as_deref() {
             unarchived = self.syncs.with_anchor(|anchor| anchor.current().oldest);
             archived =
                 archived.and_then(|()| self.archive_segments(archive, newest, &mut unarchived));
         }
-        // `purge_with` writes a base, which records the state of every group at the end of the log.
-        // So no batch may be accepted meanwhile.
+        // The purge now appends a base, which must hold the current state of every group. So no
+        // batch may be accepted meanwhile.
         let (mut state, mut guard) = self.wait_for_writer();
         state.pauses += 1;
         let (state, flushed) = self.flush_with(state, &mut guard, 0);
@@ -72,8 +74,8 @@ impl Core {
     ) -> Result<(), Error> {
         let needed = self.oldest_needed().0.map_or(newest, |(segment, _)| segment.min(newest));
         if let Some(directory) = archive.directory() {
-            // The log itself does not need this path, so an error must not stop the purge: if the
-            // disk is full, the purge makes room.
+            // Recording the archive's path fails if the disk is full, which is when the purge is
+            // needed to make room. The log itself does not need the path, so errors are ignored.
             let _written_by_a_later_purge = archive::record_path(&self.files, directory);
         }
         while *next < needed {
@@ -85,8 +87,8 @@ impl Core {
         Ok(())
     }
 
-    /// The oldest segment that holds a live entry, and that entry's group. Also returns the number
-    /// of groups.
+    /// The oldest segment that holds a live entry, and that entry's group; `None` if no group has
+    /// entries. Also returns the number of groups.
     fn oldest_needed(&self) -> (Option<(SegmentNo, GroupNo)>, u32) {
         let (mut needed, mut count) = (None, 0);
         let Ok(()) = self.each_group(|number, group| {

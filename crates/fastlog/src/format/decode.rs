@@ -24,7 +24,8 @@ pub enum Op<'a> {
     Truncation(LogIndex),
     /// Removes everything through this entry; the log starts after it.
     Compaction(LogId),
-    /// Compaction and snapshot note in one.
+    /// Records the newest snapshot and removes the entries that it covers. This combines
+    /// [`Op::SnapshotNote`] and [`Op::Compaction`].
     SnapshotMarker(SnapshotFields<'a>),
     /// The newest snapshot; removes nothing.
     SnapshotNote(SnapshotFields<'a>),
@@ -42,7 +43,7 @@ pub enum Op<'a> {
         /// The key.
         key: &'a [u8],
     },
-    /// Defines the group with this number.
+    /// Defines the group whose number is in [`Record::group`].
     Group {
         /// The group's name.
         id: GroupId,
@@ -55,7 +56,7 @@ pub enum Op<'a> {
     GroupRemoval,
     /// Begins a base: a batch that repeats the state of every group.
     Base {
-        /// Oldest segment that is needed in addition to this state.
+        /// The oldest segment that the log still needs. The base makes older segments unnecessary.
         oldest_needed: SegmentNo,
         /// Number of groups that follow.
         groups: u64,
@@ -159,7 +160,8 @@ impl<'a> Records<'a> {
         }
         let start = self.at;
         let mut header = PayloadReader::starting(self.payload, start);
-        // An error contains the offset of its field, so it is created before the field is read.
+        // An error records the current offset of the reader. So each error is created before its
+        // field is read, while the reader still points at that field.
         let unknown_type = header.malformed_or_newer("record type");
         let record_type = header.u8("record type")?;
         let wrong_len = header.malformed("record length");

@@ -219,7 +219,8 @@ impl Payload {
         for entry in entries {
             content_bytes = content_bytes.saturating_add(checked_len(entry)?);
         }
-        // A frame may need a second record, for the entry that crosses the target size.
+        // Allow for two records per frame: one with the entries that fit below the frame's target
+        // size, and one with the entry that crosses that size.
         let frames = (content_bytes / FRAME_PAYLOAD_TARGET).saturating_mul(2) + 1;
         let head_bytes = entries.len().saturating_mul(ENTRY_HEAD_BYTES);
         let head_bytes = head_bytes.saturating_add(frames.saturating_mul(RECORD_OVERHEAD_BYTES));
@@ -402,7 +403,7 @@ impl Payload {
         });
     }
 
-    /// Adds a group's index range to a base; `None` if the group has no entries.
+    /// Adds a group's index range to a base. `bounds` is `None` if the group has no entries.
     pub fn bounds(&mut self, group: GroupNo, bounds: Option<IndexRange>) {
         self.record(BOUNDS, group, |out| {
             out.push(u8::from(bounds.is_some()));

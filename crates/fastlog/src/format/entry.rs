@@ -45,7 +45,8 @@ const KINDS: [EntryKind; 9] = [
     EntryKind::ConfChangeV2,
 ];
 
-/// Length of payload, extensions and note together. [`ENTRY_CONTENT_MAX`] limits it.
+/// The total length of the payload, the extensions and the note (see [`EntryExtra`]).
+/// [`ENTRY_CONTENT_MAX`] is the limit for this total.
 fn content_len(entry: &Entry) -> usize {
     let extra = &entry.extra;
     len_of(&entry.payload)
@@ -228,8 +229,9 @@ impl EntryView {
         take_entry(&mut PayloadReader::starting(frame_payload, at), index, previous)
     }
 
-    /// Like [`EntryView::decode`], but decodes the entry that is `skip` entries after the one at
-    /// byte `at`. All of these entries must have the term `term`.
+    /// Like [`EntryView::decode`], but first skips `skip` entries, beginning with the one at byte
+    /// `at`. `index` is the index of the entry that is returned. This entry and the skipped ones
+    /// must all have the term `term`.
     pub(crate) fn decode_after(
         frame_payload: &[u8],
         at: usize,
@@ -248,8 +250,8 @@ impl EntryView {
     }
 }
 
-/// The fields of an entry that are needed to find and count entries. Decoding still validates the
-/// other fields, as it does for an [`EntryView`].
+/// The fields of an entry that are needed to find and count entries. The other fields are not kept,
+/// but they are still validated when the entry is decoded, as they are for an [`EntryView`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EntrySizes {
     /// Index of the entry.

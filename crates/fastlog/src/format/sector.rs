@@ -7,6 +7,8 @@
 //! Sync slots and anchor slots exist in pairs. Each write goes to the older slot of the pair, so if
 //! a power cut interrupts the write, the newer slot is still valid. The tables in `FORMAT.md` list
 //! the offsets of all fields.
+//!
+//! Segments store their data in frames. A frame's sequence is its number, counted across segments.
 
 use crate::format::{
     ANCHOR_MAGIC, FORMAT_VERSION, LogUid, Masked, PAGE_BYTES, SECTOR_BYTES, SEGMENT_MAGIC,

@@ -119,7 +119,8 @@ fn walk_result(walk: &mut Walk<'_>) -> WalkResult {
 }
 
 /// Reads the log twice: single-threaded, and with two read-ahead threads. Returns both results, and
-/// the number of sections that read-ahead produces.
+/// the number of sections that read-ahead produces. A section consists of consecutive complete
+/// batches, which a thread passes on together.
 fn read_both_ways(disk: Disk) -> (WalkResult, WalkResult, usize) {
     let files = Files::new(Arc::new(SimFs::on(disk)), Path::new(DIR));
     let anchor = AnchorSlots::open_file(&files, OpenMode::Read).expect("opened").expect("there");

@@ -94,6 +94,7 @@ fn written_entries_are_kept_in_memory_until_they_are_truncated_or_purged() {
     }
 }
 
+/// A step is a call of `FastLog::step`, which does the work that is due.
 #[test]
 fn after_a_cache_miss_the_next_step_prefetches_from_that_entry() {
     let (fs, log, group) = fresh(&options());
@@ -254,7 +255,8 @@ fn a_reader_fails_where_its_entries_were_replaced() {
     let terms = before.iter().map(|found| found.as_ref().expect("still reads").entry.term);
     assert!(terms.eq(std::iter::repeat_n(Term(1), before.len())));
     assert!(matches!(last, Err(Error::Gone { .. })), "{last:?}");
-    // A compaction removes entries but replaces none, so the same reader continues after it.
+    // A compaction removes entries but replaces none, so a reader that began before the compaction
+    // can continue afterwards.
     let mut reader = log.entries(group, IndexRange::ALL);
     assert_eq!(reader.by_ref().take(200).filter(Result::is_ok).count(), 200);
     let mut batch = Batch::new();

@@ -3,7 +3,7 @@
 //! (`Low`) only on request. With the strategy `MemFirst`, an entry is visible and acknowledged
 //! before it is written. The flush policy decides how long batches are held back to share a flush.
 //!
-//! [`FastLog::step`] does the work that is due, and returns when the next work is due.
+//! [`FastLog::step`] does the work that is due. It returns the time at which more work will be due.
 
 use std::future::Future;
 use std::pin::pin;
@@ -286,8 +286,8 @@ fn mem_first_is_visible_when_accepted_and_written_by_the_next_step() {
     }
 }
 
-/// A reader reads the file in large chunks. If it buffered a chunk before the chunk was completely
-/// written, it must read the chunk again after the flush.
+/// A reader reads the file in large chunks. If the reader buffered a chunk before the log had
+/// written all of that chunk, the reader must read it again after the flush.
 #[test]
 fn a_reader_that_began_before_a_flush_also_reads_the_flushed_entries() {
     let (_, _, log, group) =

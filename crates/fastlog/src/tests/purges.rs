@@ -38,8 +38,8 @@ fn a_purge_at_level_0_syncs_everything_that_it_depends_on() {
     let disks = disks_during(&fs, || assert_eq!(log.purge().expect("purged").segments, 1));
     let after_purge = disks.len() - 1;
     for (at, disk) in disks.into_iter().enumerate() {
-        let tries = ImageSampling { samples: 128, ..ImageSampling::default() };
-        for image in disk.images(tries).distinct() {
+        let sampling = ImageSampling { samples: 128, ..ImageSampling::default() };
+        for image in disk.images(sampling).distinct() {
             let log = sim_log(&SimFs::on(image.disk), &options);
             let log = log.unwrap_or_else(|error| panic!("call {at}, {:?}: {error}", image.no));
             if at == after_purge {
@@ -65,8 +65,8 @@ fn a_segment_is_durable_before_the_archive_gets_it() {
                 bytes
             };
             let expected = content(&self.0);
-            let tries = ImageSampling { samples: 32, ..ImageSampling::default() };
-            for image in self.0.disk().images(tries).distinct() {
+            let sampling = ImageSampling { samples: 32, ..ImageSampling::default() };
+            for image in self.0.disk().images(sampling).distinct() {
                 assert!(content(&SimFs::on(image.disk)) == expected, "{:?}", image.no);
             }
             Ok(())

@@ -16,7 +16,8 @@ fn segment_path(number: u64) -> std::path::PathBuf {
     Path::new(DIR).join(SegmentNo(number).file_name())
 }
 
-/// The header of a segment. A spare has none: the log writes the header when it begins the segment.
+/// The header of a segment, or `None` if the file is missing or is still a spare. The log writes
+/// the header only when it begins to use the segment.
 fn header(fs: &SimFs, number: u64) -> Option<SegmentHeader> {
     let file = fs.open(&segment_path(number), OpenMode::Read).ok()?;
     let mut sector = [0; 512];
@@ -54,7 +55,8 @@ fn fill_to_with_entries_of(
     index
 }
 
-/// Steps the log until the spare for segment `number` is fully preallocated.
+/// Runs the log's background work ([`FastLog::step`]) until the spare for segment `number` is fully
+/// preallocated.
 fn create_spare(fs: &SimFs, log: &FastLog, number: u64) {
     for _ in 0..9 {
         let size = fs.open(&segment_path(number), OpenMode::Read).and_then(|file| file.size());

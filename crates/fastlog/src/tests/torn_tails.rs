@@ -1,5 +1,6 @@
-//! After a power cut, recovery cuts off a log's torn tail. An entry that was cut off must not come
-//! back, even if the lost entry before it is later written again with the same bytes.
+//! If a power cut loses an entry, recovery cuts off the log's torn tail, which includes all later
+//! entries. These later entries must not come back, even if the lost entry is afterwards written
+//! again with the same bytes.
 
 use super::*;
 

@@ -79,7 +79,7 @@ fn before_zero_byte(polynomial: u32, register: u32) -> u32 {
 
 /// Finds a single wrong byte among `len_bytes` bytes. `difference` is the XOR of the expected and
 /// the actual CRC-32C. Returns the byte's distance from the last byte, and a mask of its wrong
-/// bits.
+/// bits. Returns `None` if no single byte is found that explains the difference.
 ///
 /// Other damage can cause the same `difference` by chance, more often in longer inputs. To keep
 /// false matches below one in 8,000, the search for a single wrong bit is limited to 64 KiB, and
@@ -138,8 +138,8 @@ fn wrong_byte(polynomial: u32, difference: u32, len_bytes: u64) -> Option<(u64, 
     if tries_one_bit { find_wrong_byte(polynomial, difference, len_bytes, any_bits) } else { None }
 }
 
-/// Finds a single wrong bit. With `any_bits`, also finds a byte with several wrong bits, if no
-/// other byte explains the difference.
+/// Finds a single wrong bit. If `any_bits` is set, this also finds a byte with several wrong bits,
+/// provided that it is the only byte that explains the difference.
 fn find_wrong_byte(
     polynomial: u32,
     difference: u32,

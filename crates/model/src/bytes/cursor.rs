@@ -165,7 +165,8 @@ impl<'a> Cursor<'a> {
         self.take(what, len_bytes).map(|_| ())
     }
 
-    /// Returns a cursor for the next `len_bytes` bytes, which cannot read beyond them.
+    /// Moves past the next `len_bytes` bytes, and returns a new cursor that can read only those
+    /// bytes.
     ///
     /// # Errors
     /// [`BytesError::Short`] when fewer are left.

@@ -50,7 +50,8 @@ pub enum BytesError {
 }
 
 impl BytesError {
-    /// Where the fault begins.
+    /// The offset at which the value begins. For [`BytesError::Bounds`], this is the offset just
+    /// after the number.
     pub fn offset_bytes(&self) -> u64 {
         match self {
             BytesError::Short { offset_bytes, .. }

@@ -90,7 +90,7 @@ fn sound_logs_give_no_finding() {
 }
 
 #[test]
-fn a_run_is_checked_in_one_step_only_if_it_can_break_no_rule() {
+fn a_run_of_entries_is_checked_in_one_step_only_if_none_of_them_can_break_a_rule() {
     let plain = HeadRun {
         range: IndexRange::new(LogIndex(2), LogIndex(9)).unwrap(),
         term: Term(3),
@@ -290,7 +290,7 @@ fn r112_reports_an_unknown_type() {
 }
 
 #[test]
-fn r113_reports_a_missing_current_term_unless_the_node_never_voted() {
+fn r113_reports_a_missing_current_term_as_info_if_the_node_never_voted() {
     let no_state = LogState::default();
     assert_eq!(judge(&no_state, &log(&[(1, 1)]), SURROUNDINGS), [(Code::R113, Severity::Info)]);
     let mut voted = LogState::default();
@@ -347,7 +347,7 @@ fn a_finding_names_group_index_term_and_place() {
 }
 
 #[test]
-fn expected_and_found_are_values_and_do_not_repeat_the_message() {
+fn the_expected_and_found_fields_hold_values_and_do_not_repeat_the_message() {
     let mut broken = state(1);
     broken.hard.commit = Some(LogIndex(99));
     broken.hard.vote = Some(Vote { term: Some(Term(9)), candidate: None });

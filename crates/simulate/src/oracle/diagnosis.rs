@@ -152,6 +152,9 @@ fn inconsistent_groups(
     history: &History,
     matches: &[(&GroupId, RangeInclusive<usize>)],
 ) -> FailedCheck {
+    // `early_group` is the first group to leave its recovered state: it last had that state after
+    // `early` operations. `late_group` is the last group to reach its recovered state: it first had
+    // that state after `late` operations.
     let early = matches.iter().map(|(id, numbers)| (*numbers.end(), *id)).min();
     let late = matches.iter().map(|(id, numbers)| (*numbers.start(), *id)).max();
     let (Some((early, early_group)), Some((late, late_group))) = (early, late) else {
@@ -173,7 +176,7 @@ fn inconsistent_groups(
     FailedCheck::new(check, message).of(early_group)
 }
 
-/// A group and all its past states, to compare the recovered state with.
+/// A group and all its past states. The recovered state of the group is compared with these states.
 struct Group<'a> {
     id: &'a GroupId,
     history: &'a History,

@@ -261,8 +261,9 @@ impl History {
 
     /// What must survive a crash at `now`, given the losses that `may_lose` allows.
     fn standing_for(&self, may_lose: MayLose, now: Duration) -> Promises {
-        // The prefix through the last acknowledged operation matching `is_wanted`, which receives
-        // each operation and the time since its acknowledgement.
+        // Finds the last acknowledged operation that `is_wanted` accepts, and returns the number of
+        // operations up to and including it. `is_wanted` receives an operation and the time since
+        // that operation was acknowledged.
         let through_last = |is_wanted: &dyn Fn(&Op, Duration) -> bool| {
             let is_wanted = |op: &Op| {
                 op.acknowledged.is_some_and(|time| is_wanted(op, now.saturating_sub(time)))
@@ -330,8 +331,9 @@ impl History {
     }
 
     /// How many operations a reader has certainly seen if it sees a log with this digest; `None` if
-    /// the log never had this digest. If several operation counts match, the result is the lowest
-    /// that is not below `self.seen`, or the highest if all are below.
+    /// the log never had this digest. The log may have had the same digest after several different
+    /// numbers of operations. The result is then the lowest of these numbers that is at least
+    /// `self.seen`. If all of them are below `self.seen`, the result is the highest.
     pub fn surely_seen(&self, digest: u128) -> Option<OpNumber> {
         let all = 0..self.digests.len();
         let mut possible = all.map(OpNumber).filter(|op| self.has_digest_after(*op, digest));
@@ -383,8 +385,9 @@ impl History {
         writers
     }
 
-    /// The acknowledged operations that a crash at `promises` loses, for every possible outcome:
-    /// item `n` is the loss if the first `n` operations survive.
+    /// The acknowledged operations that are lost in a crash at the moment that `promises`
+    /// describes. There is one item for every possible outcome: item `n` is the loss if the first
+    /// `n` operations survive.
     pub fn losses(&self, promises: &Promises) -> Vec<Loss> {
         // For each operation, the group of each of its entries that is still in the log.
         let mut groups_of_entries = vec![Vec::new(); self.ops.len()];
@@ -414,8 +417,8 @@ impl History {
         losses
     }
 
-    /// The acknowledged operations that a crash at `promises` loses if only the first `kept`
-    /// operations survive.
+    /// The acknowledged operations that are lost in a crash at the moment that `promises`
+    /// describes, if only the first `kept` operations survive.
     pub fn loss(&self, kept: OpNumber, promises: &Promises) -> Loss {
         self.losses(promises).into_iter().nth(kept.0).unwrap_or_default()
     }
@@ -431,8 +434,8 @@ impl History {
         self.model.groups().filter(move |id| lost.contains(*id))
     }
 
-    /// How many operations `found` contains before the first missing one. Used for recovered logs
-    /// that fail a check.
+    /// How many operations the recovered log `found` contains before the first missing one. This is
+    /// used when a recovered log fails a check.
     pub fn intact_prefix(&self, promises: &Promises, found: &State) -> OpNumber {
         let expected = self.state_after(promises.acknowledged);
         let writers = self.writers(promises.acknowledged);
@@ -477,7 +480,8 @@ mod tests {
     }
 
     impl TestLog {
-        /// A log at level -1, which promises little. The first operation creates the group.
+        /// A log at durability level -1, which promises little. The first operation creates the
+        /// group.
         fn new() -> TestLog {
             let mode = Mode { durability: Durability::Low, ..Mode::default() };
             let mut log =

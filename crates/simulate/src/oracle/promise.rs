@@ -1,8 +1,9 @@
 //! What FastLog promises in each mode: when it acknowledges an operation, and which acknowledged
-//! operations a crash may lose. A mode is a durability level, a strategy and a flush policy.
+//! operations a crash may lose. A mode is a durability level, a strategy ([`Order`]) and a flush
+//! policy.
 //!
 //! FastLog computes the same promises in its `policy` module. This independent version is a
-//! cross-check.
+//! cross-check. It belongs to the oracle, the part of the simulator that judges a recovered log.
 
 use std::time::Duration;
 
@@ -34,8 +35,8 @@ impl AckStage {
     }
 }
 
-/// The age at which an acknowledged operation becomes safe. It is a sum of up to three parts, and
-/// depends on the speed of the disk.
+/// How old an acknowledged operation must be before a crash can no longer lose it. This age is a
+/// sum of up to three parts, and depends on the speed of the disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Age {
     /// The part that does not depend on the disk.
@@ -126,8 +127,8 @@ pub fn promise_of(mode: &Mode, queue_entries: u32) -> ModePromise {
 /// (0), or only when it is closed (-1). It treats votes like entries.
 pub fn raft_fastlog_row(durability: Durability) -> ModePromise {
     let queue_entries = 0;
-    let row = promise_of(&Mode { durability, ..Mode::default() }, queue_entries);
-    ModePromise { vote: row.ack, ..row }
+    let promise = promise_of(&Mode { durability, ..Mode::default() }, queue_entries);
+    ModePromise { vote: promise.ack, ..promise }
 }
 
 #[cfg(test)]

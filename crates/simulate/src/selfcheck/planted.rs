@@ -15,7 +15,8 @@ use raftlog_fastlog::planted::{Bug, plant};
 
 /// A way to lose data, and the checks that must all find it.
 struct Planted {
-    /// The number of this way to lose data in [`PLANTED`]; 0 in [`ALSO_PLANTED`].
+    /// Which of the known ways to lose data this is. [`PLANTED`] numbers them from 1. All elements
+    /// of [`ALSO_PLANTED`] have the number 0.
     number: u8,
     /// The bug itself, plus any bugs that remove the defences against it.
     bugs: &'static [Bug],
@@ -64,9 +65,9 @@ const PLANTED: &[Planted] = &[
     planted(14, &[Bug::HeaderLate], STRICT, Crashes, &[S14]),
     planted(15, &[Bug::HeaderNotSynced], STRICT, Crashes, &[S17]),
     // At level 0, the engine begins a new segment before the full one is synced. The defence is
-    // that segments are chained: without the full one, recovery does not accept the new one.
-    // Removing the defence leaves a hole (S03). Even with the defence, promised entries are lost if
-    // a full segment is never synced (S02).
+    // that segments are chained: recovery does not accept the new segment if the full segment
+    // before it was lost. Removing the defence leaves a hole (S03). Even with the defence, promised
+    // entries are lost if a full segment is never synced (S02).
     planted(16, &[Bug::RotationForgets, Bug::SegmentsUnchained], MID, Crashes, &[S03]),
     planted(16, &[Bug::RotationForgets], MID, Crashes, &[S02]),
     planted(17, &[Bug::SkipsBadFrames], LOW, Crashes, &[S03]),
@@ -90,8 +91,8 @@ const PLANTED: &[Planted] = &[
     planted(29, &[Bug::NoBackpressure], MEMORY, Crashes, &[S04]),
 ];
 
-/// Bugs for the checks that [`PLANTED`] leaves out. Check S18 is not about the engine, so the tests
-/// of `jobs.rs` cover it.
+/// Additional bugs, which test the checks that no element of [`PLANTED`] names. Check S18 is not
+/// about the engine, so the tests of `jobs.rs` cover it.
 const ALSO_PLANTED: &[Planted] = &[
     planted(0, &[Bug::PayloadNotCovered], LOW, Crashes, &[S05]),
     planted(0, &[Bug::CutUntold], LOW, Crashes, &[S11]),
@@ -159,8 +160,9 @@ fn assert_fails_again(planted: &Planted, seed: u64, violation: &Violation) {
     );
 }
 
-/// Asserts that the planted bugs selected by `which` are caught. Prints how many images each search
-/// took (run with `--nocapture` to see this).
+/// Asserts that the planted bugs selected by `which` are caught. Unless `RAFTLOG_TESTS` is `deep`,
+/// only every fourth of them is tried. Prints how many images each search took (run with
+/// `--nocapture` to see this).
 #[allow(clippy::print_stdout)]
 fn assert_found(which: impl Fn(&Planted) -> bool) {
     let mut missed = Vec::new();

@@ -127,8 +127,8 @@ fn check_anchor(disk: &Disk) {
     }
 }
 
-/// A process is killed while its writes are still in the page cache. The next process continues
-/// after them. Then the power is cut.
+/// A process is killed while its writes are still in the page cache. The next process appends to
+/// the log after these writes. Then the power is cut.
 #[test]
 fn writes_of_a_killed_process_are_made_durable_before_the_log_continues() {
     let (mode, options) = (Mode::default(), options(Mode::default()));
@@ -161,8 +161,8 @@ fn writes_of_a_killed_process_are_made_durable_before_the_log_continues() {
     assert!(images > 100, "{images}");
 }
 
-/// After a failed call, the engine repairs what the call left behind. In every other run, the first
-/// call of this repair fails too.
+/// After a failed call, the engine repairs what the call left behind. In half of the runs, the
+/// first call of this repair fails too.
 #[test]
 fn two_failed_calls_in_a_row_lose_nothing_that_was_promised() {
     for (mode, seed) in Mode::all().into_iter().zip(410..) {
@@ -214,7 +214,8 @@ fn damage_to_an_idle_log_has_no_effect_or_is_refused() {
         let end = record.points.last().expect("the end");
         let disk = end.disk.images(few_images(Torn::No)).distinct().next().expect("one image").disk;
         let damages = list_damage(FaultKind::Damage, &disk, &record);
-        // A stale or misplaced page may look like the end of the log.
+        // Two kinds of damage are skipped, because a stale or misplaced page may look like the end
+        // of the log.
         let damages =
             damages.iter().filter(|damage| !matches!(damage.name, "foreign page" | "lost write"));
         for damage in damages.step_by(amount(7, 1)) {

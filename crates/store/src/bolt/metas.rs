@@ -158,8 +158,9 @@ pub fn mend_metas(mended: &mut CorrectedView, path: &Path) -> Result<(), StoreEr
         .try_for_each(|(at, right)| mended.put(path, at.saturating_add(META_AT), &[right]))
 }
 
-/// Finds the single wrong byte in a damaged meta. Returns its offset, its correct value, and the
-/// corrected meta.
+/// Finds the single wrong byte in a damaged meta. Returns the byte's offset, its correct value, and
+/// the corrected meta. Returns `None` if the meta is sound or all zeros, or if changing one byte
+/// cannot correct it.
 fn wrong_byte(bytes: &[u8; META_BYTES]) -> Option<(u64, u8, Meta)> {
     if Meta::read(bytes).is_ok() || bytes.iter().all(|byte| *byte == 0) {
         return None;
@@ -180,8 +181,8 @@ fn wrong_byte(bytes: &[u8; META_BYTES]) -> Option<(u64, u8, Meta)> {
 }
 
 /// Divides a file into pages of `page_bytes`, and counts those that contain their own number, as
-/// BoltDB pages do. Reads the first pages, and about as many spread over the rest of the file,
-/// because the beginning may be lost.
+/// BoltDB pages do. Reads the first pages of the file. Because those may be lost, it also reads
+/// about as many pages that are spread over the rest of the file.
 fn count_numbered_pages(
     file: &dyn VfsFile,
     path: &Path,
@@ -206,8 +207,8 @@ fn count_numbered_pages(
 /// Whether a file contains BoltDB pages. This recognises a file even if both metas are lost.
 pub fn has_pages(file: &dyn VfsFile, path: &Path, size_bytes: u64) -> Result<bool, StoreError> {
     const PAGES_MAX: u64 = 16;
-    // A data directory may have many other files, so only a file named like a log is read beyond
-    // its first pages.
+    // A data directory may hold many files that are not logs. So a file is read beyond its first
+    // pages only if it is named like a log.
     let is_named_like_log = path.ends_with("raft.db");
     // Up to 64 KiB, the largest page size on common hardware.
     for page_bytes in page_sizes().take(7) {

@@ -25,7 +25,7 @@ pub struct Leaf {
     /// Length in the file, including overflow pages.
     pub extent_bytes: u64,
     element_count: usize,
-    /// Index of the first element whose key does not directly follow the previous data.
+    /// Index of the first element that has unused bytes before its key.
     pub first_gap: Option<usize>,
 }
 

@@ -104,7 +104,7 @@ impl Pages {
     }
 
     /// Reads and checks a branch or leaf. Returns the fault R119 if it is damaged. `needed_bytes`
-    /// returns the read-ahead length, measured from the start of the page.
+    /// returns how many bytes to read ahead into `buffer`, counted from the start of the page.
     fn node(
         &self,
         page: PageId,

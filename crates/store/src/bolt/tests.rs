@@ -290,7 +290,7 @@ fn parent_page(id: u64, flags: u16, count: u16, child: u64) -> Vec<u8> {
 fn a_long_page_with_many_parents_is_not_read_once_per_parent() {
     const PAGE_BYTES: u64 = 1 << 16;
     const LONG_PAGE: u64 = 4;
-    // In pages.
+    // The length of the long page, counted in pages. It includes the overflow pages.
     const LONG_PAGE_LEN: u32 = 16;
     // In the first round, a single bucket has a branch that refers to the long page a thousand
     // times. In the second round, a thousand buckets have the long page as their root.

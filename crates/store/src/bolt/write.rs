@@ -17,7 +17,8 @@ use raftlog_vfs::VfsFile;
 pub const PAGE_BYTES_USUAL: u64 = 4096;
 /// Size of the write buffer.
 const WRITE_BYTES: usize = 1 << 20;
-/// Maximum number of elements in a page: one less than the reserved count [`COUNT_FOLLOWS`].
+/// Maximum number of elements in a page. It is one less than [`COUNT_FOLLOWS`], a value that has a
+/// special meaning in the count field of a page header.
 const ELEMENTS_MAX: usize = COUNT_FOLLOWS as usize - 1;
 /// Minimum length of the file. bbolt always reads its first 4096 bytes to find the page size.
 const FILE_BYTES_MIN: u64 = 4096;
@@ -168,8 +169,8 @@ impl Writer {
         Writer { pages, bucket: GrowingBucket::default() }
     }
 
-    /// Appends a key-value pair to the current bucket. Keys must ascend. `encode` appends the
-    /// value.
+    /// Appends a key-value pair to the current bucket. Keys must be added in ascending order.
+    /// `encode` appends the value to the buffer that it is given.
     pub fn put<E: From<io::Error>>(
         &mut self,
         key: &[u8],
@@ -277,9 +278,10 @@ impl Writer {
             let len = HEADER_BYTES + branch.len_bytes + ELEMENT_BYTES + key.len();
             let is_full =
                 len as u64 > self.pages.page_bytes || branch.children.len() >= ELEMENTS_MAX;
-            // BoltDB does not expect branches with one child. So the last child of a full branch
-            // moves to the next branch, which then has two children. The full branch keeps at
-            // least two.
+            // BoltDB does not expect branches with one child, but a new branch would begin with
+            // `page` alone. So the last child of the full branch moves to the new branch, which
+            // then has two children. A branch is only split if it can keep at least two children
+            // itself.
             let moved =
                 if is_full && branch.children.len() > 2 { branch.children.pop() } else { None };
             if let Some((moved_key, moved_page)) = moved {

@@ -90,9 +90,9 @@ impl Driver for BoltDbDriver {
     }
 }
 
-/// Recognises a BoltDB file. A damaged one is treated as a Raft log, because opening it then
-/// reports the damage. The exception is Vault's state file, which is recognised by its name and the
-/// `raft` directory next to it.
+/// Recognises a BoltDB file. A damaged file is treated as a Raft log, so that raftlog opens it and
+/// reports the damage. The exception is Vault's state file, which is recognised by its name and by
+/// the `raft` directory next to it.
 fn recognise(start: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
     let is_vault_state = start.path.ends_with("vault.db")
         && start.fs.metadata(&start.path.with_file_name("raft")).is_ok();

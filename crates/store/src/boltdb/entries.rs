@@ -110,8 +110,9 @@ pub(super) fn entry_at(
     }
 }
 
-/// Adds the entries of a leaf, without their payloads, to `runs`. Returns false if an entry has a
-/// fault, or if there are too many runs.
+/// Adds the entries of a leaf, without their payloads, to `runs`. A run summarises consecutive
+/// entries that differ only in length. Returns false if an entry has a fault, or if there are too
+/// many runs.
 pub fn add_runs(pages: &Pages, leaf: &Leaf, runs: &mut Vec<HeadRun>) -> bool {
     leaf.elements().all(|element| {
         let index = index_of(leaf.slice(&element.key));
@@ -169,7 +170,8 @@ fn zeroed_sectors_in(value: &[u8], offset: u64) -> Option<Range<usize>> {
     None
 }
 
-/// First and last index of a log. Entries in damaged pages are ignored.
+/// The first and last index of a log. Entries in damaged pages are ignored. Returns `None` if no
+/// entry is found.
 pub fn bounds(pages: &Pages, logs: &Root) -> Result<Option<IndexRange>, StoreError> {
     let walk = || Walk::new(pages, logs.clone());
     let first = walk().find_leaf(|leaf| indexes(leaf).next())?;

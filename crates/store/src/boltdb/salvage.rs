@@ -38,10 +38,10 @@ use raftlog_model::{
 };
 use raftlog_vfs::{Fs, Held, OpenMode};
 
-/// Budget for reading overflow pages, in multiples of the file size. Overflow pages continue a page
-/// whose contents do not fit into it. In a sound file, each of them belongs to one page, but old
-/// copies of pages may claim it too, so a search may read it several times. A search has one such
-/// budget for pages in use and one for unused pages.
+/// Budget for reading overflow pages, in multiples of the file size. Contents that do not fit into
+/// a page continue in overflow pages. In a sound file, an overflow page has one owner. But old
+/// copies of pages may claim the same overflow page, so a search may read it several times. A
+/// search has one such budget for pages in use and one for unused pages.
 const OVERFLOW_READS_MAX: u64 = 8;
 
 /// Offset and length of a leaf. The leaf is a page, or a small log stored inline in the root
@@ -260,7 +260,8 @@ fn find_unreached(
     let found = SearchResult::of_pages(all_pages, &recovered, used_pages.as_ref())?;
     found.not_searched.into_iter().for_each(|fault| salvaged.add_dropped(fault));
     let mut unreached = add_in_use(&mut recovered, found.in_use, found.unreadable);
-    // Only a damaged branch refers to these pages, so the newest commit no longer reaches them.
+    // These entries count as orphans, although their leaves are in use: the branches above them are
+    // damaged, so the newest commit no longer reaches them.
     salvaged.from_orphans = count_entries(&unreached);
     if let Some((commit, logs)) = previous_log {
         let (runs, begin) = runs_of_log(&commit.pages, logs)?;

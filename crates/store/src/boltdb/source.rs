@@ -42,9 +42,9 @@ pub struct BoltDbStore {
     /// The faults found while opening.
     faults: Vec<Fault>,
     files: [StoreFile; 1],
-    /// Cached result of checking all pages (a locked file cannot change), and the heads of all
-    /// entries (their metadata without payloads). The heads are `None` if something is damaged, or
-    /// if they would need too much memory.
+    /// The result of checking all pages, which can be cached because a locked file cannot change.
+    /// With it are the heads of all entries (their metadata without payloads). The heads are `None`
+    /// if something is damaged, or if they would need too much memory.
     surveyed: OnceLock<(Survey, Option<Vec<HeadRun>>)>,
     /// Keeps servers from writing to the file.
     _lock: Option<Box<dyn Held>>,
@@ -95,12 +95,15 @@ impl BoltDbStore {
             let loss = match is_newest_lost {
                 None => {
                     format!(
-                        "; if the damaged page was the newest, entries from {next} on or a vote \
-                         are missing"
+                        "; if the damaged page described the newest commit, then that commit is \
+                         lost. It may have held a vote, or the entries from {next} on"
                     )
                 }
                 Some(_) => {
-                    format!("; the newest commit is lost: entries from {next} on, or a vote")
+                    format!(
+                        "; the newest commit is lost. It may have held a vote, or the entries from \
+                         {next} on"
+                    )
                 }
             };
             // R123 reports that an older commit is used. Append the loss to its message.
@@ -286,6 +289,8 @@ impl Store for BoltDbStore {
         &self.faults
     }
 
+    /// Whether a server has written to the file: its transaction number is higher than that of a
+    /// file that raftlog has just created. This does not mean that the file is open now.
     fn is_in_use(&self) -> bool {
         self.metas.used.transaction > NEW_FILE_TRANSACTION_ID
     }
@@ -341,8 +346,9 @@ impl Store for BoltDbStore {
     }
 }
 
-/// Number of readable elements in a bucket. All buckets are read with the same buffer, because its
-/// read budget bounds the work on a damaged file.
+/// Number of readable elements in a bucket. `buffer` has a limit on the total number of bytes that
+/// are read through it. All buckets share the same buffer, so that this limit bounds the total work
+/// on a damaged file.
 fn count_elements(pages: &Pages, root: &Root, buffer: &mut PageBuffer) -> u64 {
     let mut count = 0u64;
     let mut walk = Walk::new(pages, root.clone()).with_buffer(std::mem::take(buffer));

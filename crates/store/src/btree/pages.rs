@@ -127,17 +127,18 @@ impl<Geometry> Pages<Geometry> {
 
     /// Reads a page of `len` bytes at `offset`, from `buffer` if it contains the page.
     ///
-    /// `needed_bytes` returns the read-ahead length, measured from `offset`. If this length exceeds
-    /// `len`, that many bytes are read into `buffer`. Otherwise only the used part of the page is
-    /// read. `used` receives the bytes read so far and returns the length of the used part, or
-    /// `None` if these bytes are not enough to tell.
+    /// The callback `read_ahead_bytes` returns how many bytes are worth reading at once, counted
+    /// from `offset`. If that is more than `len`, that many bytes are read into `buffer`. Otherwise
+    /// only the used part of the page is read. To find that part, the callback `used` receives the
+    /// bytes read so far. It returns the length of the used part, or `None` if these bytes are not
+    /// enough to tell.
     ///
     /// Returns a `Fault` (R119) if the read budget of `buffer` is exhausted.
     pub fn read_page(
         &self,
         (offset, len): (u64, u64),
         buffer: &mut PageBuffer,
-        needed_bytes: &dyn Fn() -> u64,
+        read_ahead_bytes: &dyn Fn() -> u64,
         used: &dyn Fn(&[u8]) -> Option<usize>,
     ) -> Result<SharedBytes, StoreError> {
         if buffer.read_bytes.load(Ordering::Relaxed)
@@ -147,7 +148,7 @@ impl<Geometry> Pages<Geometry> {
             let fault = Fault::new(Code::R119, FaultKind::Note { found });
             return Err(fault.at(self.place(offset, len)).into());
         }
-        let bytes = self.read_page_unlimited((offset, len), buffer, needed_bytes, used)?;
+        let bytes = self.read_page_unlimited((offset, len), buffer, read_ahead_bytes, used)?;
         buffer.read_bytes.fetch_add(bytes.len() as u64, Ordering::Relaxed);
         Ok(bytes)
     }
@@ -157,18 +158,18 @@ impl<Geometry> Pages<Geometry> {
         &self,
         (offset, len): (u64, u64),
         buffer: &mut PageBuffer,
-        needed_bytes: &dyn Fn() -> u64,
+        read_ahead_bytes: &dyn Fn() -> u64,
         used: &dyn Fn(&[u8]) -> Option<usize>,
     ) -> Result<SharedBytes, StoreError> {
         if let Some(bytes) = buffer.slice(offset, len) {
             return Ok(bytes);
         }
-        let needed_bytes = needed_bytes();
-        if needed_bytes > len {
+        let read_ahead_bytes = read_ahead_bytes();
+        if read_ahead_bytes > len {
             // The memory is reused, unless a page that is still in use shares it.
             let old = std::mem::take(&mut buffer.bytes);
             let mut bytes = Arc::try_unwrap(old).unwrap_or_default();
-            self.read_into(&mut bytes, offset, needed_bytes)?;
+            self.read_into(&mut bytes, offset, read_ahead_bytes)?;
             (buffer.bytes, buffer.offset_bytes) = (Arc::new(bytes), offset);
             return Ok(buffer.slice(offset, len).unwrap_or_default());
         }

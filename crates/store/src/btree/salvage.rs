@@ -173,10 +173,10 @@ impl Recovered {
         added
     }
 
-    /// Adds missing entries from unused pages, and returns them. As long as any entry of the log is
-    /// known, an entry is added only if the log has a later entry of the same term. The later entry
-    /// proves that the earlier one belongs to the log: the same leader wrote both, and a log that
-    /// contains one of a leader's entries also contains that leader's earlier entries.
+    /// Adds missing entries from unused pages, and returns them. If at least one entry of the log
+    /// is known, an entry is added only if the log has a later entry of the same term. The later
+    /// entry proves that the earlier one belongs to the log: the same leader wrote both, and a log
+    /// that contains one of a leader's entries also contains that leader's earlier entries.
     pub fn add_from_unused_pages<Leaf: Copy>(
         &mut self,
         found: NewestEntries<Leaf>,

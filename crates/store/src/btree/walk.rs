@@ -123,7 +123,8 @@ struct Level<T: Tree> {
     bounds: Bounds,
     /// Position of the next child to visit.
     next: Option<usize>,
-    /// Whether the children are leaves; `false` until one was read.
+    /// Whether the children are known to be leaves. This is `false` until a child has been read and
+    /// has turned out to be a leaf.
     has_leaves: bool,
 }
 
@@ -147,7 +148,8 @@ fn child_count<T: Tree>(branch: &T::Branch) -> usize {
 /// The walk keeps one branch per level in memory. A damaged tree cannot cause an endless loop,
 /// because the keys of a page must lie inside the bounds of its parents, the bounds of different
 /// children never overlap, and the depth is limited. If many branches refer to the same pages, the
-/// read budget of [`PageBuffer`] ends the walk.
+/// walk ends when it has used up the read budget of its [`PageBuffer`], which limits the total
+/// number of bytes read.
 pub struct Walk<T: Tree> {
     tree: T,
     root: Option<T::Child>,
@@ -231,8 +233,8 @@ impl<T: Tree> Walk<T> {
         self.stack.pop();
     }
 
-    /// Skips and returns the siblings that follow the page most recently returned by
-    /// [`Walk::step`].
+    /// Skips and returns the siblings that follow the leaf that [`Walk::step`] has just returned.
+    /// If `step` has just returned a branch, this skips the children of that branch instead.
     pub fn skip_siblings(&mut self) -> Vec<T::Child> {
         let Some(level) = self.stack.last_mut() else { return Vec::new() };
         let first = level.next.take().into_iter();
@@ -341,7 +343,8 @@ impl<T: Tree> Walk<T> {
 }
 
 /// The read-ahead length for `child`, which covers the page and the siblings that directly follow
-/// it in the file. Gaps small enough to be overflow pages are included.
+/// it in the file. A sibling still counts as following directly if the gap before it is small
+/// enough to consist of overflow pages.
 fn bytes_to_next_gap<T: Tree>(tree: &T, parent: &Level<T>, child: &T::Child) -> u64 {
     let (start, len) = tree.extent(child);
     let overflow_bytes = len.saturating_mul(T::OVERFLOW_PAGES);

@@ -122,8 +122,9 @@ fn decode_new(unix_seconds: i64, nanoseconds: i64) -> (AppendInstant, i64) {
     (AppendInstant { unix_seconds, nanoseconds: 0, form, zone }, nanoseconds)
 }
 
-/// Encodes a time in `instant.form`, as the Go libraries do. Returns `None` for nil, which stands
-/// for the zero time in the new form. Fails for a zone or time that the old form cannot express.
+/// Encodes a time in `instant.form`, as the Go libraries do. Returns `None` if the time must be
+/// written as nil, which is how the new form stores Go's zero time. Fails for a zone or time that
+/// the old form cannot express.
 pub(super) fn encode(instant: &AppendInstant) -> Result<Option<TimeBytes>, FaultKind> {
     match instant.form {
         TimeForm::Old => encode_old(instant).map(Some),
@@ -169,8 +170,9 @@ fn encode_new(instant: &AppendInstant) -> Option<TimeBytes> {
     })
 }
 
-/// Converts an append time to `form`. Only the old form has zones, so the result is the same time
-/// in UTC. Missing times and times that already have this form stay unchanged.
+/// Converts an append time to `form`. Only the old form has zones, so a converted time is the same
+/// instant in UTC. The new form stores Go's zero time as nil, so these two are converted into each
+/// other. An absent time, and a time that already has this form, stay unchanged.
 pub fn time_in_form(time: AppendTime, form: TimeForm) -> AppendTime {
     let (unix_seconds, zone) = (AppendInstant::ZERO_UNIX_SECONDS, Zone::Utc);
     match time {

@@ -43,7 +43,8 @@ pub(super) enum Suffix {
 }
 
 impl ParsedEntry {
-    /// The head of the entry in a value of `len_bytes`, stored under `key`.
+    /// Builds the entry's head: its description without the payload. `len_bytes` is the length of
+    /// the value that was parsed, and `key` is the index under which that value is stored.
     pub(super) fn head(self, len_bytes: usize, key: LogIndex) -> DecodedHead {
         let head = EntryHead {
             index: key,
@@ -58,7 +59,8 @@ impl ParsedEntry {
         DecodedHead { head, index_inside: LogIndex(self.index), trailing_bytes }
     }
 
-    /// The entry in the range `value` of `buffer`, stored under `key`.
+    /// Builds the complete entry. The value that was parsed occupies the range `value` of `buffer`,
+    /// and `key` is the index under which that value is stored.
     pub(super) fn decoded(
         self,
         buffer: &SharedBytes,

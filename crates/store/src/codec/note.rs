@@ -9,10 +9,10 @@
 //! | tag | item |
 //! |---|---|
 //! | 1 | the fields that are present, one byte, see [`Fields`]; defaults to [`Fields::usual`] |
-//! | 2 | the index inside the entry, u64 little-endian, if it differs from the key |
+//! | 2 | the entry's Index field (u64, little-endian), if it differs from its database key |
 //! | 3 | the original bytes of AppendedAt, if raftlog would write the time differently |
 //! | 4 | an unknown field: its key and value in msgpack; one item for each field |
-//! | 5 | bytes after the object |
+//! | 5 | any bytes that follow the encoded raft.Log |
 
 use crate::codec::framed::truncated_note;
 use raftlog_model::{AppendTime, FaultKind, SharedBytes};

@@ -1,7 +1,8 @@
 //! Reads etcd's raftpb.Entry, raft-rs's eraftpb.Entry, and the HardState of both libraries.
 //!
-//! The two entry types use the same field numbers: 1 type, 2 term, 3 index, 4 data. raft-rs adds 5
-//! sync_log, which is deprecated, and 6 context.
+//! The two entry types use the same field numbers: 1 for the type, 2 for the term, 3 for the index
+//! and 4 for the data. raft-rs adds field 5 (`sync_log`, which is deprecated) and field 6
+//! (`context`).
 //!
 //! etcd writes type, term and index even if they are zero, while raft-rs omits zero fields. The
 //! fields present therefore show which library wrote an entry.
@@ -75,7 +76,7 @@ pub(super) fn entry(flavor: Flavor, value: &[u8]) -> Result<ParsedEntry, FaultKi
 }
 
 /// Reads a HardState: 1 term, 2 vote, 3 commit. Missing fields are zero, and a vote of zero means
-/// none.
+/// that the node has not voted. Returns `None` if `value` is not such a message.
 pub(super) fn hard_state(value: &[u8]) -> Option<HardState> {
     let mut numbers = [0u64; 3];
     for field in fields(value) {
@@ -133,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_entry_of_a_snapshot_is_read_with_or_without_its_data() {
+    fn the_last_entry_id_is_read_from_a_whole_snapshot_or_from_its_metadata_alone() {
         let metadata = [&[10, 3, 10, 1, 7][..], &[16, 60, 24, 4]].concat();
         let whole = [&[10, 2, 1, 2, 18, 9][..], &metadata].concat();
         let id = LogId { index: LogIndex(60), term: Term(4) };

@@ -1,10 +1,10 @@
 //! Reads SOFAJRaft entries, and the `raft_meta` file that stores the term and vote next to the log.
 //!
-//! An entry is two magic bytes, a version, three zero bytes, and a protobuf message PBLogEntry: 1
-//! type, 2 term, 3 index, 4 peers, 5 old peers, 6 data, 7 checksum, 8 learners, 9 old learners.
-//! Peers and learners are `ip:port` strings. The checksum is optional. It is the XOR of the type
-//! and several CRC-64 values: one over the index and term, one per peer or learner, and one over
-//! the data.
+//! An entry is two magic bytes, a version, three zero bytes, and the protobuf message PBLogEntry.
+//! Its fields, by number, are: 1 type, 2 term, 3 index, 4 peers, 5 old peers, 6 data, 7 checksum, 8
+//! learners, 9 old learners. Peers and learners are `ip:port` strings. The checksum is optional. It
+//! is the XOR of the type and several CRC-64 values: one over the index and term, one per peer or
+//! learner, and one over the data.
 
 use std::ops::Range;
 use std::sync::LazyLock;

@@ -165,8 +165,8 @@ impl ValueCodec {
         }
     }
 
-    /// Reads the fields of an entry. [`ValueCodec::RaftLog`] has its own decoder, so the callers
-    /// handle it.
+    /// Reads the fields of an entry. Do not call this for [`ValueCodec::RaftLog`], which has its
+    /// own decoder.
     fn parse(self, value: &[u8], key: LogIndex) -> Result<ParsedEntry, FaultKind> {
         match self {
             ValueCodec::Openraft(encoding, leader) => openraft::entry(encoding, leader, value),
@@ -291,8 +291,8 @@ impl ValueCodec {
         }
     }
 
-    /// Reads a LogId record. Returns `None` if `value` is not such a record, and `Some(None)` if it
-    /// is an empty Option.
+    /// Reads a LogId record. Returns `None` if `value` is not such a record. Returns `Some(None)`
+    /// if the program stored an `Option` without a value.
     pub fn log_id(self, value: &[u8]) -> Option<Option<LogId>> {
         match self {
             ValueCodec::Openraft(encoding, leader) => openraft::log_id(encoding, leader, value),
@@ -302,7 +302,8 @@ impl ValueCodec {
     }
 
     /// Reads a record with the term, the vote and possibly the commit index. Returns `None` if
-    /// `value` is not such a record, and `Some(None)` if it is an empty Option.
+    /// `value` is not such a record. Returns `Some(None)` if the program stored an `Option` without
+    /// a value.
     pub fn hard_state(self, value: &[u8]) -> Option<Option<HardState>> {
         match self {
             ValueCodec::Openraft(encoding, leader) => {

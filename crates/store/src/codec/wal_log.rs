@@ -91,45 +91,45 @@ pub fn usual_wal_head(bytes: &[u8]) -> Option<WalHead> {
     let [0, time @ ..] = data.get(usize::try_from(data_bytes).ok()?..)? else { return None };
     append_time::decode_usual(time.try_into().ok()?)?;
     let (index, term, data_at) = (LogIndex(index), Term(term), bytes.len() - data.len());
-    let begin = WalLeadingFields { index, term, code: *code, data_bytes, data_at };
-    Some(WalHead { begin, extensions_bytes: 0 })
+    let leading = WalLeadingFields { index, term, code: *code, data_bytes, data_at };
+    Some(WalHead { begin: leading, extensions_bytes: 0 })
 }
 
 /// Splits a complete entry into its leading fields, its data and extension ranges, and its time.
 fn parts(bytes: &[u8]) -> Result<(WalLeadingFields, [Range<usize>; 2], AppendInstant), FaultKind> {
-    let begin = read_wal_leading_fields(bytes)?;
+    let leading = read_wal_leading_fields(bytes)?;
     let mut cursor = Cursor::new(bytes, 0);
-    cursor.skip("head", begin.data_at)?;
-    cursor.take_counted("Data", begin.data_bytes, usize::MAX)?;
-    let data = begin.data_at..cursor.position();
+    cursor.skip("head", leading.data_at)?;
+    cursor.take_counted("Data", leading.data_bytes, usize::MAX)?;
+    let data = leading.data_at..cursor.position();
     let (len, len_bytes) = read_wal_extensions_len(cursor.rest())?;
     cursor.skip("length of Extensions", len_bytes)?;
     let start = cursor.position();
     cursor.take_counted("Extensions", len, usize::MAX)?;
     let extensions = start..cursor.position();
-    Ok((begin, [data, extensions], wal_time(cursor.rest())?))
+    Ok((leading, [data, extensions], wal_time(cursor.rest())?))
 }
 
 /// Parses a complete entry, but does not return its payload.
 pub fn wal_head(bytes: &[u8]) -> Result<WalHead, FaultKind> {
-    let (begin, [_, extensions], _) = parts(bytes)?;
-    Ok(WalHead { begin, extensions_bytes: extensions.len() as u64 })
+    let (leading, [_, extensions], _) = parts(bytes)?;
+    Ok(WalHead { begin: leading, extensions_bytes: extensions.len() as u64 })
 }
 
 /// Decodes the entry in the range `value` of `buffer`. Payload and extensions are not copied: they
 /// share the buffer.
 pub fn decode_wal(buffer: &SharedBytes, value: Range<usize>) -> Result<Entry, FaultKind> {
     let value = buffer.slice(value).unwrap_or_default();
-    let (begin, contents, time) = parts(&value)?;
+    let (leading, contents, time) = parts(&value)?;
     // This codec does not distinguish nil from empty.
     let contents = contents.map(|range| value.slice(range).filter(|bytes| !bytes.is_empty()));
     let [payload, extensions] = contents;
     let (appended_at, note) = (AppendTime::At(time), SharedBytes::default());
     Ok(Entry {
-        index: begin.index,
-        term: begin.term,
-        kind: kind_of(begin.code),
-        kind_code: Some(begin.code.into()),
+        index: leading.index,
+        term: leading.term,
+        kind: kind_of(leading.code),
+        kind_code: Some(leading.code.into()),
         payload,
         extra: EntryExtra { extensions, appended_at, note },
     })

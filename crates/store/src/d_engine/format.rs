@@ -91,7 +91,8 @@ enum BadHead {
 
 /// Reads a varint, and returns it with the remaining bytes.
 fn number(bytes: &[u8]) -> Result<(u64, &[u8]), BadHead> {
-    // Only the tenth byte can make a varint too large.
+    // Parsing fails if the varint is cut off or too large. Only a tenth byte can make it too large,
+    // so with fewer than ten bytes it must have been cut off.
     split_varint(bytes).ok_or(if bytes.len() < 10 { BadHead::Truncated } else { BadHead::Invalid })
 }
 

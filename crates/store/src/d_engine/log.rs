@@ -205,7 +205,8 @@ fn is_zero_from(window: &mut Window<'_>, mut at: u64) -> Result<bool, StoreError
     Ok(true)
 }
 
-/// The index of the first entry in `range` that `is_wanted` accepts.
+/// Searches the file offsets in `range` for the start of an entry whose log index `is_wanted`
+/// accepts. Returns the index of the first such entry, or `None` if there is none.
 fn find_index(
     window: &mut Window<'_>,
     range: Range<u64>,

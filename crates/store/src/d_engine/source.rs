@@ -58,9 +58,9 @@ fn last_applied(fs: &dyn Fs, dir: &Path) -> Option<(u64, u64)> {
 }
 
 /// Whether a snapshot ends at the given entry, and the state machine next to `dir` has applied
-/// nothing since. A snapshot that a node takes itself always ends before the node's last applied
-/// entry. So if both conditions hold, the node is a follower that has just installed a snapshot
-/// from its leader.
+/// nothing since. If a node takes a snapshot of its own, that snapshot always ends before the
+/// node's last applied entry. So if both conditions hold, the node is a follower that has just
+/// installed a snapshot from its leader.
 fn is_at_snapshot(fs: &dyn Fs, dir: &Path, (index, term): (u64, u64)) -> bool {
     let size_of = |name: &str| Some(fs.metadata(&parent_of(dir).join(name)).ok()?.size_bytes);
     size_of(&format!("snapshots/snapshot-{index}-{term}.tar.gz")).is_some()
@@ -172,7 +172,8 @@ impl DEngineStore {
         Ok(Walk::new(log::Entries::new(&self.source), &self.log.entries, &[], range))
     }
 
-    /// Returns a fault if the entry at `place` was torn and its payload contains later entries.
+    /// Returns a fault if a crash interrupted the write of the entry at `place`, and later entries
+    /// were then written where the rest of its payload belonged.
     fn entry_faults(&self, place: Option<&Place>, index: LogIndex) -> Vec<Fault> {
         let is_overwritten =
             |place: &&Place| self.log.torn_entry_offsets.contains(&place.offset_bytes);

@@ -148,7 +148,7 @@ fn bytes_that_look_like_many_entries_do_not_slow_down_the_reader() {
 }
 
 #[test]
-fn only_an_entry_prefix_and_trailing_zeros_count_as_an_incomplete_write() {
+fn a_write_counts_as_incomplete_only_if_the_entry_is_cut_off_or_ends_in_zeros() {
     let codes = |tail: &[u8]| read(&[&log(3)[..], tail].concat(), Some(&saved(2))).codes;
     let last = entry(4, 2, 2, &[b'x'; 200]);
     let head_bytes = last.len() - 200;

@@ -19,7 +19,7 @@ pub enum Product {
     Nomad,
     /// A Consul server.
     Consul,
-    /// Vault, or OpenBao if nothing distinguishes the two.
+    /// Vault. An OpenBao directory also counts as Vault if nothing in it shows the difference.
     Vault,
     /// OpenBao.
     OpenBao,

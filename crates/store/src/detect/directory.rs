@@ -72,7 +72,8 @@ pub(super) fn detect_directory(
         return Err(no_log_error(shared, path, contents, missing_at, &unrelated));
     };
     log.evidence.extend(describe_unrelated(&unrelated));
-    // With --wal, an Alpha keeps its log elsewhere, so any other Dgraph log may belong to it.
+    // An Alpha that is started with the Dgraph flag `--wal` keeps its log elsewhere. So if there is
+    // another Dgraph log here, it may be the log that the Alpha seems to have lost.
     let has_other = other_logs.iter().any(|one| one.format == Format::Dgraph);
     let lost_alpha_log = lost_alpha_log.filter(|_| !options.alone && !has_other);
     let (mut faults, mut server_place, mut move_back) = (Vec::new(), None, None);
@@ -103,8 +104,9 @@ pub(super) fn detect_directory(
 fn place_without_log(contents: &DirectoryContents) -> Option<PathBuf> {
     let has_log = |place: &PathBuf| {
         contents.candidates.iter().filter(|one| one.has_usual_name()).any(|one| {
-            // If this log is in a server's data directory, any other place below the log's parent
-            // directory is part of a copy, so no server looks for a log there.
+            // Suppose that the log `one` is in a server's data directory, and `place` lies below
+            // the directory that holds `one`. Then `place` is part of a copy, and no server looks
+            // for a log there.
             let is_in_copy = one.data_dir().is_some() && place.starts_with(parent_of(&one.path));
             is_in_copy || one.path.parent() == place.parent()
         })
@@ -301,7 +303,8 @@ fn faults_beside(
     }
     faults.extend(empty_raft_db_fault(log, &contents.other_files));
     faults.extend(place_fault);
-    // The store itself reports the files in its own directories.
+    // Some paths next to the store are examined when the store itself is checked, so they are not
+    // reported here.
     let is_own = |path: &Path| log.format.driver().check_also_covers(&log.path, path);
     for (path, size_bytes) in contents.leftovers.iter().filter(|(path, _)| !is_own(path)) {
         faults.push(run_leftover_fault(path, *size_bytes));

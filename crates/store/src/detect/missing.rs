@@ -23,7 +23,8 @@ fn no_log_fault(log: &Path, found: String) -> Fault {
     Fault::new(Code::R119, kind).at(Place { file: Arc::from(log), offset_bytes: 0, len_bytes: 0 })
 }
 
-/// The fault for an empty or missing log. Its message also lists the other files to keep.
+/// The fault for an empty or missing log. Its message also says what is left of the server's data,
+/// such as snapshots, so that the operator does not delete it.
 pub(super) fn missing_log_fault(fs: &Arc<dyn Fs>, log: &Path) -> Fault {
     if let Some(fault) = compressed_log_fault(fs.as_ref(), log) {
         return fault;
@@ -118,9 +119,10 @@ static COMPRESSIONS: [Compression; 4] = [
     Compression { ending: "zst", unpack: "unzstd --rm", magic: b"\x28\xb5\x2f\xfd" },
 ];
 
-/// Returns a fault for each required file in the log directory `store` that was compressed, by hand
-/// or by logrotate. Log files are numbered. A compressed file numbered below all the uncompressed
-/// ones is an old copy, and is not required.
+/// Returns a fault for each file in the log directory `store` that the log needs, but that was
+/// compressed by hand or by logrotate. The files of a log are numbered. A compressed file whose
+/// number is lower than those of all uncompressed files is an old copy, which the log does not
+/// need.
 pub(super) fn compressed_part_faults(fs: &dyn Fs, store: &Path) -> Vec<Fault> {
     const NAMES_MAX: usize = 10_000;
     const LOG_EXTENSIONS: [&str; 5] = ["wal", "seg", "raftlog", "rewrite", "log"];
@@ -189,10 +191,10 @@ pub(super) fn compressed_log_fault(fs: &dyn Fs, log: &Path) -> Option<Fault> {
     Some(no_log_fault(log, found))
 }
 
-/// The command that unpacks `log`, if that file is compressed but lacks the matching extension. The
-/// command first adds the extension, so this returns `None` if that name is taken. It also returns
-/// `None` if `log` is not compressed: `log` is then the real log, and any compressed files next to
-/// it are only copies.
+/// The command that unpacks `log`, if that file is compressed but its name lacks the matching
+/// extension, such as `.gz`. The command first renames the file to add the extension. Returns
+/// `None` if a file with the new name already exists. Also returns `None` if `log` is not
+/// compressed: `log` is then the real log, and any compressed files next to it are only copies.
 fn unpack_in_place(fs: &dyn Fs, log: &Path) -> Option<String> {
     let is_compressed =
         |one: &&Compression| matches!(has_bytes_at(fs, log, 0, one.magic), Ok(true));
@@ -225,7 +227,8 @@ fn unpack_beside(fs: &dyn Fs, log: &Path) -> Option<String> {
     dirs.iter().find_map(|dir| COMPRESSIONS.iter().find_map(|one| command(one, dir)))
 }
 
-/// Where a log was before its directory was renamed to something like `raft.old`.
+/// Where a log was before its directory was renamed to something like `raft.old`. `None` if the
+/// directory does not have such a name.
 pub(super) fn place_before_rename(log: &Path) -> Option<PathBuf> {
     let (folder, name) = (log.parent()?, log.file_name()?);
     let places = ["raft", "member"].map(|old| folder.with_file_name(old).join(name));
@@ -234,7 +237,8 @@ pub(super) fn place_before_rename(log: &Path) -> Option<PathBuf> {
 
 /// The fault for a log that is in the data directory, but not at `place`, where its server looks
 /// for it. Also returns the command that moves the log back, unless the files at `place` show that
-/// `log` is only a copy.
+/// `log` is only a copy. Returns `None` if `place` does not have a name that is usual for the log's
+/// format, or if the log is not inside the data directory that `place` belongs to.
 pub(super) fn misplaced_log_fault(
     shared: &Arc<dyn Fs>,
     log: &Candidate,
@@ -299,8 +303,9 @@ fn move_up_command(fs: &dyn Fs, from: &Path, to: &Path) -> String {
     format!("mv {from} {new} && rmdir {to} && mv {new} {to}")
 }
 
-/// The fault for a log in a folder that somebody copied into itself, such as `data/raft/raft`. This
-/// is harmless if `path` is really the parent of the data directory.
+/// The fault for a log in a folder that somebody copied into itself, such as `data/raft/raft`.
+/// `path` is the directory that contains the outer folder, here `data`. The fault may be a false
+/// alarm: if the server's data directory is really `data/raft`, the log is where it belongs.
 pub(super) fn nested_folder_fault(fs: &dyn Fs, path: &Path, log: &Candidate) -> Option<Fault> {
     let mut below = log.path.strip_prefix(path).ok()?.components();
     let name = below.next().filter(|name| below.next() == Some(*name))?;

@@ -143,7 +143,7 @@ pub(super) fn describe_when_opened(fs: &dyn Fs, log: &Candidate) -> &'static str
             "Vault opens it only when raft.db is gone; OpenBao never does"
         }
         (Product::Vault | Product::OpenBao, false) => {
-            "Vault and OpenBao open raft.db, whatever raft_wal says"
+            "Vault and OpenBao open raft.db, whatever the raft_wal setting says"
         }
         (Product::Nomad | Product::Hashicorp, true) => {
             "only opened when raft.db is gone; Nomad's tools look here first"

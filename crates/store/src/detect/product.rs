@@ -55,7 +55,8 @@ pub fn product_of_commands(source: &dyn LogSource, group: &GroupId) -> Option<Pr
 /// known. A token must be hidden even if all other entries are damaged, so one matching command is
 /// enough.
 pub fn product_of_requests(source: &dyn LogSource, group: &GroupId) -> Option<Product> {
-    // Each name begins with the msgpack header for its length.
+    // Each field name below is written as msgpack encodes it: the first byte gives the name's
+    // length.
     let has_field =
         |field: &[u8]| has_any(source, group, |payload| is_request_with(payload, field));
     if has_field(b"\xa9AuthToken") {

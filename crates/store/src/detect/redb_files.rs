@@ -115,8 +115,9 @@ fn sort_by_family(
     Ok(sorted)
 }
 
-/// Whether the files may be groups of one node, according to the first file that gives a definite
-/// answer.
+/// Whether the files may be groups of one node. This depends on whether their program keeps one
+/// file per group, and the first file whose contents reveal this decides. If no file reveals it,
+/// the result is true.
 fn may_be_groups(
     fs: &dyn Fs,
     files: &[Candidate],
@@ -143,8 +144,10 @@ pub(super) fn is_lost_group(store: &Candidate, link: &Path, schema: &RedbSchema)
     })
 }
 
-/// A pattern with which the operator can read the files as one store; `None` if there is none.
-/// Tries the catch-all `{}.redb` first, then each family's pattern.
+/// Finds a value for `--redb-file-pattern` with which the files can be read as one store. First
+/// tries a pattern that matches every file with the extension of the first file, such as `{}.redb`,
+/// and then each family's pattern. Returns `None` if none of them works, or if the operator already
+/// gave a pattern.
 ///
 /// # Errors
 /// When a file cannot be read.
@@ -222,8 +225,8 @@ pub(super) fn is_in_copied_folder(log: &Path, other: &Path) -> bool {
     log.last() == other.last() && words.any(marks_copy)
 }
 
-/// Whether `other` is the path `original` with one of `separators` and a suffix appended to the
-/// file name.
+/// Whether `other` is in the same directory as `original`, and its name consists of the name of
+/// `original`, one of `separators`, and a suffix. An example is `raft.db.bak` for `raft.db`.
 pub(super) fn is_copy_beside(original: &Path, other: &Path, separators: &[char]) -> bool {
     let names =
         [original, other].map(|path| path.file_name().unwrap_or_default().to_string_lossy());

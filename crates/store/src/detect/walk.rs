@@ -209,8 +209,9 @@ impl DirectoryContents {
         }
     }
 
-    /// Follows links to files, and to directories that may hold a log, as servers do. A store that
-    /// was already found is not counted twice.
+    /// Follows symbolic links, because servers follow them too. A link to a file is always
+    /// followed, and a link to a directory only if the directory may hold a log. A store that was
+    /// already found is not counted twice.
     fn follow_links(&mut self, fs: &dyn Fs) {
         let real_paths = |candidates: &[Candidate]| -> Vec<PathBuf> {
             candidates.iter().filter_map(|one| fs.canonicalize(&one.path).ok()).collect()

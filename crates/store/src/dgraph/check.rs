@@ -190,9 +190,10 @@ impl DgraphStore {
     }
 }
 
-/// Whether most of the first entries of a file do not decode, for some number of first entries.
-/// A lost key affects all earlier entries of the file, unlike ordinary damage. Entries that were
-/// appended later may be plain text, and short ciphertext may decode by chance.
+/// Whether a file seems to begin with encrypted entries. Unlike ordinary damage, a lost key affects
+/// all entries that were in the file at that time. But entries that were appended later may be
+/// plain text, and short ciphertext may decode by chance. So this reads the entries from the start,
+/// and returns true as soon as more of them have failed to decode than have decoded.
 fn starts_with_ciphertext(entries: &[EntryInfo]) -> bool {
     let (mut undecodable, mut decodable) = (0_u64, 0_u64);
     entries.iter().filter(|info| info.len > 0).any(|info| {

@@ -35,6 +35,8 @@ impl Driver for DgraphDriver {
     }
 
     fn recognise_file(&self, file: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
+        // A numbered file begins with a table of slots. Each slot describes one entry, and gives
+        // the offset of that entry's contents. The contents of the first entry start at 1 MiB.
         let is_log = Slot::read(file.head).is_some_and(|slot| slot.can_be_first());
         let evidence = if is_log && is_numbered(file.path) {
             "begins with a slot whose contents start at 1 MiB"
@@ -103,7 +105,8 @@ impl Driver for DgraphDriver {
     fn open(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Store>, StoreError> {
         let (fs, path) = (opening.fs, opening.store_path());
         let names = fs.list(path).map_err(io_error("list", path))?;
-        // Dgraph keeps all of its files open, so checking one is enough.
+        // A running Dgraph server keeps all of its files open, so it is enough to check whether one
+        // of them is in use.
         let file = names.iter().find(|path| path.ends_with(META_FILE) || is_numbered(path));
         let writers = match file {
             Some(file) => wait_for_writers(fs.as_ref(), opening.clock, file, opening.timeout())?,

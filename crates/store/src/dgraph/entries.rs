@@ -38,7 +38,8 @@ impl HeadWalk<'_> {
             _ => len,
         };
         let kind = match raft_kind_of(info.kind.into()) {
-            // Only the first entry of a new leader has no contents.
+            // The only normal entry without contents is the no-op with which a new leader begins.
+            // `ZeroLengthPrefix` means that the entry has contents although its prefix says 0.
             EntryKind::Command if len == 0 && info.state != EntryState::ZeroLengthPrefix => {
                 EntryKind::Noop
             }

@@ -17,6 +17,9 @@
 //! | 1048560 | u64 | id of the data key, 0 without encryption |
 //! | 1048576 | u32 + bytes each | contents of the entries, one after the other |
 //!
+//! The HardState and the Snapshot are protobuf messages. The first table lists their fields with
+//! their field numbers, and braces enclose a nested message.
+//!
 //! A slot describes one entry. Its `position` field is the offset of the entry's length-prefixed
 //! contents.
 //!
@@ -288,7 +291,7 @@ pub enum Contents {
     Valid,
     /// A proposal to restore a backup. It contains the credentials for the backup storage.
     Restore,
-    /// Zero bytes instead of a message, as when a page never reached the disk.
+    /// Bytes with the value 0 where a message should be, as when a page never reached the disk.
     Zeroed,
     /// Not a valid message.
     Undecodable,

@@ -26,7 +26,7 @@ const REMAINS_BYTES: usize = 64;
 pub struct File {
     pub source: Source,
     pub is_encrypted: bool,
-    /// Index of its first entry, or 0.
+    /// Index of the file's first entry; 0 if the file has no entries.
     first_index: u64,
 }
 
@@ -44,7 +44,8 @@ pub fn open_files(fs: &Arc<dyn Fs>, dir: &Path) -> Result<Vec<File>, StoreError>
         let is_encrypted = key.is_some_and(|key| key.iter().any(|byte| *byte != 0));
         files.push(File { source, is_encrypted, first_index });
     }
-    // A file without entries is new and comes last.
+    // A file without entries is new and must come last. Its `first_index` is 0, which the
+    // subtraction wraps around to `u64::MAX`.
     files.sort_by_key(|file| (file.first_index.wrapping_sub(1), file.source.path.clone()));
     Ok(files)
 }
@@ -100,7 +101,8 @@ struct TruncateDetector {
     emptied_entries: u64,
     /// Index of the last of these entries.
     last: u64,
-    /// Whether a normal entry with contents was found. The tool empties no entry after it.
+    /// Whether a normal entry with contents was found. The tool cannot have emptied any entry that
+    /// comes after such an entry.
     is_past_emptied: bool,
     /// Whether there is an emptied entry that the tool would have left alone.
     has_unexplained_emptied_entry: bool,
@@ -115,7 +117,8 @@ pub struct Log {
     pub faults: Vec<Fault>,
     /// Number of entries that the snapshot covers.
     pub covered_entries: u64,
-    /// The last entry whose contents Dgraph's tool removed.
+    /// Index of the last entry whose contents `dgraph debug --truncate` removed; `None` if there is
+    /// no sign that this tool was used.
     pub emptied_through: Option<u64>,
     truncation: TruncateDetector,
     /// Index of the previous entry while the slots are read.
@@ -157,14 +160,11 @@ impl Log {
                 log.add(info, next, snapshot_index, place);
             }
         }
-        let TruncateDetector {
-            emptied_entries,
-            last,
-            has_unexplained_emptied_entry: has_other_emptied,
-            ..
-        } = log.truncation;
-        // A single emptied entry is treated as damage.
-        log.emptied_through = (emptied_entries > 1 && !has_other_emptied).then_some(last);
+        let TruncateDetector { emptied_entries, last, has_unexplained_emptied_entry, .. } =
+            log.truncation;
+        // If only one entry is emptied, that is treated as damage and not as the work of the tool.
+        log.emptied_through =
+            (emptied_entries > 1 && !has_unexplained_emptied_entry).then_some(last);
         Ok(log)
     }
 
@@ -174,8 +174,8 @@ impl Log {
         // After a snapshot from the leader, the log continues at the snapshot index plus one.
         let follows_snapshot =
             |index: u64| snapshot_index > 0 && snapshot_index.checked_add(1) == Some(index);
-        // If the next slot continues with the following index, the log really jumps here. Otherwise
-        // this index is damaged.
+        // Suppose that this index is not the expected one. If the next slot holds this index plus
+        // one, the log really jumps here. Otherwise this index is damaged.
         let is_continued = next.is_some() && next == info.index.checked_add(1);
         match self.previous {
             Some(previous) => {

@@ -2,9 +2,9 @@
 //! coordinates the Alphas) in `zw`. `format` describes the layout.
 //!
 //! Opening a log reads every slot (the fixed-size header of an entry) and every length field, and
-//! keeps 40 bytes for each entry. The format has no checksums, so each entry is checked against its
-//! neighbours: its contents must end where the next entry's contents begin. Backup restore
-//! proposals contain credentials, which raftlog never returns.
+//! keeps 40 bytes in memory for each entry. The format has no checksums, so each entry is checked
+//! against its neighbours: its contents must end where the next entry's contents begin. An entry
+//! that tells Dgraph to restore a backup contains credentials, which raftlog never returns.
 
 mod check;
 mod driver;
@@ -28,10 +28,12 @@ pub const NODE_ID_KEY: &[u8] = b"dgraph.raft_id";
 pub const GROUP_ID_KEY: &[u8] = b"dgraph.group_id";
 /// The stable key for the last index that an Alpha has applied.
 pub const CHECKPOINT_KEY: &[u8] = b"dgraph.checkpoint";
-/// The stable key for Dgraph's own message in the snapshot.
+/// The stable key for the `data` field of the Raft snapshot. Dgraph stores a message of its own in
+/// that field.
 pub const SNAPSHOT_KEY: &[u8] = b"dgraph.snapshot";
 
-/// The server that wrote a log, even if the log has since been converted to another format.
+/// The kind of Dgraph server that wrote a log, even if the log has since been converted to another
+/// format. `None` if the state has no number under [`GROUP_ID_KEY`].
 pub fn product_of(state: &LogState) -> Option<Product> {
     let group = state.stable.get(GROUP_ID_KEY)?.as_u64()?;
     Some(if group == 0 { Product::DgraphZero } else { Product::DgraphAlpha })

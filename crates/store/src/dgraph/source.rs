@@ -128,7 +128,7 @@ impl DgraphStore {
         };
         let applied = (checkpoint > 0).then(|| format!("applied entries up to {checkpoint}"));
         let encrypted = (self.encrypted_entries > 0)
-            .then(|| encrypted_contents(self.encrypted_entries) + "; nothing else is");
+            .then(|| encrypted_contents(self.encrypted_entries) + "; nothing else is encrypted");
         [Some(identity), applied, encrypted, Some(self.writers_note.clone())]
             .into_iter()
             .flatten()
@@ -318,7 +318,7 @@ impl Store for DgraphStore {
         let live = self.log.entries.len() as u64;
         let stored = live.saturating_add(self.log.covered_entries);
         let checked_bytes = stored.saturating_mul(SLOT_BYTES as u64 + LENGTH_BYTES);
-        let _asked_to_stop_at_the_end = progress(checked_bytes);
+        let _too_late_to_stop = progress(checked_bytes);
         Ok(Checked {
             faults: self.faults.iter().cloned().chain(self.unverifiable_notes()).collect(),
             checked_bytes,
@@ -349,8 +349,8 @@ impl Store for DgraphStore {
         self.unfinished_write_fault()?.index
     }
 
-    /// An Alpha records the last entry that it has applied. For a Zero, the last entry in its
-    /// snapshot is used.
+    /// An Alpha (a data server) records the last entry that it has applied. A Zero (a coordinator)
+    /// does not, so the last entry that its snapshot covers counts as applied.
     fn applied(&self) -> Option<LogIndex> {
         Some(LogIndex(self.meta.checkpoint.max(self.snapshot_index()))).filter(|at| at.0 > 0)
     }

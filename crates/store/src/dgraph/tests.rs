@@ -313,7 +313,7 @@ fn credentials_never_leave_the_store() {
 }
 
 #[test]
-fn emptied_entries_are_damage_unless_dgraphs_tool_emptied_them() {
+fn emptied_entries_are_damage_unless_dgraph_debug_truncate_emptied_them() {
     let mut log = TestLog::through(12);
     let remove_contents = |log: &mut TestLog, index: usize| {
         let length = be_u64_at(&log.files[0], (index - 1) * SLOT_BYTES + 16) as usize;

@@ -29,7 +29,8 @@ use raftlog_vfs::{FileKind, Fs, OpenMode};
 
 /// The name of the file in the snapshot directory.
 pub const NAME: &str = "db";
-/// Reading a bucket stops once it has yielded this many rows. A cluster has fewer than ten members.
+/// Reading a bucket stops once it has yielded this many rows. That is plenty even for the bucket of
+/// members, because a cluster has fewer than ten.
 const ROWS_MAX: usize = 4_096;
 /// Maximum number of members that a fault lists.
 const MEMBERS_LISTED_MAX: usize = 8;
@@ -115,7 +116,8 @@ pub struct EtcdctlBackup {
     pub used_bytes: u64,
 }
 
-/// Reads the `etcdctl snapshot save` backup at `path`; `None` if another program wrote the file.
+/// Reads the `etcdctl snapshot save` backup at `path`. `None` if another program wrote the file, or
+/// if the file is so damaged that it cannot be opened as a BoltDB file.
 ///
 /// # Errors
 /// When it cannot be read.
@@ -130,8 +132,9 @@ pub fn read_etcdctl_backup(fs: &dyn Fs, path: &Path) -> Result<Option<EtcdctlBac
     Ok(Some(EtcdctlBackup { revision, members, used_bytes }))
 }
 
-/// Whether a BoltDB file with these buckets belongs to etcd. If the root bucket is damaged, the key
-/// format is checked instead.
+/// Whether a BoltDB file with the buckets `list` belongs to etcd. `list` is empty if the root
+/// bucket is damaged. In that case, the first pages of the file are searched for keys in etcd's
+/// format.
 pub fn is_etcd_database(pages: &Pages, list: &[Bucket]) -> Result<bool, StoreError> {
     if !list.is_empty() {
         return Ok(list.iter().any(|bucket| bucket.name == REMOVED_MEMBERS_BUCKET.as_bytes()));
@@ -296,18 +299,22 @@ impl Database {
     }
 
     /// The fault (R110) for a key-value store that belongs to a different cluster than the log.
-    /// Such a store does not list the member that wrote the log, even though it has applied past
-    /// the entry that added the member.
+    /// Such a store does not list the member that wrote the log, even though the store's applied
+    /// index is at or after the entry that added this member. `None` if nothing shows that the
+    /// store is foreign.
     pub fn fault_if_foreign(&self, log: &Log) -> Result<Option<Fault>, StoreError> {
         let member = log.replay.metadata.map_or(0, |metadata| metadata.node);
         let (id, applied) = (format!("{member:x}"), self.applied.unwrap_or_default());
         if member == 0 || self.knows_member(member) || self.members.is_empty() {
             return Ok(None);
         }
-        // Find out whether the store has applied the entry that added the member. Because the
-        // member wrote this log, that entry comes before the end of the log. The store has
-        // therefore applied that entry if it has applied entries beyond the end of the log. It has
-        // also applied that entry if a snapshot at or below its applied index lists the member.
+        // A store that has not yet applied the entry that added the member cannot list the member
+        // either. So find out whether the store has applied that entry. Any of these shows it:
+        // - the store has applied entries beyond the end of the log (the member wrote this log, so
+        //   the entry that added it comes before the end),
+        // - a snapshot at or below the applied index lists the member, or
+        // - the store has applied one of the first entries of the log, and that entry adds the
+        //   member.
         let was_added = log.entries.bounds().is_some_and(|bounds| bounds.last().0 < applied)
             || log.committed_snapshot_markers().any(|marker| {
                 let mut members = etcd::members(&marker.members).into_iter();
@@ -330,9 +337,10 @@ impl Database {
         Ok(Some(fault.as_severity(Severity::Error)))
     }
 
-    /// The fault (R118) for a store that has applied more entries than the log holds, or more than
-    /// the log marks as committed. The second case is not damage: etcd does not sync a record that
-    /// only changes the commit index.
+    /// The fault (R118) for a store that has applied entries after the log's last index `last`, or
+    /// after the log's commit index `commit`. The second case is not damage: etcd does not sync a
+    /// record that only changes the commit index. `None` if the applied index is unknown, or is not
+    /// above `commit`.
     pub fn fault_if_ahead(&self, commit: u64, last: u64) -> Option<Fault> {
         let applied = self.applied.filter(|applied| *applied > commit)?;
         let (message, limit, severity) = match applied > last {

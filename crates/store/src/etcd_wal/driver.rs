@@ -73,7 +73,8 @@ impl Driver for EtcdWalDriver {
         store.ends_with("wal")
     }
 
-    /// Checking the log also covers the key-value store, and damaged snapshots that etcd renamed.
+    /// A check of the log also checks two kinds of files in the `snap` directory: the key-value
+    /// store `db`, and damaged snapshots, which etcd has renamed to `*.broken`.
     fn check_also_covers(&self, store: &Path, path: &Path) -> bool {
         let is_known = path.file_name().is_some_and(|name| name == "db")
             || path.extension().is_some_and(|suffix| suffix == "broken");

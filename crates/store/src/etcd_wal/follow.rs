@@ -36,8 +36,8 @@ use raftlog_vfs::{Fs, OpenMode, VfsFile};
 /// An open file with its identity, which distinguishes it from a later file with the same path.
 type IdentifiedFile = (Arc<dyn VfsFile>, (u64, u64));
 
-/// How many bytes before the next record are compared, to detect that the file was overwritten with
-/// another log.
+/// The size of the guard, which is a copy of the bytes that precede the next record. Each look
+/// compares the guard with the file, to detect that the file was overwritten with another log.
 const GUARD_BYTES: u64 = 32;
 
 /// Where a follower resumes reading.
@@ -107,7 +107,8 @@ impl EtcdWalFollower {
             dir: dir.to_owned(),
             path: Arc::clone(&segment.source.path),
             file: None,
-            // If the file was replaced since the store read it, these bytes differ.
+            // Take the guard from the file that the store has read. If that file has since been
+            // replaced, the first look finds different bytes.
             guard: guard_of(&segment.source, from.at).unwrap_or_default(),
             position: from,
             snapshot_index: 0,
@@ -194,7 +195,8 @@ impl EtcdWalFollower {
                     }
                     checksum = continued;
                     flow = visit_fault(fault, visit);
-                    // The fault already reports that entries are missing here.
+                    // Forget the last index, so that the next entry does not cause a second fault.
+                    // The fault above already reports that entries are missing here.
                     self.position.last = None;
                 }
             }
@@ -361,8 +363,9 @@ impl Follow for EtcdWalFollower {
             if is_removed && next == NextSegment::Missing {
                 return Ok(PollOutcome::Lost);
             }
-            // The next segment can appear unrelated if etcd appended more records to the current
-            // segment after it was read. The log counts as replaced only if the mismatch persists.
+            // etcd may have appended more records to the current segment after this look read that
+            // segment. The next segment then continues from those records, and so appears
+            // unrelated. The log therefore counts as replaced only if the mismatch persists.
             let is_unrelated = !has_new && next == NextSegment::Unrelated;
             self.unrelated_looks =
                 if is_unrelated { self.unrelated_looks.saturating_add(1) } else { 0 };

@@ -102,7 +102,8 @@ pub fn hex_pair(name: &str) -> Option<(u64, u64)> {
     Some((number(first)?, number(second)?))
 }
 
-/// Finds a segment name inside `name`, ignoring case.
+/// Looks for the two numbers of a segment name anywhere in `name`, ignoring case. Returns the
+/// proper segment name, in lower case and with `.wal`, or `None` if `name` has no such numbers.
 pub fn find_segment_name(name: &str) -> Option<String> {
     let name = name.to_ascii_lowercase();
     let len = 2 * NAME_DIGITS + 1;
@@ -133,8 +134,9 @@ impl Length {
         WORD_BYTES + self.record_bytes + self.padding_bytes
     }
 
-    /// Whether `word` is the length word that etcd would write for a record of this length. etcd
-    /// pads records to a multiple of eight bytes, but etcd 2 did not.
+    /// Whether `word` is a length word that etcd would write for a record of this length. Two forms
+    /// are accepted: with padding to a multiple of eight bytes, as etcd writes it today, and
+    /// without padding, as etcd 2 wrote it.
     pub fn is_canonical(&self, word: u64) -> bool {
         let padding = self.record_bytes.wrapping_neg() & PADDING_MASK;
         let padded = match padding {
@@ -175,8 +177,9 @@ impl Record {
         }
     }
 
-    /// Parses a record in the form that etcd writes: with its three fields in ascending order. This
-    /// is a fast path: [`Record::read`] also parses other forms.
+    /// Parses a record in the form that etcd writes, with its three fields in ascending order.
+    /// Returns `None` for any other form. This is only a fast path: [`Record::read`] also parses
+    /// the other forms.
     #[inline(always)]
     pub fn read_canonical(bytes: &[u8]) -> Option<Record> {
         let [FIELD_1_NUMBER, kind @ 0..=0x7f, FIELD_2_NUMBER, rest @ ..] = bytes else {
@@ -211,6 +214,7 @@ impl Record {
                     record.crc = u32::from_le_bytes([a, b, c, d]);
                 }
                 (3, Field::Bytes(data)) => record.data = end - data.len()..end,
+                // Reject a known field that has the wrong type, and ignore unknown fields.
                 (other, _) => return other > 3,
             }
             true
@@ -237,7 +241,8 @@ pub struct EntryParts {
     pub code: u64,
     pub term: u64,
     pub index: u64,
-    /// Byte range of the payload within the record's data; `None` for nil.
+    /// Byte range of the payload within the record's data. `None` if the entry has no data field,
+    /// which is how Go encodes a nil payload.
     pub payload: Option<Range<usize>>,
 }
 
@@ -274,6 +279,7 @@ impl EntryParts {
                 (2, Field::Number(term)) => entry.term = term,
                 (3, Field::Number(index)) => entry.index = index,
                 (4, Field::Bytes(payload)) => entry.payload = Some(end - payload.len()..end),
+                // Reject a known field that has the wrong type, and ignore unknown fields.
                 (other, _) => return other > 4,
             }
             true
@@ -330,8 +336,8 @@ pub struct State {
 }
 
 impl State {
-    /// Parses the data of a state record. A message with a fourth field is not a state but an entry
-    /// whose record type was changed.
+    /// Parses the data of a state record. Fails if the message has a field 4, because it is then
+    /// really an entry whose record type was changed.
     pub fn read(bytes: &[u8]) -> Result<State, InvalidMessage> {
         let [term, vote, commit] = numbers(bytes, 4)?;
         Ok(State { term, vote, commit })

@@ -115,12 +115,12 @@ impl Log {
 
     /// Reports missing entries that no snapshot covers (R115). `start` is the last index of the
     /// snapshot from which etcd starts. If `start` is given, a hole between two entries is reported
-    /// only if it begins at or below `start`, because the generic Raft log checks find the later
-    /// ones. `start` has no effect on a hole before the first entry.
+    /// only if it begins at or below `start`, because the format-independent checks report the
+    /// later holes. A hole before the first entry is reported regardless of `start`.
     ///
-    /// A hole below `start` does not affect a server, because the log is complete after `start`.
-    /// But the hole shows that a record is damaged: the record's type, which no checksum covers,
-    /// may have changed.
+    /// A hole below `start` does not affect a server, because the log is complete after `start`. It
+    /// is reported anyway, because it shows that a record is damaged. No checksum covers the type
+    /// of a record, so an entry whose type was changed can go missing without a checksum error.
     pub fn holes(&self, start: Option<u64>) -> Vec<Fault> {
         let markers = &self.replay.markers;
         // If there were very many markers, the oldest ones were dropped, and those may have covered

@@ -1,9 +1,10 @@
 //! etcd's write-ahead log, together with its snapshots and key-value store.
 //!
-//! `format` describes the layout, and `frames` reads it. `replay` reads all records once when a log
-//! is opened, and `tail` distinguishes damage from interrupted writes. `log` holds what was read.
-//! `start` finds the snapshot after which the log begins, and `server` decides whether etcd would
-//! start with this log. The result is the log that a node would use if it opened the directory now.
+//! The module `format` describes the layout of the files, and the module `frames` reads that
+//! layout. `replay` reads all records once when a log is opened, and `tail` distinguishes damage
+//! from interrupted writes. `log` holds what was read. `start` finds the snapshot after which the
+//! log begins, and `server` decides whether etcd would start with this log. The result is the log
+//! that a node would use if it opened the directory now.
 
 mod db;
 mod driver;

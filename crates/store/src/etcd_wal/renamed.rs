@@ -1,6 +1,7 @@
-//! Reconstructs the original names of renamed etcd log segments, because etcd and raftlog both find
-//! a log by its segment names. Often the new name still contains the old one. If not, the checksums
-//! give the order of the segments, and the entries give each segment's first index.
+//! Reconstructs the original names of etcd log segments that were renamed. These names are needed
+//! because etcd and raftlog both find a log by its segment names. Often the new name still contains
+//! the old one. If not, the checksums give the order of the segments, and the entries give each
+//! segment's first index.
 
 use std::path::{Path, PathBuf};
 

@@ -3,9 +3,10 @@
 //! etcd may write the same index more than once. The new entry replaces the old one and all entries
 //! with a higher index. A marker is the record that etcd writes when it makes a snapshot.
 //!
-//! Entries with consecutive indexes are indexed together as a piece (`crate::sparse_index`). If
-//! very many entries were replaced, pieces are joined to save memory. A joined piece contains the
-//! replaced entries too, and a reader has to skip them.
+//! To find entries again, raftlog remembers the location of each piece, which is a series of
+//! entries with consecutive indexes (`crate::sparse_index`). If very many entries were replaced,
+//! pieces are joined to save memory. A joined piece contains the replaced entries too, and a reader
+//! has to skip them.
 
 mod mistyped;
 #[cfg(test)]
@@ -34,7 +35,8 @@ const FAULTS_MAX: usize = 1_000;
 /// if it has very many holes or damaged records. Tests use a lower limit so that they reach it
 /// quickly.
 pub const PIECES_MAX: usize = if cfg!(test) { 1 << 13 } else { 1 << 18 };
-/// Piece count at which replaced pieces are first pruned. From then on, pieces are also joined.
+/// When there are this many pieces, those whose entries were all replaced are removed (pruned) for
+/// the first time. From then on, pieces are also joined.
 const PIECES_BEFORE_PRUNING: usize = 1 << 12;
 /// Maximum number of entries that a reader of a joined piece has to read, including replaced ones.
 const JOINED_ENTRIES_MAX: u64 = 1 << 12;
@@ -99,7 +101,8 @@ pub struct LocatedMarker {
 pub struct Reached {
     /// Index of the entry that was written last.
     pub entry: Option<u64>,
-    /// Equal to `entry`, or the last index of a newer snapshot if there is one.
+    /// The last index of a snapshot that is newer than the last entry, if there is such a snapshot.
+    /// Otherwise this equals `entry`.
     pub entry_or_snapshot: Option<u64>,
 }
 
@@ -209,8 +212,8 @@ impl Replay {
 
 /// Joins a piece with `next`, which was written directly after it. This is possible if `next`
 /// replaced some entries of the piece and ends at the same or a higher index. Then every reader
-/// that would see a replaced entry also sees its replacement. Each piece is paired with its first
-/// index.
+/// that would see a replaced entry also sees its replacement. Each argument is a piece paired with
+/// its first index. Returns the joined piece, or `None` if the two cannot be joined.
 fn join(
     (first, piece): (u64, Piece<EntryFacts>),
     (next_first, next): (u64, Piece<EntryFacts>),
@@ -290,8 +293,8 @@ struct Replayer {
 }
 
 impl Replayer {
-    /// Stores finished pieces. When the number of pieces has doubled, removes those that no reader
-    /// needs.
+    /// Stores finished pieces. Whenever the number of pieces has doubled since the previous
+    /// pruning, this also removes the pieces that no reader needs.
     fn keep_pieces(&mut self, pieces: impl IntoIterator<Item = (u64, Piece<EntryFacts>)>) {
         for next in pieces {
             let written = &mut self.replay.written;
@@ -585,8 +588,8 @@ impl Replayer {
     }
 
     /// Reports that the newest segment ends at `at` and holds at most its checksum record. etcd
-    /// opens such a log, but never produces one: a segment only gets its name after its checksum,
-    /// its metadata and the newest state were synced.
+    /// opens such a log, but never produces one, because it gives a new segment its final file name
+    /// only after it has synced the segment's checksum, metadata and newest state.
     fn report_empty(&mut self, segment: &Segment, at: u64) {
         let found = "the newest segment lacks the records with which every segment begins. etcd \
                      never leaves a segment like this, so its records are lost: entries, perhaps a \

@@ -270,8 +270,8 @@ impl Reader<'_, '_> {
         let first = whole.first_damage();
         let mut reached = whole.log().commit_index();
         if first.is_some() || end_may_be_lost {
-            // When etcd began a segment, it had written all entries before the segment's first
-            // index.
+            // A segment's file name contains its first index. When etcd began the segment, it had
+            // written all entries before that index, so the log must have reached them.
             let names = whole.log().segments.iter().map(|one| one.name.index.saturating_sub(1));
             reached = reached.max(whole.last().0).max(names.max().unwrap_or_default());
         }
@@ -410,7 +410,8 @@ impl Reader<'_, '_> {
         Ok(sound)
     }
 
-    /// etcd's key-value store, unless it belongs to another cluster.
+    /// etcd's key-value store; `None` if it is missing, cannot be opened, or belongs to another
+    /// cluster than `log`.
     fn database(&self, log: Option<&EtcdWalStore>) -> Result<Option<Database>, StoreError> {
         let Some(snap) = start::snap_dir(self.fs.as_ref(), self.dir) else { return Ok(None) };
         let database = db::open(self.fs.as_ref(), &snap)?.and_then(Result::ok);
@@ -422,9 +423,10 @@ impl Reader<'_, '_> {
         Ok(database)
     }
 
-    /// The names of the `.snap` files that are too new for the copy. Normally these are the
-    /// snapshots past the end of the log. But if the log holds the entries after `applied`, the
-    /// key-value store's applied index, then every snapshot past `applied` is too new.
+    /// The names of the `.snap` files that are too new for the copy. `applied` is the last index
+    /// that the key-value store has applied. If the log contains the entry that follows `applied`,
+    /// every snapshot past `applied` is too new. Otherwise, only the snapshots past the end of the
+    /// log are.
     fn snapshots_beyond(
         &self,
         log: &EtcdWalStore,
@@ -477,11 +479,15 @@ fn describe_database_ahead(
     Ok(DatabaseAheadOfLog { database: database.path(), members: database.members.clone(), restore })
 }
 
-/// Whether entries before the start of `log` are lost because no snapshot covers them. A snapshot
-/// is named by a marker record and normally needs a `.snap` file. Since etcd 3.7, the file is
-/// unnecessary if the key-value store's applied index (`applied`) has reached the marker, or if a
-/// leader sent a copy of its store for that index. If there is no snapshot directory, the marker
-/// alone is enough.
+/// Whether entries before the start of `log` are lost because no snapshot covers them.
+///
+/// A snapshot normally counts only if it has both a marker record in the log and a `.snap` file.
+/// The marker alone is enough in these cases:
+///
+/// - The key-value store's applied index (`applied`) has reached the marker's index, or a leader
+///   sent a copy of its own key-value store for that index. Since etcd 3.7, a node then needs no
+///   `.snap` file.
+/// - There is no snapshot directory.
 fn first_entries_are_lost(
     fs: &dyn Fs,
     dir: &Path,

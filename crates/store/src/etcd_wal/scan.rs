@@ -86,9 +86,10 @@ pub fn scan(
 /// Fills in the kind and the status of a record. For an entry, `piece` is the start of its piece;
 /// `None` if the entry was replaced inside a joined piece.
 ///
-/// The replay drops a piece once all its entries are replaced. For an entry in a dropped piece,
-/// `piece` refers to an earlier piece. The entry is still not mistaken for a live one, because the
-/// live entry with that index can only be in a later piece.
+/// The replay drops a piece once all its entries are replaced. The scan therefore does not notice
+/// where a dropped piece begins, and for the entries in it, `piece` still refers to an earlier
+/// piece. Such an entry is not mistaken for a live one, because the live entry with the same index
+/// can only be in a later piece.
 fn describe(
     record: &mut Record,
     log: &Log,

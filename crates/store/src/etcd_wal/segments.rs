@@ -167,7 +167,8 @@ pub fn index_faults(segments: &[Segment], ends: &[SegmentEnd]) -> Vec<Fault> {
         let named = segment.name.index;
         let first = reached.saturating_add(1);
         // If the previous segment is damaged, the right name is not known. Otherwise two indexes
-        // are right: `first`, and the index after the last entry. etcd uses the latter after a
+        // are right. One is `first`, which follows the last entry or the last snapshot, whichever
+        // is newer. The other is the index after the last entry: etcd uses this index after a
         // restart, because it then ignores a snapshot that is newer than its last entry.
         if end.rest == SegmentTail::Damaged || named == first || named == entry.saturating_add(1) {
             continue;
@@ -192,8 +193,8 @@ pub fn index_faults(segments: &[Segment], ends: &[SegmentEnd]) -> Vec<Fault> {
     faults
 }
 
-/// Reports files that etcd does not open (R117) in the log directory `dir` and the snapshot
-/// directory `snap`.
+/// Searches the log directory `dir` and the snapshot directory `snap` for files that etcd does not
+/// open, and reports them (R117).
 pub fn leftovers(fs: &dyn Fs, dir: &Path, snap: Option<&Path>) -> Result<Vec<Fault>, StoreError> {
     let mut faults = leftovers_in(fs, dir, describe_log_dir_file)?;
     if let Some(snap) = snap {

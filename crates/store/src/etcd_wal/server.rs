@@ -139,8 +139,8 @@ pub fn torn_record_warning(newest: &Segment, at: u64) -> Result<Option<Fault>, S
     let server = Product::Etcd.server();
     Ok(server.refusal(trouble).map(|refusal| {
         let found = format!(
-            "{}, and programs that embed it, {} on such a last record; other releases remove it \
-             when they start. `raftlog repair` writes a log without it",
+            "{}, and programs that embed it, {} on such a last record; other releases remove the \
+             record when they start. `raftlog repair` writes a log without this record",
             server.in_words(refusal.releases),
             refusal.effect
         );
@@ -188,10 +188,11 @@ impl Member<'_> {
     }
 
     /// Whether the log has all entries from index 1. Entries that a leader's snapshot superseded
-    /// stay in the files, and are a special case. If they reach the last index of that snapshot,
-    /// etcd through 3.6 still starts from them. So they count, unless the server can start from the
-    /// newest marker instead, or the key-value store is damaged: superseded entries must not be
-    /// used to rebuild it.
+    /// are a special case, because they stay in the files. If the log reaches the last index of
+    /// that snapshot, etcd through 3.6 still starts from the superseded entries, so they normally
+    /// count. They do not count if the server can start from the newest marker instead. Nor do they
+    /// count if the key-value store is damaged, because superseded entries must not be used to
+    /// rebuild the store.
     fn has_all_entries(&self, can_start_from_marker: bool) -> Result<bool, StoreError> {
         let replaced = self.log.replaced_up_to()?;
         let last = self.log.entries.bounds().map_or(0, |bounds| bounds.last().0);
@@ -200,7 +201,8 @@ impl Member<'_> {
     }
 
     /// The fault for a directory that at least one etcd release refuses to start from. The severity
-    /// is `Error` if the release that wrote the directory is affected.
+    /// is `Error` if the release that wrote the directory is affected. Returns `None` if all
+    /// releases can start, or if the fault would only repeat another one.
     fn refusal(&self, start: &Start) -> Result<Option<Fault>, StoreError> {
         let (all_releases, no_advice) = ("", "");
         let can_start_from_marker = self.has_state(self.newest_marker())?;
@@ -321,6 +323,7 @@ impl Member<'_> {
         };
         let (marker, term) = (newest.index, newest.term);
         let path = self.snap.join(format!("{term:016x}-{marker:016x}.snap"));
+        // The file is unusable, so if it exists, it is damaged.
         let damaged = metadata(self.fs, &path)?;
         let (words, severity) = match self.uses_markers || self.database.is_none() {
             true if damaged.is_some() => return Ok(None),
@@ -352,7 +355,8 @@ impl Member<'_> {
         let fault =
             fault_with_message(Code::R109, found).at_index(LogIndex(marker)).as_severity(severity);
         Ok(Some(match damaged {
-            // The snapshot check reports the same byte range, so the damage is listed only once.
+            // Use the same byte range as the snapshot check does, so that the damage is listed only
+            // once.
             Some(file) => fault.at(Place {
                 file: Arc::from(path),
                 offset_bytes: 0,

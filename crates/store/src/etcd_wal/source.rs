@@ -38,7 +38,8 @@ const SEGMENT_BYTES_MIN: u64 = 64 << 10;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum OtherFiles {
     Nothing,
-    /// Snapshots. A snapshot file never changes once a record in the log (a marker) names it.
+    /// Only the snapshots. They can be read while etcd is running, because a snapshot file never
+    /// changes once a record in the log (a marker) names it.
     Snapshots,
     /// Snapshots, the key-value store and leftover files.
     All,
@@ -259,8 +260,9 @@ impl EtcdWalStore {
         if !is_full || self.end().offset_bytes != size_bytes {
             return None;
         }
-        let found = "the newest segment is full. etcd then begins another one, so a newer segment, \
-                     with later entries and perhaps another vote, may have been removed";
+        let found = "the newest segment is full, and etcd begins a new segment whenever one is \
+                     full. So a newer segment, with later entries and perhaps another vote, may \
+                     have been removed";
         let fault = fault_with_message(Code::R116, found).at(newest.source.place(size_bytes, 0));
         Some(fault.in_group(&GroupId::Unnamed).as_severity(Severity::Warning))
     }
@@ -279,9 +281,10 @@ impl EtcdWalStore {
     }
 
     /// The fault for an interrupted write at the end of the log (R114), or `None` if the last write
-    /// was completed. The fault points to the first entry whose term is above the saved term. etcd
-    /// writes entries before the state record that saves their term. If that record is missing, the
-    /// write was not completed, and the entries were never acknowledged.
+    /// was completed. etcd writes entries before the state record that saves their term. So if the
+    /// log ends with entries whose term is above the saved term, that record is missing: the write
+    /// was not completed, and the entries were never acknowledged. The fault points to the first of
+    /// these entries.
     pub(super) fn unfinished_write_fault(&self) -> Result<Option<Fault>, StoreError> {
         let term = self.log.replay.state.map_or(0, |state| state.term);
         let last = self.last();

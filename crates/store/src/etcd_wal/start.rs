@@ -2,9 +2,10 @@
 //!
 //! A marker is a record in the log that names a snapshot by index and term. etcd ignores markers
 //! above the commit index. Releases after 3.6 start from the newest marker. Releases through 3.6
-//! also need an intact `.snap` file with the same index and term, and begin at index 1 if there is
-//! none. In that case raftlog also begins at index 1, unless a marker is the only explanation for
-//! missing entries. The module `server` determines whether a server starts at all.
+//! start from a marker only if an intact `.snap` file has the same index and term. If there is no
+//! such file, these releases begin at index 1. So does raftlog, unless entries are missing from the
+//! log: then it begins after the newest marker, which is the only explanation for their absence.
+//! The module `server` determines whether a server starts at all.
 
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -75,8 +76,9 @@ pub fn snap_dir(fs: &dyn Fs, dir: &Path) -> Option<PathBuf> {
     (is_in_place && is_dir).then_some(snap)
 }
 
-/// Determines where `log` begins. With `from_marker`, the server starts from the newest marker,
-/// regardless of which `.snap` files exist. Damaged `.snap` files are ignored.
+/// Determines where `log` begins. `snap` is the snapshot directory, if there is one. `from_marker`
+/// says that the server is a release that starts from the newest marker, regardless of which
+/// `.snap` files exist. Damaged `.snap` files are ignored.
 pub fn find_start(
     fs: &dyn Fs,
     snap: Option<&Path>,

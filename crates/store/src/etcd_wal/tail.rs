@@ -133,8 +133,9 @@ pub fn examine_end(
     Ok(Some(fault.at(source.rest(at))))
 }
 
-/// Reports records after `at`, where the newest segment seems to end. etcd would truncate them. The
-/// fault is only a warning if they could be part of an interrupted write.
+/// Looks for records after `at`, where the newest segment seems to end. etcd would cut such records
+/// off. Returns a fault if there are any, and otherwise `None`. If what was found could be part of
+/// an interrupted write, the fault is just a warning.
 fn records_after_end(
     source: &Source,
     (at, stop): (u64, Stop),
@@ -244,8 +245,8 @@ fn record_with_wrong_length(
         u64_at(window.at(at, ALIGNMENT)?, 0).map_or(0, |word| Length::of(word).record_bytes);
     let record_bytes = Record::computed_length(window.at(begin, HEAD_BYTES)?);
     let left = source.size_bytes.saturating_sub(begin).min(RECORD_BYTES_MAX);
-    // If the computed length equals the stored one, the length word is not wrong: the record only
-    // lacks its padding, and is not reported here.
+    // If the computed length equals the stored one, the length word is right, and the record was
+    // unreadable for another reason, such as missing padding. Such a record is not reported here.
     let fits = |bytes: &u64| *bytes <= left && *bytes != stored;
     let Some(record_bytes) = record_bytes.filter(fits) else { return Ok(None) };
     let len = usize::try_from(record_bytes).unwrap_or(usize::MAX);
@@ -320,8 +321,10 @@ fn search(
     Ok(likely)
 }
 
-/// The alignment of the frames in a segment: 1 if etcd 2 began it. The first record that needs
-/// padding decides. In a padded segment, an unaligned match could only be part of a payload.
+/// The alignment of the frames in a segment: 1 if etcd 2 began the segment, and otherwise
+/// [`ALIGNMENT`]. The first record whose length is not a multiple of [`ALIGNMENT`] shows which case
+/// applies, because etcd 2 did not pad such records. [`search`] skips unaligned offsets in a padded
+/// segment: anything there that looks like a frame is only part of a payload.
 fn frame_alignment(source: &Source) -> Result<usize, StoreError> {
     let mut frames = Frames::new(source, 0);
     for _ in 0..FRAMES_PROBED {

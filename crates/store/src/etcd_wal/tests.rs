@@ -245,7 +245,7 @@ fn a_log_begins_after_its_newest_valid_snapshot() {
     // Left over from a crash: no marker record names this file.
     wal.snap(24, 1);
     let store = wal.open();
-    assert_eq!(log(&store), expected(&[(21..=30, 1)]), "30 is above the commit index");
+    assert_eq!(log(&store), expected(&[(21..=30, 1)]), "snapshot 30 is above the commit index");
     let state = state(&store);
     assert_eq!(state.compacted.unwrap().index.0, 20);
     let snapshot = state.snapshot.unwrap();
@@ -284,7 +284,7 @@ fn a_snapshot_from_a_leader_explains_missing_entries() {
     assert_eq!(
         (faults(&store), snapshot),
         (vec![], None),
-        "the general checks report the lost snapshot (R107)"
+        "the lost snapshot (R107) is left to the checks for all formats"
     );
     wal.snap(100, 2);
     let store = wal.open();
@@ -334,9 +334,9 @@ fn a_hole_without_a_snapshot_is_damage_even_before_the_start_of_the_log() {
     let build = |kind: u64, markers: &[u64]| {
         let mut wal = WalBuilder::new();
         wal.entries(1..=4, 1);
-        // Entry 5. `kind` = `STATE` simulates a corrupt record type, which the checksum does not
-        // cover. The entry then passes for a state: no state precedes it, and its entry type (2) is
-        // a plausible term.
+        // This record is entry 5. If `kind` is `STATE`, it simulates a corrupt record type, which
+        // the checksum does not cover. The entry then passes for a state. Its first field, the
+        // entry type 2, is read as the term, and no earlier state contradicts that term.
         wal.valid_record(kind, &message(&[(1, 2), (2, 1), (3, 5)]));
         wal.entries(6..=30, 1);
         markers.iter().for_each(|index| wal.marker(*index, 1));
@@ -386,8 +386,8 @@ fn an_entry_mistaken_for_a_state_is_recognised_by_its_term() {
     let mut wal = WalBuilder::new();
     wal.entries(1..=9, 1);
     wal.state(2, 9);
-    // This entry was rewritten in term 2. If it were read as a state, the old entry of term 1 would
-    // stay.
+    // This record is entry 9, rewritten in term 2, but its record type says that it is a state. If
+    // it were read as a state, the old entry 9 from term 1 would stay in the log.
     wal.valid_record(STATE, &message(&[(1, 0), (2, 2), (3, 9)]));
     wal.entries(10..=12, 2);
     wal.state(2, 12);
@@ -540,16 +540,18 @@ fn a_log_with_thousands_of_holes_is_read_completely() {
     let store = wal.open();
     let wanted: Vec<_> = (0..5000).map(|at| Some((1 + at * 2, 1))).collect();
     assert_eq!(log(&store), wanted);
-    assert_eq!(faults(&store), [], "the general checks report holes above the start");
+    assert_eq!(faults(&store), [], "such holes are left to the checks for all formats");
 }
 
 #[test]
-fn entries_written_below_the_start_do_not_remove_later_ones() {
+fn rewriting_an_entry_that_the_snapshot_covers_does_not_remove_later_entries() {
     let mut wal = WalBuilder::new();
     wal.entries(1..=10, 1);
     wal.marker(8, 1);
     wal.state(1, 8);
-    // The snapshot covers this index, so a reader that starts from the snapshot ignores it.
+    // The snapshot covers index 5, so a reader that starts from the snapshot ignores this entry.
+    // Without the `.snap` file, the reader starts at index 1, and this entry replaces entries 5 to
+    // 10.
     wal.entry(5, 1, b"");
     assert_eq!(log(&wal.open()), expected(&[(1..=5, 1)]));
     wal.snap(8, 1);

@@ -1,5 +1,7 @@
-//! Recognises FastLog directories and their files by magic numbers, and directories of archived
-//! segments by their file names.
+//! Recognises FastLog directories and their files by magic numbers. A FastLog directory holds
+//! segments and the anchor, a file that records which segments are in use.
+//!
+//! Directories of archived segments are recognised by their file names instead.
 
 use std::path::{Path, PathBuf};
 

@@ -73,9 +73,9 @@ fn first_after(frames: &[Place], at: Position) -> Option<&Place> {
 /// Whether a fault means that records are lost: a segment is missing, bytes before sound records
 /// are damaged (R115), or a record cannot be decoded (R122).
 fn is_loss(fault: &Fault) -> bool {
-    // The code does not identify a missing segment, because a damaged segment header has the same
-    // code. Nor does the `FaultKind` alone, because a missing anchor has the same kind. So check
-    // the kind, and that the file is a segment.
+    // The fault code does not identify a missing segment, because a damaged segment header has the
+    // same code. Nor does the `FaultKind` alone, because a missing anchor has the same kind. So
+    // check both that the kind is `Missing` and that the file is a segment.
     let is_missing_segment = matches!(fault.kind, FaultKind::Missing { .. })
         && fault.place.as_ref().is_some_and(|place| position_of(place).0 > SegmentNo(0));
     fault.severity == Severity::Error
@@ -340,7 +340,8 @@ fn damaged_batches(
     Ok(batches)
 }
 
-/// The valid frame at `at`, and whether its records belong to a base.
+/// The frame at `at`, and whether its records belong to a base. `None` if no valid frame begins
+/// there.
 fn frame_at(source: &Source, at: u64, salt: Salt) -> Result<Option<(Frame, bool)>, StoreError> {
     let (mut window, mut need) = (Window::new(source), FRAME_HEADER_BYTES);
     let remaining = source.size_bytes.saturating_sub(at);
@@ -475,6 +476,7 @@ fn select_entries(
         && state_records.hard.is_some_and(is_after_all_losses)
         && state_records.stable.is_none_or(is_after_all_losses);
     if !losses.is_empty() && !is_known {
+        // A lost frame may have held a newer term, vote or stable key, so the state may be old.
         salvaged.state = StateOrigin::CommitBefore;
     }
     Ok((selected, salvaged))

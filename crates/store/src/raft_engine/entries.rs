@@ -77,21 +77,22 @@ struct BatchCache {
 }
 
 impl BatchCache {
-    fn bytes_of(read: &LoadedBatch) -> usize {
-        read.entries
+    fn bytes_of(loaded: &LoadedBatch) -> usize {
+        loaded
+            .entries
             .as_ref()
             .map_or(0, |entries| entries.len())
             .saturating_add(CACHE_OVERHEAD_BYTES)
     }
 
-    fn insert(&mut self, rank: u32, read: LoadedBatch) {
-        let (key, len) = ((rank, read.batch, read.start), BatchCache::bytes_of(&read));
+    fn insert(&mut self, rank: u32, loaded: LoadedBatch) {
+        let (key, len) = ((rank, loaded.batch, loaded.start), BatchCache::bytes_of(&loaded));
         let is_last = self.entries.last_key_value().is_none_or(|(last, _)| *last < key);
         if is_last && self.bytes.saturating_add(len) > CACHE_BYTES_MAX {
             return;
         }
         self.bytes = self.bytes.saturating_add(len);
-        let replaced = self.entries.insert(key, read);
+        let replaced = self.entries.insert(key, loaded);
         self.bytes = self.bytes.saturating_sub(replaced.as_ref().map_or(0, BatchCache::bytes_of));
         while self.bytes > CACHE_BYTES_MAX
             && let Some((_, last)) = self.entries.pop_last()
@@ -106,9 +107,9 @@ impl BatchCache {
         let batch = (slot.file, slot.batch_at);
         let before = (rank, batch, 0)..=(rank, batch, slot.range().start);
         let key = *self.entries.range(before).next_back()?.0;
-        let read = self.entries.remove(&key)?;
-        self.bytes = self.bytes.saturating_sub(BatchCache::bytes_of(&read));
-        Some(read)
+        let loaded = self.entries.remove(&key)?;
+        self.bytes = self.bytes.saturating_sub(BatchCache::bytes_of(&loaded));
+        Some(loaded)
     }
 }
 
@@ -147,7 +148,8 @@ impl<'s> Reader<'s> {
         self.log.files.get(usize::try_from(slot.file).ok()?)
     }
 
-    /// The byte range of an entry. For a compressed or damaged entry, this is the batch header.
+    /// The byte range of an entry. For a compressed or damaged entry, returns the range of the
+    /// batch header instead.
     fn place(&self, slot: &Slot) -> Option<Place> {
         let source = &self.file(slot)?.source;
         Some(match slot.is_plain() {
@@ -217,9 +219,9 @@ impl<'s> Reader<'s> {
             self.window = Some((slot.file, window));
             return Ok((self.place(slot), Ok(bytes)));
         }
-        let entry = |read: &Option<LoadedBatch>| {
-            let read = read.as_ref()?;
-            Some((Some(read.place.clone()), read.entry(slot)?))
+        let entry = |loaded: &Option<LoadedBatch>| {
+            let loaded = loaded.as_ref()?;
+            Some((Some(loaded.place.clone()), loaded.entry(slot)?))
         };
         if let Some(found) = entry(&self.batch) {
             return Ok(found);
@@ -256,7 +258,8 @@ impl<'s> Reader<'s> {
         }
         let payload = parts.payload.clone();
         let numbers = (parts.code, parts.term, parts.index);
-        // An entry of this length has no fields beyond the usual four.
+        // `encoded_entry_bytes` computes the length of an entry that has only a type, a term, an
+        // index and data. If this entry has that length, it has no other fields.
         let note = match encoded_entry_bytes(numbers, payload.as_ref().map(ExactSizeIterator::len))
         {
             len if len == bytes.len() => SharedBytes::default(),

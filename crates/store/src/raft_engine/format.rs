@@ -223,7 +223,7 @@ impl Iterator for EntryRanges<'_> {
 pub struct Items<'b> {
     rest: &'b [u8],
     remaining: u64,
-    /// End of the previous items' entries.
+    /// The offset in the decompressed block at which the entries of the items parsed so far end.
     end: u64,
 }
 

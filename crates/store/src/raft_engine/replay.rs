@@ -68,7 +68,9 @@ impl Region {
         self.state().hard.commit.unwrap_or_default().0
     }
 
-    /// Whether the first live entry in `range` is stored in `file`, in the batch at `batch_at`.
+    /// Whether the first entry that the region still has in `range` is stored in `file`, in the
+    /// batch at offset `batch_at`. Returns `false` if `range` is `None` or the region has no entry
+    /// in it.
     pub fn uses_batch(&self, range: Option<IndexRange>, file: usize, batch_at: u64) -> bool {
         let first = range.and_then(|range| self.slots.within(range).next());
         first.is_some_and(|(_, slot)| {
@@ -76,12 +78,14 @@ impl Region {
         })
     }
 
-    /// Records what lost batches may have changed, before new entries are added. The first new
-    /// entry has the index `index` and the term `term`.
+    /// Records what lost batches may have changed, before new entries are added. `losses` is the
+    /// current value of [`Replay::losses`]. The first new entry has the index `index` and the term
+    /// `term`.
     ///
-    /// If the entry before `index` has the same term, nothing was replaced: the leader of that term
-    /// had this entry and all earlier ones when it wrote the new entries. Committed entries are
-    /// never replaced.
+    /// If the stored entry before `index` also has the term `term`, the lost batches replaced
+    /// nothing: the leader of that term had that stored entry and all earlier ones when it wrote
+    /// the new entries. Otherwise, the lost batches may have replaced earlier entries, except for
+    /// committed ones, which are never replaced.
     fn record_doubts(&mut self, losses: u32, index: u64, term: u64) {
         if self.doubts.losses_before_last_write == losses {
             return;

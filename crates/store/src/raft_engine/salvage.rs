@@ -83,7 +83,8 @@ impl RaftEngineSalvage {
             }
         }
         // R118 means that a region would keep TiKV from starting. Such a region has lost entries,
-        // even if no file is damaged.
+        // even if no file is damaged. The fault goes into `odd`, the list for data that is readable
+        // but inconsistent.
         let refusals = store.applied_states(mended.fs(), db)?.faults.into_iter();
         for fault in refusals.filter(|fault| fault.code == Code::R118) {
             let group = fault.group.as_ref().and_then(|group| groups.get_mut(group));
@@ -118,16 +119,20 @@ impl RaftEngineSalvage {
 }
 
 /// Selects which of a region's entries to keep, and lists what is missing. `losses` is the number
-/// of damaged ranges with lost batches, across all files.
+/// of places, in all files together, at which damage has destroyed batches.
 fn select_entries(region: &Region, losses: u32) -> (Option<IndexRange>, Salvaged) {
     let RegionLosses {
         losses_before_last_write,
         missing,
-        possibly_replaced_entries: unchecked,
-        may_lack_first_entries: is_begin_open,
+        possibly_replaced_entries,
+        may_lack_first_entries,
     } = region.doubts.clone();
-    let mut salvaged =
-        Salvaged { missing, unchecked, open_begin: is_begin_open, ..Salvaged::default() };
+    let mut salvaged = Salvaged {
+        missing,
+        unchecked: possibly_replaced_entries,
+        open_begin: may_lack_first_entries,
+        ..Salvaged::default()
+    };
     let runs = sound_runs(region);
     let commit = region.commit_index();
     let around_commit = runs.iter().copied().find(|run| run.contains(LogIndex(commit)));

@@ -62,8 +62,9 @@ struct Group {
     count: u64,
 }
 
-/// The region number that identifies a group in raft-engine. The unnamed group becomes region 1,
-/// and the key [`RAFTLOG_STATE`] marks it as unnamed.
+/// The region number that identifies a group in raft-engine; `None` if the group's name is not a
+/// plain decimal number. The unnamed group becomes region 1, and the key [`RAFTLOG_STATE`] marks it
+/// as unnamed.
 fn number_of(group: &GroupId) -> Option<u64> {
     let Some(name) = group.name() else { return Some(1) };
     name.parse().ok().filter(|number: &u64| number.to_string() == name)
@@ -167,8 +168,10 @@ impl Group {
         if !self.state.stable.contains_key(LOCAL_STATE) && !local.is_empty() {
             keys.push((LOCAL_STATE.to_vec(), local));
         }
-        // State that TiKV's own keys cannot hold is stored under the key `RAFTLOG_STATE`. An empty
-        // group also gets this key, because a group without entries and keys would not exist.
+        // State that TiKV's own keys cannot hold is stored under the key `RAFTLOG_STATE`. To find
+        // out whether there is any, decode the keys as a reader would, and compare the result with
+        // the real state. An empty group also gets this key, because raft-engine has no way to
+        // store a group that has neither entries nor keys.
         let as_read = keys.iter().map(|(key, value)| (key.clone(), SharedBytes::from(&value[..])));
         let as_read = state_of(&as_read.collect(), last);
         let extra = ExtraState::of(&self.state, self.id == GroupId::Unnamed);

@@ -56,11 +56,13 @@ pub struct RaftEngineStore {
     _lock: Option<Box<dyn Held>>,
 }
 
-/// The valid files, faults for gaps in the file numbers, and all files in the directory.
+/// The log files that raft-engine would read, the faults for gaps in the file numbers, and all
+/// files in the directory.
 type ListedFiles = (Vec<LogFile>, Vec<Fault>, Vec<StoreFile>);
 
-/// Selects the valid files, rewrite queue first, and reports gaps in the file numbers. raft-engine
-/// ignores all files in a queue that come before a gap.
+/// Selects the log files that raft-engine would read, and reports gaps in the file numbers. If a
+/// queue has a gap, raft-engine ignores all of its files before the gap. In the result, the files
+/// of the rewrite queue come first.
 fn select_valid(all_files: &[StoreFile]) -> (Vec<(FileName, PathBuf)>, Vec<Fault>) {
     let name = |file: &StoreFile| {
         FileName::read(file.path.file_name()?.to_str()?).map(|name| (name, file.path.clone()))

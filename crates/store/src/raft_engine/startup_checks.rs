@@ -3,8 +3,8 @@
 //!
 //! A region's members and last applied index are stored outside the log, in the `raft` column
 //! family of the RocksDB database `db`. The `partitioned-raft-kv` engine instead stores them in the
-//! log itself, under different keys. The table shows the keys of `db` in hexadecimal. The values
-//! are protobuf messages:
+//! log itself, under different keys. The table below shows the keys of `db` in hexadecimal. The
+//! values are protobuf messages:
 //!
 //! | column family | key | value |
 //! |---|---|---|
@@ -104,10 +104,11 @@ impl TikvDatabase {
                     }
                     Ok(row) => database.add_row(&row.key, row.value()),
                     Err(error @ StoreError::Unsupported { .. }) => {
-                        // Reading stops here, so a region's last row may be unread. That row lists
-                        // the members and says whether the region was removed. Drop the regions
-                        // without members. Otherwise raftlog could wrongly report that a removed
-                        // region stops TiKV from starting.
+                        // Each region has a row that lists its members and says whether the region
+                        // was removed. That row comes after the region's other rows. Reading stops
+                        // here, so that row may not have been read. Drop the regions whose members
+                        // are unknown. Otherwise raftlog could wrongly report that a removed region
+                        // stops TiKV from starting.
                         if family == REGIONS {
                             database.regions.retain(|_, found| !found.region.members.is_empty());
                         }
@@ -144,11 +145,11 @@ impl TikvDatabase {
         else {
             return;
         };
-        let applied = self.regions.entry(u64::from_be_bytes(*region)).or_default();
+        let metadata = self.regions.entry(u64::from_be_bytes(*region)).or_default();
         match (kind, suffix) {
-            ([1, 2], 3) => applied.apply = ApplyState::read(value),
-            ([1, 2], 4) => applied.installed = LocalState::read(value),
-            ([1, 3], 1) => applied.region = RegionState::read(value).unwrap_or_default(),
+            ([1, 2], 3) => metadata.apply = ApplyState::read(value),
+            ([1, 2], 4) => metadata.installed = LocalState::read(value),
+            ([1, 3], 1) => metadata.region = RegionState::read(value).unwrap_or_default(),
             _ => {}
         }
     }
@@ -174,13 +175,13 @@ pub type Lookup<'l> = dyn Fn(u64) -> Result<LookedUp, StoreError> + 'l;
 pub fn startup_fault(
     group: &GroupId,
     (local, last): (Option<LocalState>, Option<u64>),
-    applied: &RegionMetadata,
+    metadata: &RegionMetadata,
     look_up: &Lookup<'_>,
 ) -> Result<Option<Fault>, StoreError> {
-    let RegionState { is_removed, is_installing, members, .. } = &applied.region;
+    let RegionState { is_removed, is_installing, members, .. } = &metadata.region;
     let begin = LogId { index: LogIndex(INITIAL), term: Term(INITIAL) };
     let none = LogId { index: LogIndex(0), term: Term(0) };
-    let apply = match applied.apply {
+    let apply = match metadata.apply {
         Some(apply) if !is_removed => apply,
         // The region was just created.
         None if !is_removed && !members.is_empty() => {
@@ -191,7 +192,7 @@ pub fn startup_fault(
     let hard =
         HardState { term: Some(begin.term), commit: Some(begin.index), ..HardState::default() };
     let mut local = local.unwrap_or(LocalState { hard, last: INITIAL });
-    if let Some(installed) = applied.installed.as_ref().filter(|_| *is_installing)
+    if let Some(installed) = metadata.installed.as_ref().filter(|_| *is_installing)
         && installed.last > local.last
     {
         local = installed.clone();

@@ -13,8 +13,9 @@
 //! TiKV stores the RegionLocalState, the RaftApplyState and the StoreIdent here only if its engine
 //! is `partitioned-raft-kv`. Otherwise they are in the database `db`.
 //!
-//! The message under [`RAFTLOG_STATE`] only exists in logs that raftlog wrote. Its fields are:
-//! 1 set if the group is unnamed, 2 last compacted entry, 3 snapshot, 4 term at the commit index.
+//! The message under [`RAFTLOG_STATE`] only exists in logs that raftlog wrote. Its field 1 is set
+//! if the group is unnamed. Field 2 is the last compacted entry, field 3 the snapshot, and field 4
+//! the term at the commit index.
 
 use std::collections::BTreeMap;
 
@@ -147,7 +148,8 @@ impl ApplyState {
     }
 }
 
-/// The members of a region, and whether it was removed from this store.
+/// The members of a region, and whether the region was removed from this TiKV node (which TiKV
+/// calls a store).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RegionState {
     /// Whether the region was removed. TiKV then keeps a tombstone for it.

@@ -13,8 +13,9 @@ use crate::{StoreError, fault_with_expected, fault_with_message};
 use raftlog_model::{Code, Fault, Severity};
 
 /// Whether an interrupted write could explain the damaged entries in `batch`, the last batch of a
-/// file. raft-engine reuses append files, so their unwritten parts may contain any old data. The
-/// unwritten parts of a rewrite file contain zeros.
+/// file. In an append file it always could: raft-engine reuses these files, so their unwritten
+/// parts may contain any old data. The unwritten parts of a rewrite file contain zeros, so there
+/// the batch must contain a sector of zeros.
 pub fn may_be_torn(file: &LogFile, batch: &Batch) -> Result<bool, StoreError> {
     match file.name.queue {
         Queue::Append => Ok(true),
@@ -114,7 +115,8 @@ pub fn missing_rewrite_files(files: &[LogFile], written_by_tikv: bool) -> Option
 }
 
 /// Reports that moved entries may be lost, because a rewrite file cannot be read to its end (R116).
-/// `end` is the result of [`end_fault`] for `file`.
+/// `end` is the result of [`end_fault`] for `file`. Returns `None` unless `file` is a rewrite file
+/// that appears to be truncated and the server has already removed append files.
 pub fn lost_moved_entries(
     files: &[LogFile],
     file: &LogFile,
@@ -123,8 +125,9 @@ pub fn lost_moved_entries(
 ) -> Option<Fault> {
     let place = end.place.clone()?;
     // Zeros after complete batches are normal, and so is a new file without batches. But if TiKV
-    // has a single rewrite file, that file holds at least the states of idle regions. Other
-    // programs may have had nothing to move.
+    // has a single rewrite file, that file cannot be empty, because it holds at least the states of
+    // idle regions. For other programs an empty file proves nothing: they may have had nothing to
+    // move.
     let is_only = files.iter().filter(|file| file.name.queue == Queue::Rewrite).count() == 1;
     let is_empty = written_by_tikv && is_only && place.offset_bytes <= Header::BYTES_MAX as u64;
     let is_truncated = end.code == Code::R114 && (is_empty || end.severity > Severity::Info);
@@ -133,9 +136,9 @@ pub fn lost_moved_entries(
         return None;
     }
     let found = format!(
-        "the server removed all append files before number {first}. Their entries were moved to \
-         files like this one, which is incomplete, so entries are lost, unless the server was just \
-         moving them when it was interrupted: compare this node with the others"
+        "the server removed all append files before number {first}. It had moved their entries to \
+         .rewrite files. This .rewrite file is incomplete, so entries are lost, unless the server \
+         was interrupted while it was writing the file: compare this node with the others"
     );
     let severity = if is_empty { Severity::Error } else { Severity::Warning };
     Some(fault_with_message(Code::R116, found).at(place).as_severity(severity))

@@ -182,8 +182,9 @@ fn removals_in_the_append_queue_also_affect_the_rewrite_queue() {
 
 #[test]
 fn a_set_of_batches_is_only_applied_when_complete() {
-    // This key assigns a batch to a set. The part is 0 for the first batch of the set, 1 for a
-    // middle one and 2 for the last one.
+    // A set is a sequence of batches that is applied atomically. The key below assigns a batch to a
+    // set. Its value `part` is 0 for the first batch of the set, 1 for a middle one and 2 for the
+    // last one.
     let part = |set: u64, part: u8| batch().put(set, b"__\x01", &[part]);
     let dir = Dir::new(&[
         (
@@ -204,7 +205,7 @@ fn a_set_of_batches_is_only_applied_when_complete() {
 }
 
 #[test]
-fn compressed_entries_are_read_one_by_one() {
+fn a_single_entry_can_be_read_from_a_compressed_batch() {
     let packed =
         BatchBuilder { is_compressed: true, ..batch().entries(1, 1..=40, 3).entries(2, 5..=9, 3) };
     let store = Dir::new(&[("1.raftlog", &[packed])]).open();
@@ -339,7 +340,8 @@ fn the_terms_after_a_lost_batch_show_which_entries_may_have_been_replaced() {
     let range = |first, last| IndexRange::new(LogIndex(first), LogIndex(last)).unwrap();
     assert_eq!(of("1").missing, [range(1, 6)]);
     assert_eq!(of("2").open_end, Some(Some(LogIndex(4))));
-    // The lost batch may have replaced entries 2 to 9.
+    // The lost batch may have replaced entries 2 to 9 of region 3, so these 8 entries count as
+    // unchecked.
     assert_eq!((of("3").unchecked, &of("3").missing[..]), (8, &[][..]));
     assert_eq!(salvage.state(&GroupId::named("1")).bounds, Some(range(7, 8)));
 }
@@ -388,6 +390,8 @@ fn a_region_that_stops_tikv_from_starting_is_reported_with_the_reason() {
 
 #[test]
 fn an_empty_rewrite_file_means_lost_entries_only_if_tikv_wrote_the_log() {
+    // The key `R` holds TiKV's RaftLocalState, so it shows that TiKV wrote the log. Other programs
+    // may have had nothing to move into the rewrite file.
     let entries = batch().entries(1, 3..=6, 1);
     let tikv_batch = entries.clone().put(1, b"R", &local_state(4));
     let zeros = (Code::R114, Severity::Info);
@@ -395,7 +399,8 @@ fn an_empty_rewrite_file_means_lost_entries_only_if_tikv_wrote_the_log() {
         let dir = Dir::new(&[("1.rewrite", &[]), ("3.raftlog", &[batch])]);
         let store = dir.open();
         assert_eq!(codes(&store), lost, "{:?}", store.opening_faults());
-        // raft-engine preallocates space and releases it when it closes the file.
+        // raft-engine preallocates space and releases it when it closes the file. So a file that
+        // was not closed ends in zeros. They are reported, but only as information.
         dir.change("1.rewrite", |bytes| bytes.resize(4096, 0));
         let store = dir.open();
         assert_eq!(codes(&store), [lost, vec![zeros]].concat(), "{:?}", store.opening_faults());

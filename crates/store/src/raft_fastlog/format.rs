@@ -4,7 +4,7 @@
 //! | first byte | record | what follows the first byte |
 //! |---|---|---|
 //! | `(` 0x28 | set a key | length of the key, key, length of the value, value |
-//! | `)` 0x29 | delete a key | length of the key, key; read by the loader, never written |
+//! | `)` 0x29 | delete a key | length of the key, key; raft-fastlog reads but never writes it |
 //! | `[` 0x5b | entries | number of entries, then each entry |
 //! | `]` 0x5d | delete a range | first index, last index |
 //!

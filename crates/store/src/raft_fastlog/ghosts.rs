@@ -15,15 +15,15 @@ use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, Severity, Term};
 /// Maximum number of ghosts that are reported individually.
 const REPORTED_MAX: usize = 1_000;
 
-/// Returns a fault for each of the first `REPORTED_MAX` ghosts, and one fault for all others.
-/// `reading` says whether the user reads the log with its ghosts.
+/// Returns a fault for each of the first `REPORTED_MAX` ghosts, and a single fault that counts all
+/// further ghosts. `reading` says whether the user reads the log with its ghosts.
 pub fn faults(
     source: &Source,
     replay: &Replay,
     reading: Reading,
 ) -> Result<Vec<Fault>, StoreError> {
-    let Replay { without_ghosts: meant, ghosts, .. } = replay;
-    let bounds = meant.bounds();
+    let Replay { without_ghosts, ghosts, .. } = replay;
+    let bounds = without_ghosts.bounds();
     let expected = match bounds {
         Some(bounds) => format!("entries {} to {}", bounds.first(), bounds.last()),
         None => "an empty log".to_owned(),

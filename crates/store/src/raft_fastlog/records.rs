@@ -206,10 +206,12 @@ impl<'s> Records<'s> {
         Ok(Ok(Item::DeleteRange { first, last }))
     }
 
-    /// Whether only zeros follow up to `end`. Repeated calls do not read the same bytes again.
+    /// Whether only zeros follow up to `end`. If a non-zero byte is found, its offset is
+    /// remembered, so that later calls do not read the zeros before it again.
     fn only_zeros_follow(&mut self) -> Result<bool, StoreError> {
         if self.nonzero_at.is_none_or(|at| at < self.at) {
-            // Check the bytes that are already buffered first. There is at least one.
+            // First check the bytes that the window has already buffered. The window always returns
+            // at least one byte here.
             let bytes = self.window.at(self.at, 1)?;
             let (next, skip) = (self.at.saturating_add(bytes.len() as u64), first_nonzero(bytes));
             let found = match skip {

@@ -195,8 +195,8 @@ impl Replay {
         Ok(())
     }
 
-    /// Deletes the entries from `first` to `last`. The loader does not delete the entry `last`, so
-    /// it becomes a ghost.
+    /// Deletes the entries from `first` to `last`, both included. When raft-fastlog's loader
+    /// replays such a deletion, it keeps the entry `last`, so that entry becomes a ghost.
     fn delete(&mut self, first: u64, last: u64) {
         if first > last {
             return;

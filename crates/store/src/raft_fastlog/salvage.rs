@@ -44,7 +44,7 @@ pub struct RaftFastlogSalvage {
     mended: Vec<Place>,
     /// A warning about deleted entries that would reappear if a server loaded the source. The
     /// repaired log does not contain them.
-    renewed: Vec<Fault>,
+    warnings: Vec<Fault>,
 }
 
 impl RaftFastlogSalvage {
@@ -55,26 +55,28 @@ impl RaftFastlogSalvage {
         writers: &Writers,
         watch: &mut OpeningWatch<'_>,
     ) -> Result<RaftFastlogSalvage, StoreError> {
-        let (mut mended, mut lost) = (CorrectedView::new(fs), Vec::new());
+        let (mut overlay, mut lost) = (CorrectedView::new(fs), Vec::new());
+        // Read the log as the server held it in memory, so that deleted entries stay deleted.
         let reading = Reading::Meant;
         let mut store = RaftFastlogStore::open_watched(fs.as_ref(), path, reading, writers, watch)?;
         let is_damaged = store.opening_faults().iter().any(|fault| fault.code == Code::R115);
-        // No server writes index 0, and the result could not hold it.
+        // An entry with index 0 counts as damage: no server writes one, and the repaired log could
+        // not hold it.
         let has_index_0 = store.entries.bounds().is_some_and(|all| all.first() == LogIndex(0));
         if is_damaged || has_index_0 {
             let source = Source::open(fs.as_ref(), path)?;
             let total_bytes = source.size_bytes;
             let progress = &mut |done_bytes| watch(OpeningStep { done_bytes, total_bytes });
-            lost = replace_damage(&mut mended, &source, progress)?;
-            let view = mended.fs().as_ref();
+            lost = replace_damage(&mut overlay, &source, progress)?;
+            let view = overlay.fs().as_ref();
             store = RaftFastlogStore::open_watched(view, path, reading, writers, watch)?;
         }
-        // If data was lost, some changes in the view merely mask it. In that case, report none of
-        // the changes as corrections.
-        let mended_places = if lost.is_empty() { mended.places().to_vec() } else { Vec::new() };
-        let torn = keep_complete_entries(&mut mended, &store)?;
+        // If bytes were lost, some changes in the view correct nothing: they only make the reader
+        // skip those bytes. In that case, report none of the changes as corrections.
+        let mended_places = if lost.is_empty() { overlay.places().to_vec() } else { Vec::new() };
+        let torn = keep_complete_entries(&mut overlay, &store)?;
         if torn.is_some() {
-            let view = mended.view().as_ref();
+            let view = overlay.view().as_ref();
             store = RaftFastlogStore::open_watched(view, path, reading, writers, watch)?;
         }
         let mut salvaged = find_missing(&mut store, &lost)?;
@@ -100,7 +102,8 @@ impl RaftFastlogSalvage {
                 salvaged.odd.push(fault.clone());
                 continue;
             }
-            // Damage that could not be replaced.
+            // This damage could not be replaced with no-op records, so entries after the last
+            // readable one may be lost.
             if fault.code == Code::R115 {
                 salvaged.open_end.get_or_insert(store.entries.bounds().map(IndexRange::last));
             }
@@ -109,8 +112,9 @@ impl RaftFastlogSalvage {
         let ghosts = store.replay.ghosts.entry_count();
         let found = format!("deleted entries that reappear after a restart: {ghosts}");
         let fault = fault_with_message(Code::R104, found).as_severity(Severity::Warning);
-        let renewed = if ghosts > 0 { vec![fault.in_group(&GroupId::Unnamed)] } else { Vec::new() };
-        Ok(RaftFastlogSalvage { store, salvaged, mended: mended_places, renewed })
+        let warnings =
+            if ghosts > 0 { vec![fault.in_group(&GroupId::Unnamed)] } else { Vec::new() };
+        Ok(RaftFastlogSalvage { store, salvaged, mended: mended_places, warnings })
     }
 }
 
@@ -126,7 +130,7 @@ struct EntriesRecord {
 /// Replaces damage in the view, so that the rest can be read. Returns the lost byte ranges, in
 /// ascending order.
 fn replace_damage(
-    mended: &mut CorrectedView,
+    overlay: &mut CorrectedView,
     source: &Source,
     progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
 ) -> Result<Vec<Range<u64>>, StoreError> {
@@ -160,7 +164,7 @@ fn replace_damage(
                 continue;
             }
             Ok(item) if is_plausible_record(item) => {
-                correct_entry_count(mended, path, record.take())?;
+                correct_entry_count(overlay, path, record.take())?;
                 let has_entries = matches!(item, Item::Entries { .. });
                 record =
                     has_entries.then_some(EntriesRecord { at, kept: 0, has_wrong_count: false });
@@ -189,12 +193,12 @@ fn replace_damage(
             record.has_wrong_count = true;
         }
         if is_lost || !is_entry {
-            correct_entry_count(mended, path, record.take())?;
+            correct_entry_count(overlay, path, record.take())?;
         }
         if is_lost {
             // If entries follow the damage, they get a record of their own.
             let covered_end = if is_entry { end - ENTRIES_HEAD_BYTES } else { end };
-            fill_with_no_ops(mended, path, previous_at..covered_end)?;
+            fill_with_no_ops(overlay, path, previous_at..covered_end)?;
             record = is_entry.then_some(EntriesRecord {
                 at: covered_end,
                 kept: 0,
@@ -218,7 +222,7 @@ fn replace_damage(
 /// returns a fault for the part that is cut off. `None` if the last record is complete, or if none
 /// of its entries can be kept.
 fn keep_complete_entries(
-    mended: &mut CorrectedView,
+    overlay: &mut CorrectedView,
     store: &RaftFastlogStore,
 ) -> Result<Option<Fault>, StoreError> {
     let (source, is_torn) = (&store.source, |fault: &Fault| fault.code == Code::R114);
@@ -241,8 +245,8 @@ fn keep_complete_entries(
     }
     let path = &source.path;
     let record = EntriesRecord { at: incomplete.record_at, kept, has_wrong_count: true };
-    correct_entry_count(mended, path, Some(record))?;
-    let file = mended.view().open(path, OpenMode::ReadWrite).map_err(io_error("open", path))?;
+    correct_entry_count(overlay, path, Some(record))?;
+    let file = overlay.view().open(path, OpenMode::ReadWrite).map_err(io_error("open", path))?;
     file.set_size(end).map_err(io_error("write", path))?;
     let count = incomplete.entries.map_or(kept, |(_, count)| count);
     let found = format!(
@@ -255,14 +259,14 @@ fn keep_complete_entries(
 
 /// Rewrites the header of a record if its entry count is wrong.
 fn correct_entry_count(
-    mended: &mut CorrectedView,
+    overlay: &mut CorrectedView,
     path: &Path,
     record: Option<EntriesRecord>,
 ) -> Result<(), StoreError> {
     let Some(record) = record.filter(|record| record.has_wrong_count) else { return Ok(()) };
     let mut bytes = Vec::new();
     put_entries_head(&mut bytes, record.kept);
-    mended.put(path, record.at, &bytes)
+    overlay.put(path, record.at, &bytes)
 }
 
 /// Whether an entry can follow the `previous` one in the same record.
@@ -285,7 +289,7 @@ fn is_plausible_record(item: &Item) -> bool {
 /// Turns a range of the view into "delete key" records whose keys are the damaged bytes. No real
 /// key has such a name, so the records have no effect.
 fn fill_with_no_ops(
-    mended: &mut CorrectedView,
+    overlay: &mut CorrectedView,
     path: &Path,
     range: Range<u64>,
 ) -> Result<(), StoreError> {
@@ -296,7 +300,7 @@ fn fill_with_no_ops(
         let len = if left > DATA_BYTES_MAX { DATA_BYTES_MAX / 2 } else { left };
         let mut bytes = Vec::new();
         put_delete_key_head(&mut bytes, len.saturating_sub(ENTRIES_HEAD_BYTES));
-        mended.put(path, at, &bytes)?;
+        overlay.put(path, at, &bytes)?;
         at += len;
     }
     Ok(())
@@ -334,8 +338,9 @@ fn find_missing(store: &mut RaftFastlogStore, lost: &[Range<u64>]) -> Result<Sal
             }
             if previous.term < head.term {
                 // The lost bytes may have held entries that replaced the last entries of the
-                // earlier term. Subtract the entries known to be missing from the number that would
-                // fit into those bytes: that many earlier entries may be outdated.
+                // earlier term. `room` entries would fit into those bytes, but only `missing`
+                // entries are absent between `previous` and `head`. The difference is the number of
+                // earlier entries that may have been replaced, and so may be outdated.
                 let room = lost_between(previous_at, at) / ENTRY_HEAD_BYTES;
                 let missing = head.index.0 - previous.index.0 - 1;
                 salvaged.unchecked += room.saturating_sub(missing).min(count);
@@ -385,7 +390,7 @@ impl Salvage for RaftFastlogSalvage {
     }
 
     fn renewed(&self) -> &[Fault] {
-        &self.renewed
+        &self.warnings
     }
 
     fn groups(&self) -> Vec<GroupId> {

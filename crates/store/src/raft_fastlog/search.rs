@@ -90,8 +90,9 @@ pub fn begins_record(bytes: &[u8], left: u64) -> bool {
     }
 }
 
-/// Whether two entries with consecutive indexes start at `begin`. The second entry may be in the
-/// next record. `head` holds the bytes at `begin`, and `ahead` is used to read the second entry.
+/// Whether an entry starts at `begin` and is followed by an entry with the next index. The second
+/// entry may be in the next record. `head` holds the bytes at `begin`, and `ahead` is used to read
+/// the second entry.
 fn begins_entry(head: &[u8], begin: u64, ahead: &mut Window<'_>) -> Result<bool, StoreError> {
     let Some(entry) = read_entry(head, begin).filter(is_plausible_after_damage) else {
         return Ok(false);

@@ -137,7 +137,8 @@ fn a_sink_refuses_entries_that_the_format_cannot_hold() {
 #[test]
 fn only_the_last_entry_of_a_deleted_range_is_restored_by_the_loader() {
     let five: Vec<_> = (1..=5).map(|index| (index, 1, 1)).collect();
-    // Deleted ranges, and the indexes that remain before and after a restart.
+    // Each case has the deleted ranges, the indexes that remain before a restart
+    // (`Reading::Meant`), and the indexes that exist after a restart (`Reading::Loader`).
     type Case<'a> = (&'a [(u64, u64)], &'a [u64], &'a [u64]);
     let cases: [Case<'_>; 7] = [
         (&[(2, 4)], &[1, 5], &[1, 4, 5]),
@@ -211,7 +212,8 @@ fn only_the_last_value_of_a_key_is_kept() {
 #[test]
 fn a_rewritten_file_is_read_in_index_order() {
     let mut bytes = Vec::new();
-    // Each index from 1 to 5,000 once, because 2,741 and 5,000 have no common factor.
+    // This yields each index from 1 to 5,000 exactly once, because 2,741 and 5,000 have no common
+    // factor.
     let order = (0..5_000u64).map(|n| 1 + n * 2_741 % 5_000);
     order.for_each(|index| bytes.extend(encode_record(&[(index, 1, (index % 50) as usize)])));
     let fs = disk_with_log(&bytes);

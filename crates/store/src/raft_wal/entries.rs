@@ -94,7 +94,7 @@ impl<'s> SegmentReader<'s> {
         Ok(SegmentReader { segment, file, frames, wanted, end, batch, at, ordinal, is_done })
     }
 
-    /// Where the batch after the current one begins.
+    /// Where the batch after the current one begins; `None` if there is no current batch.
     pub fn next_position(&self) -> Option<Position> {
         self.batch.map(|batch| batch.next_position())
     }
@@ -120,7 +120,8 @@ impl<'s> SegmentReader<'s> {
                 return Ok(None);
             };
             let payload_at = self.at.saturating_add(FRAME_HEAD_BYTES);
-            // `max` only guards against an endless loop: a batch has no zero-length frames.
+            // A batch has no zero-length frames. The minimum step of `FRAME_HEAD_BYTES` only guards
+            // against an endless loop.
             self.at = self.at.saturating_add(head.frame_bytes().max(FRAME_HEAD_BYTES));
             let FrameHeader::Entry(payload_bytes) = head else {
                 continue;

@@ -53,7 +53,7 @@ pub struct Batch {
     /// the file.
     pub start: u64,
     pub commit_at: u64,
-    /// Position of the first entry of the batch in the file, counted from 0.
+    /// Number of entries in the file before this batch.
     pub first_ordinal: u64,
     pub entries: u64,
     pub index: Option<IndexFrame>,
@@ -73,7 +73,7 @@ impl Batch {
         self.commit_at.saturating_add(FRAME_HEAD_BYTES)
     }
 
-    /// Position of the next batch's first entry in the file.
+    /// Number of entries in the file before the next batch.
     pub fn next_ordinal(&self) -> u64 {
         self.first_ordinal.saturating_add(self.entries)
     }

@@ -50,8 +50,8 @@ pub(super) fn list_faults(state: &SegmentList, place: Option<&Place>) -> Vec<Fau
         found.push((Code::R121, words));
     }
     if infos.last().is_some_and(SegmentInfo::is_sealed) {
-        let words = "every segment is sealed: raft-wal begins a new one at index 1 and \
-                     overwrites the segment that begins there";
+        let words = "every segment is sealed: raft-wal begins a new segment at index 1, which \
+                     overwrites the existing segment that begins at that index";
         found.push((Code::R121, words.to_owned()));
     }
     let next = state.next_segment_id;
@@ -67,8 +67,8 @@ pub(super) fn list_faults(state: &SegmentList, place: Option<&Place>) -> Vec<Fau
     found.into_iter().map(fault).collect()
 }
 
-/// Reports files that are not in the segment list. The segments in `newer` are skipped, because
-/// another fault reports them.
+/// Reports files that are not in the segment list but look as if they belong to the log. The
+/// segments in `newer` are skipped, because another fault reports them.
 pub(super) fn stray_files(
     fs: &dyn Fs,
     dir: &Path,

@@ -104,7 +104,7 @@ pub struct MetaDb {
     /// Location of the segment list, if there is one.
     pub list_at: Option<Place>,
     pub faults: Vec<Fault>,
-    /// During a repair: errors in the list that were corrected. `state` contains the
+    /// During a repair: errors in the list that were corrected. `segment_list` contains the
     /// corrected list.
     pub list_corrections: Vec<Fault>,
 }

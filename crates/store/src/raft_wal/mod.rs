@@ -38,7 +38,8 @@ pub use source::RaftWalStore;
 /// The file that holds the segment list.
 pub const META_FILE: &str = "wal-meta.db";
 
-/// Byte order of the integers under stable keys, such as the current term.
+/// Byte order of the integers that are stored as the values of stable keys, such as the current
+/// term.
 const ORDER: ByteOrder = ByteOrder::Little;
 
 /// What a raft-wal directory can hold.

@@ -118,9 +118,9 @@ impl RaftWalSalvage {
             }
             salvage = RaftWalSalvage::read(mended.fs(), dir, snapshot)?;
         }
-        let (mut mended, unsearched) = (mended.places().to_vec(), budget.into_warning());
+        let (mut mended, search_limit_warning) = (mended.places().to_vec(), budget.into_warning());
         mended.sort();
-        Ok(RaftWalSalvage { mended, search_limit_warning: unsearched, _lock: lock, ..salvage })
+        Ok(RaftWalSalvage { mended, search_limit_warning, _lock: lock, ..salvage })
     }
 
     /// Reads the directory without correcting anything.
@@ -159,14 +159,14 @@ impl RaftWalSalvage {
         if may_have_more {
             salvaged.open_end = Some(recovered.map(IndexRange::last));
         }
-        let (mended, unsearched) = (Vec::new(), None);
+        let (mended, search_limit_warning) = (Vec::new(), None);
         Ok(RaftWalSalvage {
             store,
             state,
             salvaged,
             recovered,
             mended,
-            search_limit_warning: unsearched,
+            search_limit_warning,
             _lock: None,
         })
     }

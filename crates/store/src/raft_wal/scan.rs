@@ -90,7 +90,8 @@ fn scan_segment(
     }
 }
 
-/// Lists the frames of a batch. `valid_end` is the end of the last valid batch of the segment.
+/// Lists the frames of a batch. In the tail, `valid_end` is the end of the last valid batch, and
+/// later batches count as torn. For any other segment it is `u64::MAX`.
 fn scan_batch(
     segment: &Segment,
     frames: &mut Frames<'_>,

@@ -35,7 +35,7 @@ pub struct Segment {
     /// The file size according to the list. raft-wal preallocates the whole file.
     pub recorded_bytes: u64,
     pub file: Option<Source>,
-    /// The path of the file, which may be missing.
+    /// The path of the segment file. It is set even if that file is missing.
     pub path: Arc<Path>,
     /// Whether raft-wal may have crashed before it created the file. This is possible for the
     /// first segment of a log that no node has used yet.
@@ -47,8 +47,8 @@ pub struct Segment {
     pub survey: OnceLock<Survey>,
 }
 
-/// Whether the first batch is undamaged; `None` without a batch. The checksum of this batch also
-/// covers the header.
+/// Whether the first batch of `file` is undamaged; `None` if the file has no batch. The checksum of
+/// the first batch also covers the segment's header.
 fn is_first_batch_sound(file: &Source) -> Result<Option<bool>, StoreError> {
     Ok(Frames::new(file).next(|_, _| Ok(()))?.ok().map(|batch| batch.is_sound()))
 }
@@ -61,6 +61,7 @@ pub enum HeaderState {
     /// The header is damaged. The batches after it can still be read, as they have their own
     /// checksums.
     Damaged(Box<Fault>),
+    /// The header names a different segment than the file name does.
     OtherSegment(Box<Fault>),
 }
 
@@ -176,6 +177,7 @@ impl Segment {
         let is_empty = last.is_none() && !survey.has_only_header;
         let (found, severity) = if first > base && last.is_none_or(|last| last < first) {
             // When raft-wal deletes the first entries of a segment, it always leaves at least one.
+            // Here the first entries were deleted and none is left, so entries have been lost.
             let left = last.map_or("its file has no entry".to_owned(), |last| {
                 format!("its file ends with entry {last}")
             });

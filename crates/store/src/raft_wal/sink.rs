@@ -69,7 +69,8 @@ impl OpenSegment {
         self.at.saturating_add(self.buffer.len() as u64)
     }
 
-    /// Ends the batch with a commit.
+    /// Ends the current batch with a commit frame, which holds the checksum of the batch. Does
+    /// nothing if the batch is empty.
     fn commit(&mut self) {
         let batch = self.buffer.get(self.batch_at..).unwrap_or_default();
         if !batch.is_empty() {
@@ -318,8 +319,9 @@ impl LogSink for RaftWalSink {
                 open
             }
             // An empty log gets a segment with only a header, which shows that no entries were
-            // lost. raft-wal itself writes a header only together with the first batch. It will
-            // overwrite this header, or replace the segment if the first index differs.
+            // lost. raft-wal itself writes a header only together with the first batch. When it
+            // appends that batch, it will overwrite this header. If the batch begins with a
+            // different index, it will replace the whole segment.
             None => {
                 let mut open = self.begin_segment(PROFILE.index_min)?;
                 Header { name: open.info.name(), codec: CODEC }.write(&mut open.buffer);

@@ -172,8 +172,8 @@ impl RaftWalStore {
                 });
             }
             reads += 1;
-            // If raft-wal writes during a read, the read may miss a batch and see the next one.
-            // This looks like damage.
+            // If raft-wal writes during a read, the read may miss a batch and see the next one. The
+            // resulting gap looks like damage, so the log is read again if its tail has a gap.
             let survey = opened.as_ref().ok().and_then(|store| store.tail()?.survey.get());
             let is_complete = survey.is_none_or(|survey| survey.gaps.is_empty());
             let is_list_same = read_transaction(fs.as_ref(), &path)? == before;

@@ -299,7 +299,8 @@ impl Surveyor<'_> {
         let mut index = None;
         if let Some(last) = last {
             index = last.batch.index.filter(|_| last.batch.is_sound());
-            // After a crash, raft-wal may have left a damaged batch after the last live index.
+            // After a crash, raft-wal may have left a damaged batch after the last live index. Such
+            // a batch holds no live entry, so it is ignored.
             if last.batch.is_sound() || self.segment.index_of(last.batch.first_ordinal) <= max {
                 self.accept(last);
             }
@@ -337,8 +338,8 @@ impl Surveyor<'_> {
         Ok(false)
     }
 
-    /// Records damage before the `undamaged` entries, whose first batch begins at `start`. Moves
-    /// `frames` to this batch.
+    /// Adds a fault and a [`Gap`] for the damage that precedes the `undamaged` entries. The first
+    /// batch of these entries begins at `start`. Moves `frames` to that batch.
     fn skip_damage(&mut self, frames: &mut Frames<'_>, (start, undamaged): (u64, IndexRange)) {
         let segment = self.segment;
         let before = Position { offset: self.found.end, ordinal: self.found.entries };
@@ -430,7 +431,8 @@ impl Surveyor<'_> {
             let found = match is_kept && has_index {
                 true => {
                     "the last segment is sealed, but the metadata says that it is not (a crash \
-                     came in between): raft-wal reads it and refuses every append"
+                     came before the metadata was updated): raft-wal reads the segment and refuses \
+                     every append"
                 }
                 false => {
                     "a crash interrupted the sealing of the last segment: raft-wal removes the \
@@ -473,25 +475,25 @@ fn decode_piece(
         Ok(head) => head,
         Err(kind) => return damaged(kind),
     };
-    let begin = head.begin;
-    if begin.index == index {
+    let leading = head.begin;
+    if leading.index == index {
         return Ok(Ok(HeadPiece::Run(HeadRun {
             range: IndexRange::single(index),
-            term: begin.term,
-            kind: kind_of(begin.code),
-            kind_code: Some(begin.code.into()),
-            payload_bytes: begin.data_bytes,
-            payload_bytes_max: begin.data_bytes,
+            term: leading.term,
+            kind: kind_of(leading.code),
+            kind_code: Some(leading.code.into()),
+            payload_bytes: leading.data_bytes,
+            payload_bytes_max: leading.data_bytes,
             encoded_bytes,
         })));
     }
-    let fault = wrong_index(index, begin.index, file, frame).at_term(begin.term);
+    let fault = wrong_index(index, leading.index, file, frame).at_term(leading.term);
     let head = EntryHead {
         index,
-        term: begin.term,
-        kind: kind_of(begin.code),
-        kind_code: Some(begin.code.into()),
-        payload_len_bytes: begin.data_bytes,
+        term: leading.term,
+        kind: kind_of(leading.code),
+        kind_code: Some(leading.code.into()),
+        payload_len_bytes: leading.data_bytes,
         extensions_len_bytes: head.extensions_bytes,
         place: Some(frame.place(file)),
     };

@@ -34,8 +34,9 @@ pub struct Rest {
 }
 
 /// Examines everything from offset `from` on, where entry `next` should begin. `end` records where
-/// and why frame reading stopped. `budget` limits how many bytes are read, because with damaged
-/// lengths the same bytes may be read many times. Each read is deducted from `budget`.
+/// and why frame reading stopped. With damaged lengths, the same bytes may be read many times. So
+/// the bytes of each batch that proves invalid are deducted from `budget`, and no more batches are
+/// tried once it is 0.
 pub fn examine_rest(
     frames: &mut Frames<'_>,
     segment: &Segment,
@@ -170,9 +171,9 @@ fn incomplete_copy_fault(segment: &Segment, next: u64) -> Fault {
     let message = format!(
         "the file ends at byte {size_bytes}, inside entry {next}. wal-meta.db records {recorded} \
          bytes, which raft-wal always allocates, so the file may be an incomplete copy. Later \
-         entries are missing, and raft-wal would resume at {next} and report nothing. (Logs \
-         that early versions of raftlog wrote are always shorter. In such a log, a crash may have \
-         torn the last write.)"
+         entries are missing, and raft-wal would resume at {next} and report nothing. (Early \
+         versions of raftlog always wrote files shorter than the recorded size. If this is such a \
+         file, a crash may have torn the last write.)"
     );
     let found = format!("{size_bytes} bytes");
     fault_with_expected(Code::R116, message, format!("{recorded} bytes"), Some(found))

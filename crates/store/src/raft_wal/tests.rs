@@ -1,8 +1,9 @@
 //! Tests what raftlog writes, reads and reports in hashicorp/raft-wal directories.
 //!
 //! A directory holds segment files, each a sequence of batches, and a segment list in
-//! `wal-meta.db`. The last segment is called the tail. The tests build segments by hand
-//! ([`RawSegment`]) and damage them.
+//! `wal-meta.db`. The last segment is called the tail. The earlier segments are sealed: they end
+//! with an index of their entries, and nothing more is appended to them. The tests build segments
+//! by hand ([`RawSegment`]) and damage them.
 
 mod repair;
 
@@ -386,8 +387,8 @@ fn an_empty_log_differs_from_a_log_that_lost_its_entries() {
     let store = opened(&fs);
     assert_eq!(store.state(&GroupId::Unnamed).expect("state").bounds, None);
     assert_eq!(indexes_and_fault_codes(&store), (vec![], vec![]));
-    // The header shows that the log was created empty. A segment without a header may have lost
-    // entries.
+    // The segment's header shows that the log was created empty, so there is no fault. Below, the
+    // header is erased. The segment may then have lost entries, which is reported.
     assert_eq!(faults(&store), NO_FAULTS);
     assert_eq!(store.segment_bytes(), Some(64 << 20));
     let tail = SegmentName { base: 1, id: 0 };

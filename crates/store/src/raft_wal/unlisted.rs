@@ -1,8 +1,9 @@
 //! Finds segments of a hashicorp/raft-wal log that `wal-meta.db` does not list, although they hold
 //! entries.
 //!
-//! The segment list has no checksum. One wrong bit in its key or in a field name makes a log of
-//! millions of entries look empty, and raft-wal then deletes the segments.
+//! The segment list has no checksum. One wrong bit in the BoltDB key under which the list is
+//! stored, or in one of its field names, makes a log of millions of entries look empty. raft-wal
+//! then deletes the segments.
 //!
 //! raft-wal also deletes segments that are newer than the list. A list can be too old because
 //! somebody restored `wal-meta.db` from a backup, or because its newest commit is damaged. raft-wal
@@ -38,7 +39,7 @@ pub fn lost_list_fault(
     if meta.list_fault.is_none() && lists_segments {
         return Ok(None);
     }
-    let beside = match segments_with_data(fs, dir, FIRST_ID)?.len() {
+    let contents = match segments_with_data(fs, dir, FIRST_ID)?.len() {
         0 => return Ok(meta.list_fault.clone()),
         1 => "the directory holds a segment with entries".to_owned(),
         count => format!("the directory holds {count} segments with entries"),
@@ -49,7 +50,7 @@ pub fn lost_list_fault(
         None => "is empty".to_owned(),
     };
     let found = format!(
-        "the segment list in {META_FILE} {why}, but {beside}. Do not start the server: \
+        "the segment list in {META_FILE} {why}, but {contents}. Do not start the server: \
          raft-wal may begin an empty log and delete all entries. `raftlog repair` recovers them. \
          It recovers term and vote only if {META_FILE} still has them; otherwise take them from a \
          backup of that file"
@@ -62,16 +63,16 @@ pub fn lost_list_fault(
 /// Builds a segment list from the file names. The names do not show which entries were deleted at
 /// the beginning of the first segment, so these entries reappear.
 pub fn list_by_names(fs: &dyn Fs, dir: &Path) -> Result<SegmentList, StoreError> {
-    let mut state = SegmentList::default();
+    let mut list = SegmentList::default();
     segments_with_data(fs, dir, FIRST_ID)?
         .into_iter()
-        .for_each(|name| add_segment(&mut state, name));
-    Ok(state)
+        .for_each(|name| add_segment(&mut list, name));
+    Ok(list)
 }
 
 /// Adds a segment that is newer than all segments in the list.
-fn add_segment(state: &mut SegmentList, name: SegmentName) {
-    let segments = state.segments.get_or_insert_default();
+fn add_segment(list: &mut SegmentList, name: SegmentName) {
+    let segments = list.segments.get_or_insert_default();
     // Before creating this segment, raft-wal deleted all entries at or above its first index.
     segments.retain(|older| older.base_index < name.base);
     for older in segments.iter_mut().filter(|older| older.max_index >= name.base) {
@@ -80,7 +81,7 @@ fn add_segment(state: &mut SegmentList, name: SegmentName) {
     let usual = u32::try_from(SEGMENT_BYTES_USUAL).unwrap_or(u32::MAX);
     let size_limit = segments.last().map_or(usual, |older| older.size_limit);
     segments.push(SegmentInfo { size_limit, ..SegmentInfo::unsealed(name) });
-    state.next_segment_id = name.id.saturating_add(1);
+    list.next_segment_id = name.id.saturating_add(1);
 }
 
 /// Segments that are newer than the list and have entries.
@@ -116,10 +117,11 @@ pub fn newer_segments(
     }
     let fault = names.first().map(|name| {
         let segments = match names.len() {
-            1 => format!("the segment {}, which it does not list", name.file_name()),
-            count => {
-                format!("{count} segments that it does not list, from {} on", name.file_name())
-            }
+            1 => format!("the segment {}, which {META_FILE} does not list", name.file_name()),
+            count => format!(
+                "{count} segments that {META_FILE} does not list, from {} on",
+                name.file_name()
+            ),
         };
         let found = format!(
             "{META_FILE} is older than the segment files. Entries {first} to {last} are in \
@@ -140,17 +142,17 @@ pub fn list_with_newer(
     list: &SegmentList,
     newer: &[SegmentName],
 ) -> SegmentList {
-    let mut state = list.clone();
+    let mut list = list.clone();
     if newer.is_empty() {
-        return state;
+        return list;
     }
-    let segments = state.segments.get_or_insert_default();
+    let segments = list.segments.get_or_insert_default();
     let is_deleted =
         |info: &&SegmentInfo| matches!(metadata(fs, &dir.join(info.name().file_name())), Ok(None));
     let deleted = segments.iter().take_while(is_deleted).count();
     segments.drain(..deleted);
-    newer.iter().for_each(|name| add_segment(&mut state, *name));
-    state
+    newer.iter().for_each(|name| add_segment(&mut list, *name));
+    list
 }
 
 /// The names of the segment files in `dir`, in no particular order.

@@ -116,6 +116,7 @@ pub fn header_faults(header: &Header, pages: &Pages) -> Vec<Fault> {
             expected: format!("the slot of transaction {}, the newest", other.transaction),
             found: format!("the slot of transaction {}", primary.transaction),
         };
+        // "God byte" is redb's name for the header byte that says which slot is the primary one.
         faults.push(Fault::new(Code::R119, kind).at(pages.place(GOD_BYTE_AT as u64, 1)));
     }
     faults

@@ -31,13 +31,15 @@ pub fn name_pattern_of(path: &Path) -> Option<Names> {
     has_pattern.then(|| Names::of_pattern(&format!("{before}{{}}.{ending}")))
 }
 
-/// Extracts the group from a file name.
+/// Extracts the group from a file name. Returns `None` if the name does not match the pattern
+/// `names`, or if the group's name would be empty.
 pub fn group_of(names: &Names, path: &Path) -> Option<GroupId> {
     names.group(path.file_name()?.to_str()?).filter(|group| group.name() != Some(""))
 }
 
 /// The file name pattern that a store's groups share. Uses the operator's pattern if there is one.
-/// Otherwise the names must differ only in a number.
+/// Otherwise the names must differ only in a number, and the result is `None` if they differ in
+/// anything else.
 pub fn names_of(given: &RedbSchema, paths: &[&Path]) -> Option<Names> {
     if let Some(pattern) = &given.file_pattern {
         return Some(Names::of_pattern(pattern));

@@ -92,8 +92,9 @@ fn find_by_contents(pages: &Pages, tables: &[Table]) -> Result<AssignedTables, S
     }
     let not_found = || Err(no_log(pages.path(), tables, advice(&maybe_logs)));
     if logs.is_empty() {
-        // Several projects may use these table names. While all tables are empty, it does not
-        // matter which project wrote them.
+        // Several projects may use the same table names. While all tables are empty, it does not
+        // matter which of these projects wrote them, so take the first. But if the matching
+        // projects claim different tables, take none of them.
         let mut projects = if empty.is_empty() { empty_without_log } else { empty }.into_iter();
         let first = projects.next().filter(|first| {
             let names = table_names(first);
@@ -161,7 +162,7 @@ fn advice(maybe_logs: &[(Table, ValueCodec, Doubt)]) -> Vec<String> {
         let why = match doubt {
             Doubt::NoVote => "other data can look the same, and no vote or hard state confirms it",
             Doubt::OtherTerm => {
-                "the table that should hold its vote or hard state has a lower term, or none"
+                "the table that should hold its vote or hard state has a lower term, or no term"
             }
             Doubt::DamagedPage => "its vote or hard state may be in a damaged page",
         };
@@ -202,7 +203,9 @@ fn evidence_for(pages: &Pages, assigned: &AssignedTables) -> Result<Evidence, St
     if assigned.groups.is_empty() || !assigned.wrong_types.is_empty() {
         return Ok(Evidence::None);
     }
-    // A project that keeps its vote in a table creates that table at the first start.
+    // A project that keeps its vote in a table creates that table at its first start. So without a
+    // record table, the file is not from that project. The exception is a schema into which logs
+    // from other stores can be written (`takes_any`).
     let has_record_tables = assigned.groups.values().any(|group| !group.record_tables.is_empty());
     if !has_record_tables && !assigned.schema.takes_any {
         return Ok(Evidence::None);
@@ -249,8 +252,8 @@ fn evidence_for(pages: &Pages, assigned: &AssignedTables) -> Result<Evidence, St
     Ok(if has_other_rows { Evidence::None } else { Evidence::NamesOnly })
 }
 
-/// Assigns a role to each table when no known schema has the log name pattern `names`. `logs` are
-/// the tables that are proven to be logs.
+/// Assigns a role to each table of a file that matches no known schema. `names` is the pattern that
+/// the names of the log tables follow. `logs` are the tables that are proven to be logs.
 fn assign_by_pattern(
     pages: &Pages,
     tables: &[Table],
@@ -362,7 +365,8 @@ mod tests {
     use raftlog_vfs::os::OsFs;
     use raftlog_vfs::{OpenMode, Vfs};
 
-    /// Writing a file with this many groups takes half a minute, so the test prefills the set.
+    /// Writing a file with `GROUPS_MAX` groups takes half a minute, so the test fills the set of
+    /// group numbers in advance instead.
     #[test]
     fn one_group_more_than_the_limit_is_refused() {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fixtures/dkron/raft.redb");

@@ -47,8 +47,9 @@ impl Driver for RedbDriver {
                 dialect: codec.membership_dialect(),
             },
             terms_may_fall: schema.terms_may_fall,
-            // Programs on openraft store the applied state themselves, so they need no snapshot of
-            // the purged entries.
+            // Programs on openraft store the applied state themselves, so the purge mark (the id of
+            // the last purged entry) is enough for them to start. Other programs need a snapshot of
+            // the purged entries, which is what `PurgeMark::Nothing` means.
             purge_mark: match codec.is_of_openraft() {
                 true => PurgeMark::Enough,
                 false => PurgeMark::Nothing,
@@ -183,8 +184,9 @@ fn is_directory(description: &Description) -> bool {
     description.files.iter().any(|file| file.path != description.store)
 }
 
-/// Whether this is the only redb file in a directory that may have one file for each group. The
-/// other files in the directory are then reported, as for a directory with several groups.
+/// Whether the operator named a directory whose only redb file is named like the file of a group,
+/// such as `group-7.redb`. The other files in the directory are then reported, as for a directory
+/// with several groups.
 fn is_only_group(description: &Description) -> bool {
     description.path != description.store && name_pattern_of(&description.store).is_some()
 }

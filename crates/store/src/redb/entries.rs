@@ -150,8 +150,8 @@ pub fn entry_at(
         return Err(wrong("key of an entry", "an index of 8 bytes", found));
     };
     let Some(value) = value else {
-        let found = format!("{} bytes long, but it records another length", stored.len());
-        return Err(wrong("value of an entry", "the length that it records", found));
+        let found = format!("{} bytes long, but its length prefix disagrees", stored.len());
+        return Err(wrong("value of an entry", "the length in its prefix", found));
     };
     let decoded = log.codec.decode_in(leaf.buffer(), value, index).map_err(&fault)?;
     let faults = entry_faults(&decoded.head(), log.index_usual_min, &place, group);
@@ -217,7 +217,8 @@ pub fn bounds(pages: &Pages, log: Option<&GroupLog>) -> Result<Option<IndexRange
     let Some(log) = log else { return Ok(None) };
     let from = |index| log.walk(pages).starting_at(&log.key.entry_key(log.group_number, index));
     // Keys are sorted by group. So if a leaf has no entry of this log but has keys of a later
-    // group, the search for the first index stops there.
+    // group, the search for the first index stops there. The closure then returns `Some(None)`: the
+    // search is over, and it has found no entry.
     let first = from(LogIndex(0)).find_leaf(|leaf| {
         let first = indexes(log, leaf).next();
         let last_group =

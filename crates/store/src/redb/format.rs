@@ -129,7 +129,8 @@ impl PageNumber {
         self.0 & (REGION_OR_INDEX_MAX >> self.order().min(ORDER_MAX))
     }
 
-    /// Size in bytes; only for an order that was checked against [`ORDER_MAX`].
+    /// The size of the page in bytes. The caller must have checked that the order is at most
+    /// [`ORDER_MAX`].
     pub fn size_bytes(self) -> u64 {
         PAGE_BYTES << self.order().min(ORDER_MAX)
     }
@@ -204,12 +205,13 @@ impl Slot {
         self.stored_checksum == self.computed_checksum
     }
 
-    /// Whether the checksum is correct and raftlog reads the file format.
+    /// Whether the slot has a correct checksum, and a file format version that raftlog can read.
     pub fn is_readable(&self) -> bool {
         self.has_valid_checksum() && (self.version == 2 || self.version == 3)
     }
 
-    /// Sets the table tree checksum in a raw slot, and recomputes the slot's own checksum.
+    /// Sets the checksum of the user root (the table tree) in a raw slot, and recomputes the slot's
+    /// own checksum. `None` if `slot` is too short.
     pub fn set_user_checksum(slot: &mut [u8], tree_checksum: u128) -> Option<()> {
         let [user_at, ..] = ROOTS_AT;
         let at = user_at + PAGE_NUMBER_BYTES;
@@ -280,7 +282,8 @@ impl Geometry {
         (1 + full).saturating_add(trailing).saturating_mul(PAGE_BYTES)
     }
 
-    /// Offset of a page in the file, in bytes; its order must have been checked.
+    /// Offset of a page in the file, in bytes. The caller must have checked that the order of the
+    /// page is at most [`ORDER_MAX`].
     pub fn offset_bytes(&self, page: PageNumber) -> u64 {
         let (header, data) = self.region_pages();
         let region = page.region() * (header + data);
@@ -391,9 +394,11 @@ impl TypeName {
     const COMPOSITE: u8 = 4;
 
     /// The class that redb 2 or 3 records for this type, given the type's width and the file
-    /// format. A type that is recorded as user-defined is treated as one of redb's own: raftlog
-    /// writes only redb's own types, but it passes them by name, so redb records them as
-    /// user-defined.
+    /// format.
+    ///
+    /// raftlog writes only types that are built into redb. But it passes them to redb by name, so
+    /// redb records them as user-defined. This function therefore treats a user-defined type as a
+    /// built-in one.
     fn older_class(&self, width: Option<usize>, format: u8) -> u8 {
         match self.class {
             Self::COMPOSITE | Self::USER_DEFINED => {
@@ -482,7 +487,8 @@ impl TableDefinition {
     }
 }
 
-/// The outer `None` means that the field cannot be read, the inner one that the width is not fixed.
+/// Reads the optional fixed width of keys or values at offset `at`. Returns `None` if the field
+/// cannot be read, and `Some(None)` if the width is not fixed.
 fn width_at(bytes: &[u8], at: usize) -> Option<Option<usize>> {
     let width = u32_at(bytes, at + 1)?;
     match bytes.get(at)? {

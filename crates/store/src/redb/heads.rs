@@ -50,7 +50,8 @@ impl<'a> HeadCollector<'a> {
         *heads = Some(runs);
     }
 
-    /// The heads of all logs, except those with a fault.
+    /// The collected heads of each log. A log is left out if it has a fault, if it has too many
+    /// runs, or if it shares its table with other logs.
     pub fn into_known(self, faults: &[Fault]) -> KnownHeads {
         let damaged: BTreeSet<&GroupId> =
             faults.iter().filter_map(|fault| fault.group.as_ref()).collect();

@@ -84,7 +84,7 @@ impl KeyForm {
         own.map_or(("", None), |(_, name, width)| (name, width))
     }
 
-    /// Whether such keys are text or bytes.
+    /// Whether this is a text type or the type `&[u8]`, which counts as text too.
     pub fn is_text(self) -> bool {
         matches!(self, KeyForm::Text | KeyForm::String | KeyForm::Bytes)
     }
@@ -170,7 +170,8 @@ impl KeyForm {
         }
     }
 
-    /// The lowest index above `key`, which is from a branch page. redb may shorten such keys.
+    /// The lowest index whose key sorts after `key`. `key` comes from a branch page, where redb may
+    /// store shortened keys.
     pub fn first_above(self, key: &[u8]) -> Option<LogIndex> {
         match self.index(key) {
             Some(index) => index.next(),
@@ -178,8 +179,8 @@ impl KeyForm {
         }
     }
 
-    /// The highest index up to and including `key`, which is from a branch page. redb may shorten
-    /// such keys.
+    /// The highest index whose key equals `key` or sorts before it. `key` comes from a branch page,
+    /// where redb may store shortened keys.
     pub fn last_through(self, key: &[u8]) -> Option<LogIndex> {
         self.index(key).or_else(|| self.index_of_shortened(key)?.previous())
     }
@@ -369,7 +370,8 @@ impl RecordTables {
 pub struct Layout {
     pub logs: LogTables,
     /// The record tables. The one without a label is last, because it is the fallback for all other
-    /// keys. This field's name is serialised in `RedbNote`, which is stored with converted logs.
+    /// keys. This field cannot be renamed, because its name is serialised in `RedbNote`, which is
+    /// stored with converted logs.
     pub confs: Cow<'static, [RecordTables]>,
 }
 

@@ -32,8 +32,9 @@ impl Held for Locks {}
 
 impl Drop for Locks {
     fn drop(&mut self) {
-        // While another thread starts a process, the new process briefly has a copy of this
-        // descriptor. That copy would keep the lock alive, so unlock explicitly.
+        // Closing the file would normally release the lock. But while another thread starts a
+        // process, the new process briefly has a copy of this file descriptor, and that copy would
+        // keep the lock alive. So `close` is called, which unlocks explicitly.
         let _closing_the_file_unlocks_too = self.byte.close();
     }
 }

@@ -56,18 +56,21 @@ impl RedbNote {
         }
     }
 
-    /// The note for a log in this file format.
+    /// Returns the note with `format` as its file format. The format is recorded only if it differs
+    /// from that of the schema.
     pub fn in_format(self, schema: &Schema, format: RedbFormat) -> RedbNote {
         let redb_format = (format != schema.redb_format).then(|| format.number());
         RedbNote { redb_format, ..self }
     }
 
-    /// The note for a log in a directory with these file names, or in a single file.
+    /// Returns the note with `files` as its file names. `files` is `None` for a log in a single
+    /// file.
     pub fn in_files(self, files: Option<Names>) -> RedbNote {
         RedbNote { files, ..self }
     }
 
-    /// The note for a group that has these tables.
+    /// Returns the note with a list of the tables in `layout` that a group lacks. `tables` are the
+    /// tables that the group has.
     pub fn of_group(self, tables: &GroupTables, layout: &Layout) -> RedbNote {
         let logs = Some(&layout.logs.names).filter(|_| tables.log.is_none());
         let exists = |records: &RecordTables| {
@@ -91,7 +94,8 @@ impl RedbNote {
         self.absent.contains(&names.pattern())
     }
 
-    /// Reads a note. The notes of other formats are ignored.
+    /// Reads a note. Returns an empty note if the bytes are not a redb note, for example because
+    /// another format wrote them.
     pub fn read(note: &[u8]) -> RedbNote {
         serde_json::from_slice(note).unwrap_or_default()
     }
@@ -134,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn notes_of_other_formats_and_of_older_versions_are_read() {
+    fn notes_of_other_formats_are_ignored_and_those_of_older_versions_are_read() {
         let json = schemas::named("openraft-json").unwrap();
         for other in [&b""[..], b"rLg1", b"[1]", b"{\"logs\":3}"] {
             assert_eq!(RedbNote::read(other), RedbNote::default());

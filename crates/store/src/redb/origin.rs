@@ -17,13 +17,14 @@ pub struct RedbOrigin {
     pub format: Option<RedbFormat>,
     /// Names of the files, if each group had its own file in one directory.
     pub files: Option<Names>,
-    /// Options with which the log can usually be opened again without a search for its tables. They
-    /// name the tables themselves, unless the name of the schema already implies the tables.
+    /// Options with which the log can usually be opened again without a search for its tables. If
+    /// the name of the schema implies the tables, the options only name the schema. Otherwise they
+    /// name the tables.
     pub tables: RedbSchema,
 }
 
-/// Finds the origin of all groups of a store, or of the `chosen` one. `None` if the groups do not
-/// all have the same schema.
+/// Finds the origin of all groups of a store, or of the `chosen` one. Returns `None` unless all
+/// these groups have the same redb schema.
 ///
 /// # Errors
 /// If the state of a group cannot be read for a reason other than damage.
@@ -110,7 +111,7 @@ pub fn note_in_redb(options: &SinkOptions, state: &LogState) -> SharedBytes {
 }
 
 /// The origin note for a target that is neither FastLog nor a redb file with the same schema. A
-/// redb note is dropped unless it names the log's tables.
+/// [`RedbNote`] is kept only if it names the log's tables. Any other note is kept unchanged.
 pub fn note_for_other_format(state: &LogState) -> SharedBytes {
     let note = RedbNote::read(&state.note);
     match note.layout.is_none() && note != RedbNote::default() {

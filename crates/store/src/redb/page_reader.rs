@@ -45,7 +45,8 @@ impl Pages {
         self.place(offset, range.len() as u64)
     }
 
-    /// Offset of a page, if it lies inside the file and its region.
+    /// The offset of a page in the file. A redb file is divided into regions, and each page belongs
+    /// to one of them. Fails if the page is too large, or lies outside the file or its region.
     pub fn locate(&self, page: PageNumber) -> Result<u64, FaultKind> {
         let bounds = |what, value, limit| Err(FaultKind::Bounds { what, value, limit });
         if page.order() > ORDER_MAX {
@@ -72,7 +73,8 @@ impl Pages {
         Fault::new(Code::R119, kind).at(self.page_place(page))
     }
 
-    /// Calls `visit` with the offset and bytes of every page of the smallest size, in use or not.
+    /// Divides the file after its first page into pages of the smallest size, [`PAGE_BYTES`]. Calls
+    /// `visit` with the offset and bytes of each, whether or not it is in use.
     pub fn for_each_page(
         &self,
         mut visit: impl FnMut(u64, &[u8]) -> Result<(), StoreError>,

@@ -18,7 +18,8 @@
 //!
 //! An orphan is a page that the newest commit cannot reach through sound pages.
 //!
-//! If the table list is damaged, raftlog searches for an older one in the same way.
+//! Each commit also has a table list, which names its tables and their root pages. If that list is
+//! damaged, raftlog searches for an older one in the same way.
 
 mod commits;
 mod correct;
@@ -242,8 +243,8 @@ struct Search<'p> {
     /// Whether the newest sound commit is the last one that was written.
     has_last_commit: bool,
     found: FoundTables,
-    /// Checksums of sound pages that belong to other trees but have overwritten log pages. The
-    /// children of such pages are ignored.
+    /// A page of the log may have been overwritten with a sound page of another tree. These are the
+    /// checksums of such pages, whose children are ignored.
     foreign_checksums: BTreeSet<u128>,
 }
 
@@ -295,8 +296,8 @@ impl Search<'_> {
         {
             // Entries before `begin` were purged and are not missing.
             recovered.known.forget_damage_before(begin);
-            // If the state is older than the newest commit, more entries may have been purged
-            // since.
+            // If the state comes from an older commit, more entries may have been purged since
+            // then. So `begin` is known to be the first index only if the state is the newest.
             recovered.begin = Some(begin).filter(|_| salvaged.state == StateOrigin::Newest);
         }
         // The row count of a shared table does not apply to a single group.
@@ -341,7 +342,9 @@ impl Search<'_> {
         recovered: &mut Recovered,
         salvaged: &mut Salvaged,
     ) -> Result<Vec<LeafRun>, StoreError> {
-        // Values in an unknown encoding prove nothing.
+        // An entry in an orphaned page is recognised by the index and the term inside its value, so
+        // raw values, whose encoding is unknown, cannot be used. Neither can a table that several
+        // groups share.
         let is_provable =
             |log: &&GroupLog| log.group_number.is_none() && log.codec != ValueCodec::Raw;
         let only_log = only_log.filter(is_provable);
@@ -459,8 +462,9 @@ impl Search<'_> {
     }
 }
 
-/// Counts the entries in tables whose root page has no parent that confirms its checksum. If the
-/// newest commit keeps the term and vote in such a table, the state is marked as unproven.
+/// Counts the entries of unproven tables in `salvaged.unchecked`. A table is unproven if no parent
+/// page confirms the checksum of its root page. If the newest commit keeps the term and vote in
+/// such a table, the state is marked as unproven.
 fn count_unchecked(
     newest: Option<&GroupTables>,
     newest_entries: u64,

@@ -32,8 +32,8 @@ pub struct Schema {
     /// Whether this is a known project with fixed tables. In a generic schema, tables are
     /// identified by their contents.
     pub known: bool,
-    /// Whether a node may have one file per group. If not, files with numbered names are treated as
-    /// copies.
+    /// Whether a node may have one file per group. If not, files whose names differ only in a
+    /// number are treated as copies, and not as different groups.
     pub file_a_group: bool,
     /// The file format that the project's release of redb writes.
     pub redb_format: RedbFormat,

@@ -57,8 +57,8 @@ pub struct Transaction {
 impl Transaction {
     /// Begins a table, which is created even if it stays empty.
     pub fn begin_table(&mut self, name: String, (key, value): (KeyForm, ValueForm), is_log: bool) {
-        // Groups are sorted by name (10 before 9), so keys that contain a group number may arrive
-        // out of order.
+        // A `Pair` key consists of a group number and an index. Groups arrive sorted by name (10
+        // before 9), so such keys may arrive out of order.
         let (is_appended, rows) = (is_log && key != KeyForm::Pair, Vec::new());
         self.tables.push(TableRows { name, key, value, is_appended, rows });
         self.row_count += 1;
@@ -214,6 +214,7 @@ impl LogSink for RedbSink {
         target.add_records((group, state), &layout, self.format, &mut self.transaction)?;
         let (table, group_number) = target.log_table(group, &layout)?;
         let LogTables { names, key, value } = layout.logs;
+        // Create the log table even if it stays empty, unless the source had no such table either.
         if !target.had_no_table(&names, state) {
             self.transaction.begin_table(table.clone(), (key, value), IS_LOG);
         }

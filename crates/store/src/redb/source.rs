@@ -64,9 +64,9 @@ impl RedbStore {
         RedbStore::of_file(fs, path, lock, find)
     }
 
-    /// Opens the file of one `group` in a directory. `names` is the pattern of all file names. If
-    /// the contents do not prove that the file holds a log, the caller passes the `layout` of the
-    /// other files. The caller keeps the lock.
+    /// Opens the file of `group` in a directory that has one file per group. `names` is the pattern
+    /// that the names of these files follow. If this file's contents do not prove that it holds a
+    /// log, the caller passes the `layout` of the other files. The caller keeps the lock.
     pub fn open_as_group(
         fs: &dyn Fs,
         path: &Path,

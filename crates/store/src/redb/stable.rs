@@ -159,8 +159,9 @@ pub fn read_table(
     Ok((state_of_keys(stable, codec, std::slice::from_ref(&table.0)), faults))
 }
 
-/// The part of a row's key that names the record, or `None` if the row belongs to another group.
-/// Until the groups have been discovered, all rows belong to the unnamed group.
+/// The part of a row's key that names the record, or `None` if the row belongs to another group. If
+/// `group` is the unnamed group, the rows of all groups are accepted. This is how a table is read
+/// before its groups have been discovered.
 fn key_in_group<'k>(
     records: &RecordTables,
     table: &Table,
@@ -175,7 +176,8 @@ fn key_in_group<'k>(
     is_in_group.then_some(rest)
 }
 
-/// Checks the value of a stable key. For stores without separate record tables, such as RocksDB.
+/// Returns the fault if the value of a stable key does not decode as the record that the key names.
+/// This function is for stores without separate record tables, such as RocksDB.
 pub fn record_fault(key: &[u8], value: &[u8], codec: ValueCodec) -> Option<Fault> {
     fault_of(StateRecord::of(key, &[]), value, codec)
 }

@@ -27,7 +27,7 @@ pub struct Survey {
     pub damaged: bool,
     /// Number of damaged pages that were not reported because the fault limit was reached.
     pub unreported_damage: u64,
-    /// Number of sound pages.
+    /// Number of pages that are sound, or that [`Level::Quick`] skipped without reading them.
     pub pages: u64,
     /// Bytes in use in the sound pages.
     pub used_bytes: u64,
@@ -67,8 +67,9 @@ pub struct ReadPage<'v> {
     pub checked_bytes: u64,
 }
 
-/// Checks the trees of `commit`: table tree, tables, redb's own tables, and the freed tree. `roles`
-/// identifies the log and record tables. With [`Level::Quick`] most leaves are not read.
+/// Checks the trees of `commit`: the lists of tables, the user tables, redb's own tables, and the
+/// list of pages to be freed. `roles` says which tables hold entries, and which hold votes and
+/// other records. With [`Level::Quick`] most leaves are not read.
 /// `each_page` is called for every page that is read; if it returns `Break`, the result is `None`.
 pub fn survey(
     pages: &Pages,

@@ -107,9 +107,11 @@ pub fn tables_in(leaf: &Leaf, pages: &Pages) -> (Vec<Table>, Vec<Fault>) {
 }
 
 /// Returns every table below `root` that can be read, sorted by name, and the faults for the rest.
-/// In a sound file, no two tables have the same root page. Whenever a table has the same root page
-/// as an earlier one, the size of that page is added to a total. Once the total exceeds the file
-/// size, such tables are reported as faults and dropped. The root pages of the returned tables
+///
+/// In a sound file, no two tables have the same root page. A damaged file may list the same root
+/// page for very many tables, so such repetitions are limited. Whenever a table has the same root
+/// page as an earlier table, the size of that page is added to a total. Once the total exceeds the
+/// file size, such tables are reported as faults and dropped. The root pages of the returned tables
 /// therefore add up to at most twice the file size.
 pub fn read_tables(
     pages: &Pages,

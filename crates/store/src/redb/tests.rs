@@ -59,7 +59,8 @@ fn state_with_vote() -> LogState {
 enum LastEntrySize {
     /// The same size as the other entries.
     Small,
-    /// Larger than the transaction size limit, so it is written before the group ends.
+    /// Larger than the size limit of a transaction, so that the sink writes the entry without
+    /// waiting for the end of the group.
     Large,
 }
 
@@ -283,9 +284,9 @@ fn a_full_check_caches_entry_heads_unless_the_log_is_damaged() {
         assert_eq!((&before.0, before.1), (&after.0, after.1));
         assert_eq!((before.2, after.2), (61, 2), "one run per term");
     }
-    // Damage entry 25 in both groups. In tests, only the first damaged page gets a finding of its
-    // own, but the heads of both groups must show the damage. The payload of entry 25 is the byte
-    // 25 (0x19), repeated.
+    // Damage entry 25 in both groups. Its payload is the byte 25 (0x19), repeated. In test builds,
+    // `survey::FAULTS_MAX` is 1, so only the first damaged page gets a finding of its own. The
+    // heads of both groups must show the damage all the same.
     let fs: Arc<dyn Fs> = Arc::new(SimFs::new(Profile::StrictPosix));
     write(&fs, RedbFormat::V3, LastEntrySize::Small).expect("written");
     let file = fs.open(Path::new(TARGET), OpenMode::ReadWrite).expect("opened");

@@ -44,7 +44,9 @@ const ETCD: &[TypeRange] = &[
 const OPENBAO: &[TypeRange] = &[(16, 128, Release(2, 1, 0))];
 
 impl Product {
-    /// The release that introduced this request type, or `None` if every known release has it.
+    /// The release that introduced this request type. Returns `None` if the tables in this file do
+    /// not list the type: every known release has it, or raftlog does not know when it was
+    /// introduced.
     pub fn first_release_knowing(self, number: u64) -> Option<Release> {
         let types = match self {
             Product::Nomad => NOMAD,

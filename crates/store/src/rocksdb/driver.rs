@@ -52,7 +52,8 @@ fn groups_in(fs: &dyn Fs, names: &[PathBuf]) -> Vec<PathBuf> {
     if !is_nacos_dir && !names.iter().any(is_complete) {
         return Vec::new();
     }
-    // A group that lost `meta-data` or the contents of `log` must not go unnoticed.
+    // Now that this is known to be a directory of groups, accept incomplete groups too. A group
+    // that lost `meta-data` or the contents of `log` must not go unnoticed.
     let is_group = |dir: &&PathBuf| {
         (exists(&dir.join(META)) || exists(&dir.join(LOG))) && has_log(dir.as_path())
     };

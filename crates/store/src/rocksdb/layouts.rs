@@ -69,6 +69,7 @@ const fn profile(schema: &'static str, many_groups: bool, index_min: u64) -> Pro
             extensions: false,
             notes: true,
             nil_payload: true,
+            // Only TiKV's layout has many groups, and only its profile holds a commit index.
             commit: many_groups,
             vote: VoteForm::Both,
             stable_keys: true,
@@ -217,8 +218,9 @@ pub fn detect_layout(sample: &Sample) -> Option<(&'static Layout, ValueCodec)> {
 }
 
 /// Whether a database whose rows raftlog cannot read is probably a Raft log, judging by its column
-/// families. TiKV's log has only `default`, like many other databases, so it must also have region
-/// keys or be named like TiKV's log directory (`has_tikv_name`).
+/// families. TiKV's log has only the family `default`, like many other databases. So a database
+/// only counts as TiKV's log if it also has region keys, or is named like TiKV's log directory
+/// (`has_tikv_name`).
 pub fn is_unsupported_log(sample: &Sample, has_tikv_name: bool) -> bool {
     let is_tikv = has_tikv_name || sample.table_bounds.iter().any(|key| region_key(key).is_some());
     let fits = |layout: &Layout| {
@@ -256,8 +258,8 @@ impl Layout {
         self.families.iter().all(has) && (has_same_count || self.may_have_more)
     }
 
-    /// Whether a row is a valid entry or state record in this layout and this encoding. Other
-    /// layouts and encodings are not checked.
+    /// Whether a row is a valid entry or state record in this layout and the encoding `codec`. The
+    /// same row may be valid in other layouts or encodings too.
     fn recognises_row(
         &self,
         codec: ValueCodec,

@@ -1,6 +1,6 @@
-//! Lists the records of a RocksDB database with Raft logs, as `inspect --records` shows them. The
-//! database consists of parts: write batches in its write-ahead logs, and blocks in its tables. A
-//! record describes the entries of one Raft log in one part.
+//! Lists the records that `inspect --records` shows for a RocksDB database that contains Raft logs.
+//! The database consists of parts: write batches in its write-ahead logs, and blocks in its tables.
+//! A record describes the entries of one Raft log in one part.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;

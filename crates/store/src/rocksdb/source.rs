@@ -1,5 +1,5 @@
-//! Reads a RocksDB database that holds one or more Raft logs as a [`Store`]. TiKV has one log per
-//! region, which is its term for a Raft group.
+//! Reads a RocksDB database that holds one or more Raft logs as a [`Store`]. TiKV calls a Raft
+//! group a region, and has one log per region.
 //!
 //! SOFAJRaft keeps its vote and its snapshots next to the database. If they are missing, that is
 //! reported here too.
@@ -147,7 +147,8 @@ impl RocksDbStore {
     }
 
     /// Warns about deleting the directory of a log that SOFAJRaft cannot use. Operators are often
-    /// advised to do that, so the warning lists what they would lose.
+    /// advised to delete it, so the warning lists what they would lose. `None` for the logs of
+    /// other programs, and for a database that has its files and that RocksDB would open.
     fn deletion_warning(&self, fs: &dyn Fs, dir: &Path) -> Option<Fault> {
         let state = &self.groups.get(&GroupId::Unnamed)?.state;
         let behaviour = match (self.database.is_refused(), self.database.is_gone()) {
@@ -188,7 +189,8 @@ impl RocksDbStore {
 
     fn schema(&self) -> String {
         match self.codec {
-            // Other formats use this name for the encoding.
+            // The schema of an openraft log is the name of its encoding, because the other store
+            // formats use that name too.
             ValueCodec::Openraft(..) => self.codec.as_str().to_owned(),
             _ => self.layout.profile.schema.to_owned(),
         }
@@ -254,7 +256,8 @@ impl RocksDbStore {
     /// vote. d-engine saves the term and vote only when a node is stopped.
     fn use_term_of_log(&mut self, state: &mut LogState) -> Result<(), StoreError> {
         let Some(last) = state.bounds.map(IndexRange::last) else { return Ok(()) };
-        // An unreadable table or block with older rows may come first.
+        // Skip faults: before it yields the last entry, the iterator may report an unreadable table
+        // or block that holds older rows.
         let mut rows = self.log(NO_REGION).rows(IndexRange::single(last));
         let row = rows.find(|row| !matches!(row, Err(StoreError::Fault(_)))).transpose()?;
         let Some(row) = row else { return Ok(()) };
@@ -443,8 +446,8 @@ fn missing_vote_fault(fs: &dyn Fs, dir: &Path) -> Option<Fault> {
     (dir.ends_with("log") && is_in_group).then(|| fault.in_group(&GroupId::Unnamed))
 }
 
-/// The fault for a gap between SOFAJRaft's newest snapshot and its log. `None` if `dir` was copied
-/// without the snapshots.
+/// The fault for a gap between SOFAJRaft's newest snapshot and its log. `None` if there is no gap,
+/// or if `dir` was copied without the snapshots.
 fn missing_snapshot_fault(fs: &dyn Fs, dir: &Path, bounds: Option<IndexRange>) -> Option<Fault> {
     let before = bounds?.first().previous().filter(|before| *before > LogIndex(0))?;
     let folder = path_beside(dir, "../snapshot");

@@ -46,7 +46,8 @@ impl CorrectedView {
     /// When the file cannot be read.
     pub fn put(&mut self, path: &Path, offset_bytes: u64, bytes: &[u8]) -> Result<(), StoreError> {
         let file = self.view.open(path, OpenMode::ReadWrite).map_err(io_error("open", path))?;
-        // The write goes to memory, so it can only fail while reading the rest of the page.
+        // The write goes to a copy of the page in memory. The only step that can fail is reading
+        // the original page from the file, so an error is reported as a read error.
         file.write_at(offset_bytes, bytes).map_err(io_error("read", path))?;
         let len_bytes = bytes.len() as u64;
         self.places.push(Place { file: Arc::from(path), offset_bytes, len_bytes });

@@ -1,4 +1,5 @@
-//! Tracks which indexes of a damaged log have been recovered, and which ranges damage may hide.
+//! Tracks which indexes of a damaged log have been recovered, and in which index ranges entries may
+//! be missing because of damage.
 
 use raftlog_model::{IndexRange, LogIndex, Term};
 

@@ -128,8 +128,8 @@ pub fn read_without_checksum(
     read(fs, file, None)
 }
 
-/// Like [`read_without_checksum`], but also computes the checksum. `progress` is called with the number of bytes
-/// read so far, and can stop the read.
+/// Like [`read_without_checksum`], but also computes the checksum. `progress` is called with the
+/// number of bytes read so far, and can stop the read.
 ///
 /// # Errors
 /// When the file cannot be read.
@@ -385,7 +385,8 @@ fn add_numbers(value: Field<'_>, numbers: &mut Vec<u64>) {
     }
 }
 
-/// The snapshots in `dir`, and a fault of the given `severity` for each invalid file.
+/// The snapshots in `dir`, and a fault of the given `severity` for each file that is not a
+/// snapshot. Checksums are not verified here.
 ///
 /// # Errors
 /// When the directory cannot be listed or a file cannot be read.

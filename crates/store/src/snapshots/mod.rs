@@ -168,8 +168,9 @@ impl Checked {
 
 impl Snapshots {
     /// Lists the snapshots next to a store without reading their data. `None` if the format has no
-    /// snapshots, or if raftlog finds neither a snapshot directory nor a `peers.json`. But if a
-    /// hashicorp/raft log is at its usual path, a missing directory gives an empty list.
+    /// snapshots, or if raftlog finds neither a snapshot directory nor a `peers.json`. There is one
+    /// exception: if a hashicorp/raft log is at its usual path and the snapshot directory is
+    /// missing, the result is an empty list instead of `None`.
     ///
     /// # Errors
     /// When the files cannot be listed or read.
@@ -180,8 +181,8 @@ impl Snapshots {
         if description.format == Format::EtcdWal {
             return Snapshots::of_etcd(fs, &description.store);
         }
-        // d-engine uses both formats. Other programs use RocksDB too, but they name their snapshots
-        // differently.
+        // d-engine stores its log in either of these formats. Other programs use RocksDB too, but
+        // they name their snapshots differently, so `of_d_engine` finds none for them.
         if matches!(description.format, Format::DEngine | Format::RocksDb) {
             return Snapshots::of_d_engine(fs, &description.store);
         }
@@ -350,8 +351,9 @@ impl Snapshots {
     /// Records the first index of the log that the snapshots belong to.
     pub(crate) fn set_first_log_index(&mut self, first: LogIndex) {
         self.first_log_index = Some(first);
-        // A server with every entry needs no snapshot. The operator may have renamed the directory
-        // on purpose, because the snapshots were broken.
+        // A server whose log has every entry needs no snapshot, so a renamed snapshot directory is
+        // not reported. The operator may have renamed it on purpose, because the snapshots were
+        // broken.
         if first <= LogIndex(1) {
             self.renamed_directory = None;
         }
@@ -573,7 +575,8 @@ fn renamed_directory(fs: &dyn Fs, dir: &Path) -> Option<Fault> {
         let names = fs.list(path).unwrap_or_default();
         names.iter().take(SNAPSHOTS_MAX).any(|name| fs.metadata(&name.join(META)).is_ok())
     };
-    // Listing the parent may be denied, although files in it can be opened.
+    // Permissions may forbid listing the parent even though files in it can be opened. So if the
+    // listing fails, the search just finds nothing.
     let other = fs.list(parent_of(dir)).ok()?.into_iter().find(has_snapshots)?;
     let (from, to) = (quoted_path(&other), quoted_path(dir));
     let remove_empty = if is_empty { format!("rmdir {to} && ") } else { String::new() };

@@ -1,4 +1,5 @@
-//! Parses `peers.json`, the file in which an operator sets a server's members for its next start.
+//! Parses `peers.json`, the file in which an operator lists the cluster members that a server is to
+//! use from its next start on.
 //!
 //! The file contains an array of servers (`[{"id": "...", "address": "...", "non_voter": false}]`).
 //! Before version 3 of the hashicorp/raft protocol, it can also be an array of addresses

@@ -28,8 +28,9 @@ pub(super) struct StateDescription {
     pub(super) crc: Option<u64>,
     /// Location of `meta.json`, for faults.
     pub(super) meta: Place,
-    /// Set if the directory name differs from the ID in `meta.json`, so that hashicorp/raft would
-    /// look for the state elsewhere. `check` then returns this value without reading the state.
+    /// Set if the directory name differs from the ID in `meta.json`. In that case hashicorp/raft
+    /// would look for the state elsewhere, and `check` returns this value without reading the
+    /// state.
     pub(super) wrong_name: Option<CheckResult>,
 }
 

@@ -71,7 +71,7 @@ const PEERS_USED: (Code, Severity) = (Code::R110, Severity::Info);
 const PEERS_NOT_USED: (Code, Severity) = (Code::R110, Severity::Warning);
 
 #[test]
-fn only_an_existing_directory_proves_that_there_are_no_snapshots() {
+fn a_missing_directory_proves_nothing_if_the_product_is_unknown() {
     let directory = TestDirectory::new();
     let found = directory.beside(None).expect("in view");
     assert_eq!(found.list().len(), 0);

@@ -201,7 +201,8 @@ impl VfsFile for OsFile {
     }
 
     fn write_past_cache(&self, offset: u64, pieces: &[&[u8]]) -> io::Result<()> {
-        // Direct writes use a second descriptor, so the kernel does not enforce this one's mode.
+        // Direct writes use a second descriptor, so the kernel would allow them even if this file
+        // was opened read-only. The mode must therefore be checked here.
         self.mode.check_writable()?;
         let direct = self.direct.get_or_init(|| Direct::open(&self.file).ok());
         let direct = direct.as_ref().ok_or(io::ErrorKind::Unsupported)?;

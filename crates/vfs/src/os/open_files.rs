@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 
 use crate::{Holder, Writers, parent_of};
 
-/// `O_ACCMODE`: the bits in the flags of a descriptor that are 0 if it is read-only.
+/// `O_ACCMODE`: the mask for the access mode in a descriptor's flags. The access mode is 0 if the
+/// descriptor is read-only.
 const ACCESS_MODE: u32 = 0o3;
 
 /// How many other processes were found.
@@ -53,7 +54,8 @@ pub(super) fn visit_descriptors(
         let descriptors = match fs::read_dir(process.join("fd")) {
             Ok(descriptors) => descriptors,
             Err(error) => {
-                // Any other error means that the process has ended.
+                // Count only a lack of permission. Any other error means that the process has
+                // ended.
                 counts.hidden += u64::from(error.kind() == io::ErrorKind::PermissionDenied);
                 continue;
             }

@@ -290,8 +290,9 @@ impl PossibleContents {
         possible
     }
 
-    /// Adds a page set, and the sizes that share it, each with the call that set it. The same size
-    /// may come from several calls.
+    /// Adds a page set, and the file sizes that use this page set. Each size is paired with the
+    /// call that gave the file that size, if there is such a call. The same size may come from
+    /// several calls.
     fn add(&mut self, pages: Vec<PossiblePage>, sizes: &[(Option<CallNo>, u64)]) {
         let first = self.sizes.len();
         for (call, size_bytes) in sizes {
@@ -379,8 +380,8 @@ struct LostShrink {
 /// events. If `data_first` is set, it is also called for each allocation.
 ///
 /// With `data_first`, pages reach the disk before the size that makes them visible, as in ext4. So
-/// a page that a write added to the file always has one of its written versions, unless a surviving
-/// allocation covers it.
+/// if a write added a page to the file, the page always has one of its written versions. The
+/// exception is a page that lies within a surviving allocation: it may also have its base version.
 fn possible_pages(
     file: &FileNode,
     mut survives: impl FnMut(&Event) -> bool,

@@ -347,7 +347,7 @@ impl Disk {
         Ok(())
     }
 
-    /// Syncs a file; `data_only` means `sync_data`.
+    /// Syncs a file. `data_only` is true for a call of `sync_data`, and false for a call of `sync`.
     pub(super) fn sync_file(&mut self, ino: Ino, data_only: bool) -> io::Result<()> {
         match self.profile {
             Profile::StrictPosix | Profile::Kill | Profile::Drop => {

@@ -1,8 +1,8 @@
 //! A file on the simulated disk, with its pending changes: those that no sync has made durable.
 //!
-//! On ext4 and XFS, all files share one journal. It records names and some size changes, but no
-//! pages. Syncing any file commits the journal, so another file's size can become durable before
-//! that file's pages do.
+//! On ext4 and XFS, all files share one journal. It records file names and some size changes, but
+//! not the contents of pages. Syncing any one file commits the journal for all files. So the new
+//! size of a file that was not synced can become durable before its pages do.
 
 use std::sync::Arc;
 
@@ -19,8 +19,9 @@ pub(super) struct FileNode {
     pub(super) durable: Arc<Content>,
     /// All pending changes, oldest first.
     pub(super) events: Vec<Event>,
-    /// Pages that count as clean after a failed sync. Programs may see them, but they never reach
-    /// the disk unless they are written again.
+    /// Pages that a failed sync did not write, but that the kernel treats as written. Programs may
+    /// still read their contents, but these pages never reach the disk unless they are written
+    /// again.
     lost_pages: Vec<PageNo>,
     pub(super) attributes: Attributes,
 }
@@ -194,8 +195,9 @@ impl FileNode {
             self.lost_pages = lost;
             return;
         }
-        // If the file was truncated in the meantime, everything past the smallest size it had reads
-        // as zeros, regardless of what the disk still holds.
+        // The file may have been truncated since the last successful sync. Then everything beyond
+        // the smallest size that the file had in that time reads as zeros, regardless of what the
+        // disk still holds.
         let shortest_bytes = self
             .events
             .iter()

@@ -1,5 +1,5 @@
 //! The simulated disk as a file system, with fault injection, a callback before each change, and a
-//! trace of all calls.
+//! trace of calls.
 
 use std::collections::HashMap;
 use std::io;
@@ -63,13 +63,15 @@ impl SimFs {
         self.state().disk.clone()
     }
 
-    /// How many calls have changed this disk. This is also the next such call's sequence number.
+    /// How many calls have tried to change this disk, not counting `set_attributes`. This is also
+    /// the sequence number of the next such call.
     pub fn calls(&self) -> CallNo {
         self.state().disk.next_call()
     }
 
-    /// Calls `watcher` before every call that changes the disk, in the same thread. The watcher
-    /// must not use this file system, which is locked, but can read the disk from the [`Moment`].
+    /// Calls `watcher` in the same thread before every call that changes the disk, except
+    /// `set_attributes`. The watcher must not use this file system, which is locked, but can read
+    /// the disk from the [`Moment`].
     pub fn watch(&self, watcher: impl FnMut(&Moment<'_>) + Send + 'static) {
         self.state().watcher = Some(Box::new(watcher));
     }
@@ -89,7 +91,7 @@ impl SimFs {
         self.state().faults_hit
     }
 
-    /// Starts recording all calls.
+    /// Starts recording calls. Calls for locks, metadata and attributes are not recorded.
     pub fn start_trace(&self) {
         self.state().trace = Some(Vec::new());
     }

@@ -58,7 +58,7 @@ impl Default for ImageSampling {
 /// The images to try for one disk. Listed images come first, followed by sampled images.
 pub struct Images {
     disk: Disk,
-    tries: ImageSampling,
+    sampling: ImageSampling,
     /// Every possible layout if all images are listed, otherwise none.
     layouts: Vec<Arc<Layout>>,
     /// How many images are listed.
@@ -169,16 +169,16 @@ pub enum Decision {
 
 impl Disk {
     /// The states in which a power cut may leave this disk.
-    pub fn images(&self, tries: ImageSampling) -> Images {
-        Images::new(self.clone(), tries)
+    pub fn images(&self, sampling: ImageSampling) -> Images {
+        Images::new(self.clone(), sampling)
     }
 }
 
 impl Images {
-    fn new(disk: Disk, tries: ImageSampling) -> Images {
+    fn new(disk: Disk, sampling: ImageSampling) -> Images {
         let mut images = Images {
             disk,
-            tries,
+            sampling,
             layouts: Vec::new(),
             listed: 0,
             draws: Vec::new(),
@@ -189,15 +189,15 @@ impl Images {
         if images.try_list() {
             images.listed = images.len;
             // If there is only one image, nothing is pending that could be torn.
-            let can_tear = tries.torn != Torn::No && images.len > 1;
-            let torn_images = if can_tear { tries.torn_more } else { 0 };
+            let can_tear = sampling.torn != Torn::No && images.len > 1;
+            let torn_images = if can_tear { sampling.torn_more } else { 0 };
             images.draws = (0..torn_images).map(|_| Draw::Torn).collect();
         } else {
             images.layouts.clear();
             let pending = images.pending(|_| true).into_iter();
             let mut calls: Vec<CallNo> = pending.map(|(call, _)| call).collect();
             calls.dedup();
-            images.draws = plan_draws(&calls, tries);
+            images.draws = plan_draws(&calls, sampling);
         }
         images.len = images.listed + images.draws.len() as u64;
         images
@@ -222,7 +222,7 @@ impl Images {
     pub fn choose(&mut self, no: ImageNo, choice: &mut Choice) {
         *choice = match no.0.checked_sub(self.listed) {
             Some(sample) => {
-                let dice = Dice::new(self.tries.seed.part(no.0));
+                let dice = Dice::new(self.sampling.seed.part(no.0));
                 self.choose_sampled(self.draws[sample as usize], dice)
             }
             None => self.choose_listed(no.0),
@@ -256,7 +256,7 @@ impl Images {
             let size = draw.choose_size(possible, &mut dice);
             let version = |page: &PossiblePage| {
                 let version = draw.choose_version(page, &mut dice);
-                (version, torn_page(page, version, draw, self.tries, &mut dice))
+                (version, torn_page(page, version, draw, self.sampling, &mut dice))
             };
             ChosenFile { size, pages: possible.visible(size).map(version).collect() }
         };
@@ -353,7 +353,7 @@ impl Images {
 
     /// Lists every possible layout, and counts the images. Returns false if there are too many.
     fn try_list(&mut self) -> bool {
-        let limit = self.tries.exhaustive_max;
+        let limit = self.sampling.exhaustive_max;
         let survivors: Vec<(KeptNames, Surviving)> = match self.disk.profile {
             Profile::StrictPosix => match KeptNames::all(&self.disk.name_events, limit) {
                 Some(all) => all.into_iter().map(|kept| (kept, Surviving::ALL)).collect(),
@@ -371,7 +371,8 @@ impl Images {
         let mut seen = HashSet::new();
         for (kept, surviving) in survivors {
             let layout = self.new_layout(kept, surviving, self.len);
-            // Changes in a directory that did not survive make no difference.
+            // If a directory did not survive, the changes inside it make no difference. So
+            // different sets of kept names can give the same layout, which is listed only once.
             if self.disk.profile == Profile::StrictPosix && !seen.insert(layout.tree.identity) {
                 continue;
             }
@@ -389,7 +390,8 @@ impl Images {
         KeptNames::before(&self.disk.name_events, surviving.end())
     }
 
-    /// The pending changes that reach the disk in order, so that only a prefix can survive.
+    /// Those pending changes that reach the disk in the order in which they were made. If one of
+    /// them survives a power cut, all earlier ones survive too.
     fn journal(&self) -> Vec<(CallNo, ChangeNo)> {
         let in_order = self.disk.profile == Profile::NoReorder;
         self.pending(|event| in_order || event.waits_for_journal())

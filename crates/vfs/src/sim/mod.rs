@@ -11,12 +11,12 @@
 //!
 //! ```
 //! use std::path::Path;
-//! use raftlog_vfs::sim::{Profile, SimFs, Tries};
+//! use raftlog_vfs::sim::{ImageSampling, Profile, SimFs};
 //! use raftlog_vfs::{OpenMode, Vfs};
 //!
 //! let fs = SimFs::new(Profile::StrictPosix);
 //! fs.open(Path::new("/a"), OpenMode::CreateNew)?.write_at(0, b"hello")?;
-//! let images = fs.disk().images(Tries::default());
+//! let images = fs.disk().images(ImageSampling::default());
 //! assert!(images.is_exhaustive());
 //! let survivors = images.distinct().filter(|image| {
 //!     SimFs::on(image.disk.clone()).open(Path::new("/a"), OpenMode::Read).is_ok()
@@ -28,15 +28,17 @@
 //!
 //! # Details that `docs/crash-model.md` leaves out
 //!
-//! - strict-posix: a file may have any size that it had after a call. If that call came after a
-//!   shrink (truncation), the shrink has survived too. A write that extends the file by several
-//!   pages adds only its final size to the possible sizes.
+//! - strict-posix: after a power cut, a file may have its last durable size, or any size that it
+//!   had at the end of a later call. If it has the size from a call that came after a shrink
+//!   (truncation), that shrink has survived too. A write that extends the file by several pages
+//!   adds only its final size to the possible sizes.
 //! - If a shrink (truncation) does not survive, the truncated range keeps its content from just
 //!   before the shrink, regardless of later writes. The rest of the file may have any version.
-//! - ext4-ordered: a page that a write added to the file always has one of its written versions,
-//!   unless an allocation in the surviving journal covers it. A file may end at a page boundary, or
-//!   at any size that it had after a call. If only page boundaries were allowed, an image could be
-//!   possible at one moment and impossible after the next write.
+//! - ext4-ordered: if a write added a page to the file, the page always holds data that was written
+//!   to it. The exception is a page whose space was also allocated in advance: if that allocation
+//!   survives in the file system's journal, the page may hold zeros. A file may end at a page
+//!   boundary, or at any size that it had after a call. If only page boundaries were allowed, an
+//!   image could be possible at one moment and impossible after the next write.
 //! - After a failed `sync_dir`, the names in the directory are still pending.
 //! - After a failed file sync, the file's size changes are still pending.
 

@@ -58,7 +58,7 @@ impl fmt::Display for Profile {
 }
 
 /// How finely a power cut may mix old and new bytes within a 4096-byte page. Such a page is called
-/// torn. [`Tries`](super::Tries) controls when torn pages are tried.
+/// torn. [`ImageSampling`](super::ImageSampling) controls when torn pages are tried.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Torn {
     /// Pages are never torn.

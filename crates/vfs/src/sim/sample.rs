@@ -29,14 +29,14 @@ pub(super) enum Draw {
 }
 
 /// One [`Draw`] for each sampled image. `calls` are the calls with pending changes.
-pub(super) fn plan_draws(calls: &[CallNo], tries: ImageSampling) -> Vec<Draw> {
-    let isolated = sample_calls(calls, tries.seed);
+pub(super) fn plan_draws(calls: &[CallNo], sampling: ImageSampling) -> Vec<Draw> {
+    let isolated = sample_calls(calls, sampling.seed);
     let mut draws = vec![Draw::Eighths(0), Draw::Eighths(8)];
     draws.extend(isolated.iter().map(|call| Draw::Only(*call)));
     draws.extend(isolated.iter().map(|call| Draw::Except(*call)));
     let random = [Draw::Uniform, Draw::Eighths(7), Draw::Eighths(1), Draw::Eighths(4)];
-    draws.extend(random.into_iter().cycle().take(usize::try_from(tries.samples).unwrap_or(0)));
-    draws.truncate(usize::try_from(tries.samples).unwrap_or(usize::MAX).max(2));
+    draws.extend(random.into_iter().cycle().take(usize::try_from(sampling.samples).unwrap_or(0)));
+    draws.truncate(usize::try_from(sampling.samples).unwrap_or(usize::MAX).max(2));
     draws
 }
 
@@ -69,7 +69,8 @@ impl Draw {
         matches!(self, Draw::Uniform | Draw::Eighths(1..=7) | Draw::Torn)
     }
 
-    /// Chooses the prefix of `journal` that survives.
+    /// Chooses the prefix of `journal` that survives. The journal is the file system's record of
+    /// name changes, and of the file sizes set by shrinks and allocations.
     pub(super) fn surviving(self, journal: &[(CallNo, ChangeNo)], dice: &mut Dice) -> Surviving {
         match self {
             Draw::Only(only) => {
@@ -126,10 +127,10 @@ pub(super) fn torn_page(
     page: &PossiblePage,
     chosen: usize,
     draw: Draw,
-    tries: ImageSampling,
+    sampling: ImageSampling,
     dice: &mut Dice,
 ) -> Option<Page> {
-    let ImageSampling { torn, psow, .. } = tries;
+    let ImageSampling { torn, psow, .. } = sampling;
     let probability = if draw == Draw::Torn { 8 } else { 2 };
     if !draw.can_tear()
         || torn == Torn::No

@@ -1,6 +1,6 @@
 //! Benchmarks other projects' log engines ("peers"), which are compiled in only with the
-//! `bench-peers` feature. Appends are measured for every peer, and reads for those that can look up
-//! entries by index.
+//! `bench-peers` feature. Appends are measured for every peer. Reads are measured only for the
+//! peers that can look up entries by index.
 
 mod fjall;
 mod okaywal;

@@ -1,5 +1,5 @@
-//! Benchmarks okaywal. Each call writes one okaywal entry, with one chunk per Raft entry. okaywal
-//! always syncs, and cannot look up entries by index.
+//! Benchmarks okaywal. Each call to `append` writes one okaywal entry, with one chunk per Raft
+//! entry. okaywal always syncs, and cannot look up entries by index.
 
 use okaywal::{LogVoid, WriteAheadLog};
 

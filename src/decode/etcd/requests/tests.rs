@@ -97,7 +97,7 @@ fn has_part_of_secret(bytes: &[u8]) -> bool {
 }
 
 #[test]
-fn a_request_with_a_password_shows_only_its_name_and_user() {
+fn a_request_with_a_password_shows_its_user_but_not_the_password() {
     for (whole, user) in requests_with_password() {
         for values in [Values::Sizes, Values::Shown] {
             let decoded = request(&whole, values).expect("known");

@@ -242,7 +242,7 @@ fn oversized_fields_are_refused_before_they_are_written() {
 }
 
 #[test]
-fn an_unknown_record_type_counts_as_newer_but_an_impossible_length_does_not() {
+fn an_unknown_record_type_may_come_from_a_newer_version_but_an_impossible_length_cannot() {
     // A record is a type byte, a four-byte body length, and a body that starts with the group
     // number.
     let unknown_type = [200, 1, 0, 0, 0, 7];

@@ -52,7 +52,8 @@ pub fn mend_names(mended: &mut CorrectedView, path: &Path) -> Result<(), StoreEr
     Ok(())
 }
 
-/// Corrects every leaf with one wrong byte in the file at `path`, which has pages of `page_bytes`.
+/// Corrects every leaf that has exactly one wrong byte. `path` is the BoltDB file, and `page_bytes`
+/// is its page size.
 pub fn mend_leaves(
     mended: &mut CorrectedView,
     path: &Path,
@@ -103,7 +104,9 @@ pub fn wrong_bytes(
     Ok(wrong)
 }
 
-/// Finds the only byte of a leaf that contradicts the others. Returns its offset and correct value.
+/// Finds the only byte of a leaf that contradicts the others. Returns that byte's offset and
+/// correct value. Returns `None` if no byte is wrong, if several are, or if the page is not a leaf
+/// of a log.
 fn wrong_byte(page: u64, bytes: &[u8]) -> Option<(usize, u8)> {
     // The element count can be read from two fields: the count in the header, and the distance from
     // the first element to its key, which spans the whole element array.
@@ -158,9 +161,10 @@ fn differences(page: u64, bytes: &[u8], count: usize) -> Option<Vec<(usize, u8)>
 }
 
 /// Returns the index and end offset of the entry whose element is at `element` and whose key is at
-/// `start`. The end follows from the value size in this element, or from the key offset in the
-/// next. Either may be wrong, so an end is accepted only if the value decodes. `previous` is the
-/// index of the previous entry.
+/// `start`. The end can be computed from the value size in this element, or from the key offset in
+/// the next element. Either field may be wrong, so an end is accepted only if the value decodes up
+/// to exactly that offset and has a higher index than `previous`, the index of the previous entry.
+/// Returns `None` if neither end is accepted.
 fn entry(
     buffer: &SharedBytes,
     (element, start): (usize, usize),

@@ -23,7 +23,8 @@ fn recovered(runs: &[(u64, u64, u64)], damaged: &[(u64, Option<u64>)]) -> Recove
 /// Entries, each given as index and term.
 type Rows = Vec<(u64, u64)>;
 
-/// Entries that were found in other pages.
+/// Copies of entries that a search found outside the readable part of the log's tree. Each is given
+/// as index and term.
 fn found_entries(rows: &[(u64, u64)]) -> NewestEntries<LeafPlace> {
     let mut found = NewestEntries::default();
     for (index, term) in rows {
@@ -75,6 +76,8 @@ fn only_a_later_entry_of_the_same_term_proves_an_old_copy() {
 
 #[test]
 fn entries_in_a_page_in_use_need_no_other_proof() {
+    // Adds entries 3 and 4, found in leaves that are in use. `unreadable` is the number of pages
+    // that are in use but damaged.
     let added = |recovered: &mut Recovered, unreadable| {
         rows(&add_in_use(recovered, found_entries(&[(3, 1), (4, 2)]), unreadable))
     };

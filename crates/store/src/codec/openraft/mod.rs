@@ -8,13 +8,14 @@
 //! | Vote | leader id (term, node), committed | leader id (term, voted for or none), committed |
 //!
 //! Values in msgpack and JSON describe their own structure. Values in postcard and bincode do not,
-//! so almost any bytes can be read as a LogId. The only possible check is that its index matches
-//! the entry's key. raftlog reads the payload's variant, but not its contents.
+//! so almost any bytes can be read as a LogId. The only possible check is that the index in the
+//! LogId matches the entry's key. raftlog reads which variant a payload is, but does not decode
+//! what the variant contains.
 //!
 //! A store also keeps records other than entries: the vote, and the last purged and committed
 //! LogIds. A record may have no value yet, so some programs wrap it in an Option (a leading 0 or 1
-//! byte in postcard and bincode), while others write the bare value. The stored length tells the
-//! two apart.
+//! byte in postcard and bincode), while others write the bare value. The length of the stored
+//! record shows whether it is wrapped.
 
 mod json;
 
@@ -379,7 +380,8 @@ fn record<T>(
     }
 }
 
-/// Reads a LogId. `Some(None)` means that the record exists but is an empty Option.
+/// Reads a LogId. `Some(None)` means that the record exists but is an empty Option, and `None` that
+/// the value is not a LogId.
 pub(super) fn log_id(
     encoding: Encoding,
     leader: LeaderIdForm,
@@ -391,7 +393,8 @@ pub(super) fn log_id(
     }
 }
 
-/// Reads a vote. `Some(None)` means that the record exists but is an empty Option.
+/// Reads a vote. `Some(None)` means that the record exists but is an empty Option, and `None` that
+/// the value is not a vote.
 pub(super) fn vote(
     encoding: Encoding,
     leader: LeaderIdForm,

@@ -25,10 +25,10 @@ const CONF_CHANGE: u64 = 1;
 const CONF_CHANGE_V2: u64 = 2;
 
 /// Returns a fault if a record of type "entry" is probably something else: its term or index is 0,
-/// or it lacks the contents that its type requires. An entry of type `CONF_CHANGE_V2` without
-/// contents is legal, so it is reported only if it would also make sense as the next state.
-/// `previous` is the last state before the record, and `last_index` is the last index of the log at
-/// that point.
+/// or it lacks the contents that its entry type requires. The entry type `CONF_CHANGE_V2` needs no
+/// contents, so such an entry is reported only if its fields would also make sense as the next
+/// state. `previous` is the last state before the record, and `last_index` is the last index of the
+/// log at that point.
 #[inline]
 pub fn fault_if_not_entry(
     parts: &EntryParts,
@@ -70,7 +70,7 @@ pub fn fault_if_not_state(state: &State) -> Option<FaultKind> {
 fn wrong_type(expected: &str, found: &str) -> FaultKind {
     FaultKind::Broken {
         message: format!(
-            "a record is {found}. Its type may be damaged, because no checksum covers it"
+            "a record is {found}. Its type may be damaged, because no checksum covers that field"
         ),
         expected: expected.to_owned(),
         found: Some(found.to_owned()),

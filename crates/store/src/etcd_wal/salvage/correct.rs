@@ -41,7 +41,8 @@ pub fn mend_records(mended: &mut CorrectedView, dir: &Path) -> Result<(), StoreE
                     // The initial checksum can only be verified against the records after it.
                     let sources = segments.iter().map(|segment| &segment.source);
                     let Some(first) = first_checksum(source, frame, sources)? else {
-                        // Skip the metadata record too, because correcting it would be a guess.
+                        // It is unknown whether this record or the metadata record after it is
+                        // damaged. Skip both, because a correction would be a guess.
                         checksum = frames.step()?.ok().map(|metadata| metadata.crc);
                         continue;
                     };
@@ -71,10 +72,11 @@ pub fn mend_records(mended: &mut CorrectedView, dir: &Path) -> Result<(), StoreE
     Ok(())
 }
 
-/// The initial checksum of a log. `begin` is the checksum record at the start of `source`, and the
-/// metadata record follows it. If the two disagree, either may be damaged: later checksums are
-/// valid in both cases, so the evidence must come from elsewhere, such as the log's other
-/// `segments`. Returns `None` if there is no such evidence.
+/// Determines the initial checksum of a log. `begin` is the checksum record at the start of
+/// `source`, and the metadata record follows it. If these two records disagree, either of them may
+/// be the damaged one. The later records cannot show which, because their checksums are valid in
+/// both cases. So the evidence must come from elsewhere, such as the log's other `segments`.
+/// Returns `None` if there is no such evidence.
 fn first_checksum<'s>(
     source: &Source,
     begin: &Frame,
@@ -102,7 +104,8 @@ fn first_checksum<'s>(
         }
     }
     // A wrong byte among the first four bytes of the metadata has the same effect as a wrong byte
-    // in the initial checksum. Only a later one is unambiguous.
+    // in the initial checksum. So the metadata is known to be the damaged part only if the wrong
+    // byte comes after those four bytes.
     let len_bytes = data.len() as u64;
     let wrong = crc32c_wrong_byte(next.crc ^ crc32c_resumed(stored, data), len_bytes);
     Ok(wrong.filter(|(from_end, _)| from_end.saturating_add(4) < len_bytes).map(|_| stored))

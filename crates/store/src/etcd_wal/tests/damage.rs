@@ -225,6 +225,8 @@ fn a_repair_starts_after_a_snapshot_and_ends_at_the_next_damage() {
         let bounds = (indexes.first().copied(), indexes.last().copied());
         (bounds, result.open_begin, result.open_end.map(|at| at.map(|at| at.0)), messages)
     };
+    // `bounds` holds the first and the last saved index. `begin` says whether entries may be
+    // missing before them, and `end` is set if entries may be missing after them.
     let (bounds, begin, end, messages) = salvaged(&[(0, 3)]);
     assert_eq!((bounds, begin, end), ((Some(46), Some(100)), false, None), "{messages}");
     // Entry 91 is damaged too, so the copy ends with entry 90.

@@ -1,7 +1,7 @@
 //! Corrects single-byte errors in a hashicorp/raft-wal log. A segment consists of batches of
 //! frames, and each batch ends with a commit frame that holds a checksum. If a batch has one wrong
-//! byte, the checksum identifies it. The segment list in `wal-meta.db` has no checksum, so a wrong
-//! character there is found by trying replacements until the JSON parses.
+//! byte, the checksum shows which byte it is. The segment list in `wal-meta.db` has no checksum, so
+//! a wrong character there is found by trying replacements until the JSON parses.
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -91,9 +91,10 @@ pub fn correct_segment_list(mended: &mut CorrectedView, path: &Path) -> Result<(
     }
 }
 
-/// Finds a single wrong character in `list`. Returns its position and the right character. If a
-/// digit was corrupted, several replacements parse. In that case this returns the lowest digit,
-/// and the number is corrected later from the segment contents.
+/// Finds a single wrong character in `list`. Returns its position and the right character, or
+/// `None` if the list already parses or no replacement makes it parse. If a digit was corrupted,
+/// several replacements make the list parse. In that case this function returns the lowest digit
+/// that does, and the number is corrected later from the segment contents.
 fn wrong_character(list: &mut [u8]) -> Option<(usize, u8)> {
     let error = serde_json::from_slice::<SegmentList>(list).err()?;
     let end = error.column().saturating_add(1).min(list.len());
@@ -160,8 +161,8 @@ pub fn correct_segment(
     }
 }
 
-/// Finds a single wrong byte in the frames or the checksum of a batch. Returns its offset and the
-/// bits to flip.
+/// Finds a single wrong byte in the frames or the checksum of a batch. Returns the byte's offset
+/// and the bits to flip, or `None` if no single byte explains the wrong checksum.
 fn wrong_byte(batch: &Batch) -> Option<(u64, u8)> {
     let difference = (batch.stored_checksum ^ batch.computed_checksum).to_le_bytes();
     let mut wrong = difference.iter().enumerate().filter(|(_, bits)| **bits != 0);
@@ -174,10 +175,11 @@ fn wrong_byte(batch: &Batch) -> Option<(u64, u8)> {
     Some((batch.commit_at.checked_sub(from_end.checked_add(1)?)?, bits))
 }
 
-/// Finds a single wrong byte in a frame header of the batch at `start`. Returns its offset and the
-/// bits to flip. Such a byte hides where the next frame and the commit begin, so this tries every
-/// value of every header byte until the batch ends in a commit with a matching checksum. A failed
-/// search subtracts the number of bytes it checked from `bytes_left`.
+/// Finds a single wrong byte in a frame header of the batch at `start`. Returns the byte's offset
+/// and the bits to flip, or `None` if there is no such byte. A wrong header byte hides where the
+/// next frame and the commit begin. So this function tries every value of every header byte until
+/// the batch ends in a commit with a matching checksum. A failed search subtracts the number of
+/// bytes it checked from `bytes_left`.
 fn wrong_header_byte(
     frames: &mut Frames<'_>,
     start: u64,

@@ -65,9 +65,9 @@ fn damage_in_deleted_entries_loses_nothing() {
     assert_eq!(salvage.state(&GroupId::Unnamed).bounds, Some(range(41, 60)));
 }
 
-/// A log whose sealed segment has 19 batches. The `uncorrectable` batches after the first each have
-/// two wrong bytes. The second-to-last batch has one wrong byte in a frame header, which can only
-/// be found by trying all byte values.
+/// A log whose sealed segment has 19 batches. The first batch is sound. The next batches have two
+/// wrong bytes each, and `uncorrectable` is their number. The second-to-last batch has one wrong
+/// byte in a frame header, which can only be found by trying all byte values.
 fn with_uncorrectable_batches(uncorrectable: usize) -> Arc<dyn Fs> {
     let mut sealed = RawSegment::sealed(1, 0, &[20; 19]);
     for start in &sealed.starts[1..=uncorrectable] {

@@ -47,8 +47,8 @@ pub(super) fn find_as_given(
     let codec = given.codec.or(named.filter(|schema| !schema.known).map(|schema| schema.codec));
     let logs = given.group_pattern.as_ref().or(given.logs_table.as_ref());
     let logs = logs.map(|logs| Names::of_pattern(logs));
-    let given_tables = Given { pages, tables, project, logs, codec };
-    given_tables.assign(given.conf_table.as_deref()).map(Some)
+    let search = Given { pages, tables, project, logs, codec };
+    search.assign(given.conf_table.as_deref()).map(Some)
 }
 
 impl Given<'_> {
@@ -134,7 +134,8 @@ impl Given<'_> {
             let of_group = |records: &RecordTables| {
                 let names = match &names.bare {
                     _ if *names == known.layout.logs.names => records.names.clone(),
-                    // The operator named the table of one group only.
+                    // The operator named the table of one group only: `names` holds a fixed table
+                    // name (`bare`), and no text to put around a group's name (`around`).
                     Some(bare) if names.around.is_none() => {
                         let table = records.names.table(&known.layout.logs.names.group(bare)?)?;
                         Names { bare: Some(table.into()), around: None }
@@ -162,6 +163,7 @@ impl Given<'_> {
             let groups: Vec<GroupId> = logs.filter_map(|table| names.group(&table.name)).collect();
             find_record_tables(self.pages, self.tables, codec, (names, &groups))
         };
+        // Without `around`, `names` is the name of a single table rather than a pattern.
         let only_log = self.table_named(names).filter(|_| names.around.is_none());
         let Some(log) = only_log else { return Ok(by_contents(names)?.into()) };
         // If the file holds several groups, only the records of this group belong to the log.

@@ -33,6 +33,7 @@ pub(super) fn logs_of_one_store(
         return Ok(Some((*codec, names_of_only_log(pages, (first, *codec), tables)?)));
     }
     let have_same_types = rest.iter().all(|(table, _)| table.types() == first.types());
+    // A table whose keys are pairs of group and index already holds several groups by itself.
     let has_shared_table = KeyForm::of(first) == Some(KeyForm::Pair);
     let names: Vec<&str> = logs.iter().map(|(table, _)| table.name.as_str()).collect();
     let pattern = common_pattern(&names).filter(|_| have_same_types && !has_shared_table);

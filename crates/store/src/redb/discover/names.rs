@@ -8,7 +8,8 @@ use crate::redb::layout::Names;
 
 /// Characters between the parts of a name.
 const SEPARATORS: [char; 3] = ['-', '.', '/'];
-/// Characters that may precede a number.
+/// Characters that may precede a number: the [`SEPARATORS`], plus `_` and `:`. The search for a
+/// group inside a name also splits at all of these, whether or not the group is a number.
 const BEFORE_NUMBERS: [char; 5] = ['-', '.', '/', '_', ':'];
 /// How many separators of a name are considered. Only crafted files have more, and the number of
 /// possible groups grows with the square of the number of separators.
@@ -57,7 +58,8 @@ pub(super) fn pattern_around_group(name: &str, is_group: impl Fn(&str) -> bool) 
 }
 
 /// Derives a pattern from the unnamed group's table and a named group's table: `logs` and `logs/7`
-/// have the pattern `logs/{}`.
+/// have the pattern `logs/{}`. Returns `None` unless `named` consists of `unnamed`, a separator and
+/// a group name. `_` and `:` count as separators only before a number.
 pub(super) fn pattern_from_unnamed(unnamed: &str, named: &str) -> Option<Names> {
     let rest = named.strip_prefix(unnamed).filter(|_| !unnamed.is_empty())?;
     let group = rest.strip_prefix(BEFORE_NUMBERS).filter(|group| !group.is_empty())?;
@@ -78,7 +80,8 @@ pub(super) fn with_unnamed_group<'n>(
     Names { bare, around: names.around }
 }
 
-/// The name of the unnamed group's table according to this pattern.
+/// The name of the unnamed group's table according to the pattern `names`: `log` for `log-{}`.
+/// Returns `None` unless the pattern consists of a name, a separator and `{}`.
 pub(super) fn unnamed_table(names: &Names) -> Option<Cow<'static, str>> {
     let (before, _) = names.around.as_ref().filter(|(_, after)| after.is_empty())?;
     let bare = before.strip_suffix(BEFORE_NUMBERS).filter(|bare| !bare.is_empty())?;

@@ -1,15 +1,16 @@
 //! Decides from a sample of rows whether a table of a redb file is a Raft log.
 //!
 //! Some encodings contain words that only Raft uses (`log_id`, `Blank`), or wrap each entry in an
-//! envelope. One such value proves the encoding. The other encodings are called weak, because other
-//! data can look the same. For example, a version, an id and a kind look like a term, an index and
-//! a variant.
+//! envelope. A single value that decodes in such an encoding proves that the table uses it. The
+//! other encodings are called weak, because other data can look the same. For example, another
+//! program's row with a version, an id and a kind can look like an entry with a term, an index and
+//! an enum variant.
 //!
 //! With a weak encoding, indexes must be consecutive, and terms must never fall. In addition, one
-//! of two pieces of evidence is required. The first is a vote, a hard state or the id of the last
-//! purged entry that fits the log. The second is a Raft-specific table name together with an entry
-//! of the kind that a new leader writes first. If the rows fit several encodings, the second piece
-//! of evidence counts only if the table has at least `ENOUGH_ROWS` entries.
+//! of two pieces of evidence is required. The first is a record that fits the log: a vote, a hard
+//! state or the id of the last purged entry. The second is a Raft-specific table name together with
+//! an entry of the kind that a new leader writes first. If the rows fit several encodings, the
+//! second piece of evidence counts only if the table has at least `ENOUGH_ROWS` entries.
 //!
 //! A damaged log must be recognised too, so an eighth of the rows may be damaged, or a single row
 //! if there are fewer than 16.
@@ -76,12 +77,12 @@ impl Terms {
         }
     }
 
-    /// Adds the result for the log of one group, and resets the state for the next group.
+    /// Adds the result for one group's log to `sample`, and resets `self` for the next group.
     fn finish_group(&mut self, sample: &mut Sample) {
         sample.terms_out_of_order += self.seen - self.lowest_last.len();
-        // A vote confirms the log only if it reaches `sample.term`. Damage may make the last term
-        // too high, so for a group with at least 8 entries in the sample, the second-to-last term
-        // is used.
+        // A vote confirms the log only if the vote's term is at least `sample.term`. Damage may
+        // make the last term too high, so for a group with at least 8 entries in the sample, the
+        // second-to-last term is used.
         let last_sure = self.lowest_last.len().checked_sub(if self.seen < 8 { 1 } else { 2 });
         let reached = last_sure.and_then(|at| self.lowest_last.get(at)).copied();
         sample.term = sample.term.max(reached.unwrap_or_default());
@@ -336,8 +337,9 @@ impl Votes {
         Ok(votes)
     }
 
-    /// Whether the records confirm the log in the table `log`, which reaches `term`. Pass an empty
-    /// name and term 0 to ask whether there is any vote at all.
+    /// Whether the records confirm a log. `log` is the name of its table, and `term` is the term
+    /// that its entries reach. Pass an empty name and term 0 to ask whether there is any vote at
+    /// all.
     pub(super) fn evidence(&self, log: &str, term: Term) -> VoteEvidence {
         let fits_purge = self.lowest_purged_term.is_some_and(|purged| purged <= term);
         match self.highest_term >= Some(term) || fits_purge {

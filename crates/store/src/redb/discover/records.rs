@@ -87,13 +87,15 @@ pub(super) fn find_record_tables(
     let covers = |found: &[RecordTables], name: &str| {
         found.iter().any(|records: &RecordTables| records.names.group(name).is_some())
     };
-    // `conf` is the name in the default schema.
+    // A table named `conf` counts even if no known record is found in it, because the default
+    // schema gives its record table that name.
     let with_record = candidates.iter().filter(|one| one.has_record || one.table.name == "conf");
     let is_group = |part: &str| groups.contains(part);
     let with_record = with_record.map(|one| (one, pattern_around_group(&one.table.name, is_group)));
     let mut with_record: Vec<_> = with_record.collect();
-    // Tables with a group in their name come first. Their name pattern then also covers the records
-    // of groups without a log.
+    // Handle the tables whose name contains the name of a group first. Each of them yields a name
+    // pattern. That pattern also matches the record tables of groups that have no log, so these
+    // tables are not added separately.
     with_record.sort_by_key(|(_, pattern)| pattern.is_none());
     for (Candidate { table, records, has_term, .. }, pattern) in with_record {
         if covers(&with_term, &table.name) || covers(&others, &table.name) {

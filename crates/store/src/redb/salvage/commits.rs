@@ -40,8 +40,8 @@ pub struct FoundTables {
     /// The surviving subtrees of a log table whose root page is damaged. Only filled in if the file
     /// holds a single log.
     pub surviving_subtrees: Vec<Table>,
-    /// Whether the newest commit certainly uses these parts. This is known for a closed file, which
-    /// records the pages that are in use.
+    /// Whether the newest commit certainly uses the `surviving_subtrees`. This is known for a file
+    /// that was closed, because such a file records the pages that are in use.
     pub are_parts_in_use: bool,
     /// How many of the newest commit's tables were not found, or were found only in an older
     /// version.
@@ -64,8 +64,8 @@ pub fn commits(header: &Header) -> Vec<Slot> {
 }
 
 /// Finds the tables of the log. Searches the commit `newest`, then the `previous` one, then older
-/// commits that no slot refers to. Returns a `Fault` if no table is left, and otherwise the same
-/// errors as for a sound file.
+/// commits that no slot refers to. Fails with a `Fault` if the damage has left no table. It can
+/// also fail with any error that the search for the log in a sound file can cause.
 pub fn find_tables(
     pages: &Pages,
     newest: &Slot,
@@ -255,7 +255,8 @@ fn newest_versions(
     known: &[Table],
 ) -> Result<Vec<Table>, StoreError> {
     let buffer = PageBuffer::with_read_budget(READS_MAX);
-    // Logs with large entries must not use up the read limit for finding the newest vote.
+    // Log tables get a separate read limit. Otherwise, logs with large entries could use up the
+    // limit before the newest vote is found.
     let log_buffer = PageBuffer::with_read_budget(READS_MAX);
     best_versions(listed, known, |table| {
         let mut assigned =
@@ -289,10 +290,10 @@ fn newest_versions(
     })
 }
 
-/// Finds the format of a file without a sound commit slot. redb 3 and newer write only format 3.
-/// redb 2 can write format 2 or format 3. Its tables for freed pages show which it wrote: they have
-/// rows in format 3, and stay empty in format 2. The format matters, because a program for one
-/// format cannot open files in the other.
+/// Finds the format of a file that has no sound commit slot. The format matters, because a program
+/// for one format cannot open files in the other. redb 3 and newer write only format 3, but redb 2
+/// can write format 2 or format 3. In a file from redb 2, the tables for freed pages show the
+/// format: they have rows in format 3, and stay empty in format 2.
 pub fn find_format(pages: &Pages) -> Result<u8, StoreError> {
     let mut version = if pages.geometry == Geometry::OF_REDB_2 { 2 } else { 3 };
     pages.for_each_page(|offset, page| {
@@ -306,7 +307,8 @@ pub fn find_format(pages: &Pages) -> Result<u8, StoreError> {
     Ok(version)
 }
 
-/// The tables in a page, if all of its rows define tables. The page is not proven to be sound.
+/// The tables that the rows of a page define. The result is empty unless every row defines a table.
+/// No checksum is verified, so the page may still be damaged.
 pub fn tables_in_page(pages: &Pages, page: &[u8], offset: u64) -> Vec<Table> {
     let leaf = unproven_leaf(page, offset, &TABLE_TREE);
     match leaf.map(|leaf| tables_in(&leaf, pages)) {

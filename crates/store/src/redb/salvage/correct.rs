@@ -24,8 +24,8 @@ const HASHED_BYTES_MAX: u64 = 16 << 30;
 /// Argument of [`correct_byte`]: try all values of each byte, not just single-bit flips.
 const ANY_BITS: bool = true;
 
-/// Reads the header. Corrects one wrong byte in each commit slot, and returns the offsets of the
-/// corrected bytes.
+/// Reads the header, and corrects up to one wrong byte in each commit slot. Returns the header
+/// (`None` if `bytes` cannot be read as one) and the offsets of the corrected bytes.
 pub fn read_header(bytes: &[u8]) -> (Option<Header>, Vec<u64>) {
     let (mut bytes, mut corrected) = (bytes.to_vec(), Vec::new());
     for (slot, at) in SLOTS_AT.into_iter().enumerate() {

@@ -32,7 +32,7 @@ pub struct RedbDirectorySalvage {
     mended: Vec<Place>,
     /// Faults in headers or file sizes. A repair writes new files without them.
     renewed: Vec<Fault>,
-    beside: UnrelatedFiles,
+    unrelated: UnrelatedFiles,
     _locks: Vec<Option<Box<dyn Held>>>,
 }
 
@@ -46,7 +46,7 @@ enum Contents {
 
 impl RedbDirectorySalvage {
     /// Opens the `files`, each with its lock, and searches them for everything that is left.
-    /// `beside` are the files in the directory that belong to no group.
+    /// `unrelated` describes the files in the directory that belong to no group.
     ///
     /// # Errors
     /// The error of [`RedbSalvage::open`] if nothing is left of any file; `Ambiguous` if the files
@@ -55,7 +55,7 @@ impl RedbDirectorySalvage {
         fs: &dyn Fs,
         files: Vec<(StoreFile, Option<Box<dyn Held>>)>,
         given: &RedbSchema,
-        mut beside: UnrelatedFiles,
+        mut unrelated: UnrelatedFiles,
     ) -> Result<RedbDirectorySalvage, StoreError> {
         let (files, locks): (Vec<StoreFile>, Vec<_>) = files.into_iter().unzip();
         let paths: Vec<&Path> = files.iter().map(|file| file.path.as_path()).collect();
@@ -74,25 +74,25 @@ impl RedbDirectorySalvage {
         let group = |file: &StoreFile| group_of(&names, &file.path).unwrap_or(GroupId::Unnamed);
         let mended = logs.iter().flat_map(|(_, log)| log.mended().to_vec()).collect();
         let renewed = logs.iter().flat_map(|(_, log)| log.renewed().to_vec()).collect();
-        let mut members = BTreeMap::new();
-        logs.iter().for_each(|(_, log)| beside.faults.extend_from_slice(log.left_out()));
+        let mut contents_by_group = BTreeMap::new();
+        logs.iter().for_each(|(_, log)| unrelated.faults.extend_from_slice(log.left_out()));
         for (file, salvage) in logs {
-            members.insert(group(file), check_log(file, salvage, layout.schema)?);
+            contents_by_group.insert(group(file), check_log(file, salvage, layout.schema)?);
         }
         for (file, error) in others {
             let group = group(file);
             let state = state_without_entry(fs, file, (given, &group, &names), (&layout, error))?;
-            members.insert(group, Contents::NoEntry(Box::new(state)));
+            contents_by_group.insert(group, Contents::NoEntry(Box::new(state)));
         }
         let _locks = locks;
         Ok(RedbDirectorySalvage {
-            contents_by_group: members,
+            contents_by_group,
             layout,
             names,
             files,
             mended,
             renewed,
-            beside,
+            unrelated,
             _locks,
         })
     }
@@ -202,7 +202,7 @@ impl Salvage for RedbDirectorySalvage {
             others.map(move |(table, rows)| (format!("{group}/{table}"), rows)).collect()
         };
         let inside = self.contents_by_group.iter().flat_map(named);
-        inside.chain(self.beside.tables.iter().cloned()).collect()
+        inside.chain(self.unrelated.tables.iter().cloned()).collect()
     }
 
     fn renewed(&self) -> &[Fault] {
@@ -214,7 +214,7 @@ impl Salvage for RedbDirectorySalvage {
     }
 
     fn left_out(&self) -> &[Fault] {
-        &self.beside.faults
+        &self.unrelated.faults
     }
 
     fn groups(&self) -> Vec<GroupId> {

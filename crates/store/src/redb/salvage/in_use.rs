@@ -42,8 +42,8 @@ const REGION_OF_REDB_3: u8 = 3;
 const TRANSACTION: [u8; 2] = [2, 5];
 
 impl InUse {
-    /// The pages that `commit` uses, as redb recorded them. `None` if `commit` did not close the
-    /// file, or if the record is damaged.
+    /// The pages that `commit` uses, as redb recorded them. Returns `None` if `commit` is not the
+    /// one that redb made when it closed the file, or if the table `allocator_state` is damaged.
     pub fn read(pages: &Pages, commit: &Slot) -> Result<Option<InUse>, StoreError> {
         let (tables, _) = read_tables(pages, commit.system)?;
         let Some(table) = tables.iter().find(|table| table.name == "allocator_state") else {
@@ -107,8 +107,9 @@ impl Region {
     }
 }
 
-/// The block count of one order, and the byte range of its bitmap in the row. `layers` begins at
-/// `offset` in the row.
+/// Reads the last layer of the bitmap of one order. Returns the block count, and the byte range in
+/// the row that holds one bit per block. `layers` is the whole bitmap, and begins at `offset` in
+/// the row. Returns `None` if the bitmap is malformed.
 fn last_layer(layers: &[u8], offset: usize) -> Option<(u64, Range<usize>)> {
     let count = usize::try_from(u32_at(layers, 0)?).ok()?;
     // The last layer begins where the previous one ends. A single layer begins after the layer

@@ -21,10 +21,15 @@ impl Recovered {
     }
 
     /// Decides where the log begins if the record of the last purge is lost, and removes the
-    /// entries before that index. Entries from `first_live` on belong to the log, because the
-    /// newest commit uses them. Earlier entries may have been purged. `rows` is the recorded row
-    /// count, if known, which caps the length of the log. If there is no other lower bound
-    /// (`is_bounded` is `false`), only entries that are contiguous with `first_live` are kept.
+    /// entries before that index.
+    ///
+    /// Entries from `first_live` on belong to the log, because the newest commit uses them. Earlier
+    /// entries may have been purged. `rows` is the recorded row count, if known. The log cannot
+    /// have more entries than that.
+    ///
+    /// `is_bounded` says whether the caller already knows a lower bound for the first index. If it
+    /// does not, and the row count does not give the first index for certain, then an entry before
+    /// `first_live` is kept only if there is no hole between it and `first_live`.
     pub fn find_begin(
         &mut self,
         first_live: Option<LogIndex>,
@@ -78,8 +83,8 @@ impl Recovered {
             let is_at_begin = first.is_none_or(|first| *from < first);
             salvaged.open_begin |= is_at_begin && hole_at_begin.is_none();
         }
-        // If data is unreadable and no missing entry was found, only the row count can show that
-        // entries are missing.
+        // If some data is unreadable, but the code above found no range of missing entries, then
+        // only the row count can show whether entries are missing.
         let needs_rows = !known.is_undamaged() && !self.may_be_older && salvaged.missing.is_empty();
         if let Some(rows) = rows.filter(|_| needs_rows) {
             self.report_missing_by_rows(rows, salvaged);

@@ -47,8 +47,9 @@ pub fn complete_tables(
     table_count: u64,
 ) -> Result<CompletedTables, StoreError> {
     let (mut layout, form) = (like.layout.clone(), LogForm::of(like));
-    // If the record table (term and vote) is lost, take its name from the only known project that
-    // uses this encoding.
+    // The record table holds the term and the vote, and `layout.confs` describes it. If this table
+    // is lost, and only one known project uses this encoding, take the table's name from that
+    // project.
     if let (true, Some(project)) =
         (layout.confs.is_empty(), schemas::identified_by_codec(form.codec))
     {
@@ -123,8 +124,8 @@ pub fn layout_by_contents(
 }
 
 impl CompletedTables {
-    /// Adds logs of the newest commit. A log gets a known name if it matches no other name, and no
-    /// other log matches this name.
+    /// Adds logs of the newest commit. A log takes the name of a log in `named_logs` if it matches
+    /// only that name, and no other log matches the same name. Otherwise it gets a new name.
     fn add_logs(
         &mut self,
         logs: Vec<UnlistedLog>,
@@ -160,8 +161,9 @@ impl CompletedTables {
         }
     }
 
-    /// Adds the record table (term, vote and other state), provided there is only one log it can
-    /// belong to.
+    /// Adds the record table, which holds the term, the vote and other state. The table is added
+    /// only if the file has a single log, because otherwise it is unknown to which log the table
+    /// belongs.
     fn add_records(
         &mut self,
         unlisted: &UnlistedTables<'_>,

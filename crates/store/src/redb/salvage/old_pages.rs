@@ -52,15 +52,16 @@ const LONG_BYTES: u64 = 64 << 10;
 /// checksums, and reading a long page for each of them would take too long.
 #[derive(Default)]
 pub struct LongPages {
-    /// The computed checksum of each page, by offset and order (size class). `None` if the page
-    /// need not be read again.
+    /// The computed checksum of each page, by offset and order (size class). `None` if the page has
+    /// no checksum that can be computed, or if a child with the correct checksum has already been
+    /// found.
     checksums: BTreeMap<(u64, u8), Option<u128>>,
 }
 
 impl LongPages {
     /// Whether `child` is worth reading. A short page always is. A long page is worth reading only
-    /// once: for the first child that refers to it with the correct checksum. All pages must have
-    /// the same `shape`.
+    /// once: for the first child that refers to it with the correct checksum. The caller must pass
+    /// the same `shape` in every call.
     pub fn is_worth_reading(
         &mut self,
         pages: &Pages,

@@ -35,8 +35,8 @@ pub fn runs_in(leaf: &Leaf, log: &GroupLog) -> Vec<LeafRun> {
     LeafRun::of_entries(entries, leaf.child())
 }
 
-/// Reads the entries of a run, in ascending order. Entries that have disappeared since the search
-/// are skipped. That only happens if another program writes to the file despite the lock.
+/// Reads the entries of a run, in ascending order. Entries that have disappeared since the run was
+/// found are skipped. That only happens if another program writes to the file despite the lock.
 pub fn read_run(pages: &Pages, log: &GroupLog, run: &LeafRun) -> Vec<Result<Located, StoreError>> {
     let leaf = match pages.node(run.leaf, &log.table.shape(LOG_PAGE_NAME)) {
         Ok(Node::Leaf(leaf)) => leaf,
@@ -176,8 +176,9 @@ impl Search<'_> {
 
     /// Adds the entries below the damaged branch `page` to `recovered` and `unreached`. The branch
     /// covered the indexes `from..end`. A child is only used if its checksum in the branch is
-    /// correct and all pages below it are sound. All children in a log are read with the same
-    /// `buffer`, which limits how often a long page is read.
+    /// correct and all pages below it are sound. The caller passes the same `buffer` for all
+    /// damaged branches of a log. The buffer has a read budget, which limits how often a long page
+    /// can be read again.
     fn add_children(
         &self,
         log: &GroupLog,

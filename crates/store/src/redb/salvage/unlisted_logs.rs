@@ -149,9 +149,11 @@ pub fn find_vote_table(
     Ok(if found.len() == 1 { found.pop() } else { None })
 }
 
-/// Treats a page as the root of a table in the given form. No parent confirms the page's checksum,
-/// so if it is a leaf, its rows are unproven. If it is a branch, it stores the checksums of the
-/// pages below it, which proves their rows.
+/// Treats a page as the root of a table in the given form. Returns `None` if the page cannot be
+/// such a root, or is larger than [`READ_BYTES_MAX`]. No parent page confirms the checksum of a
+/// root. So if the page is a leaf, nothing proves that its rows are undamaged. If the page is a
+/// branch, it stores the checksums of the pages below it, and these checksums prove the rows in
+/// those pages.
 fn table_at(
     unlisted: &UnlistedTables<'_>,
     offset: u64,

@@ -1,4 +1,4 @@
-//! Finds tables that are missing from the newest table list because one of its pages is damaged.
+//! Finds tables that are missing from the newest table list because a page of that list is damaged.
 //!
 //! redb is copy-on-write, so older lists may survive in unused pages. A list records the root page
 //! of each table. If the newest commit still uses that page as a tree root, the older list is still
@@ -29,7 +29,8 @@ pub struct UnlistedTables<'p> {
     pub in_use: Option<InUse>,
     /// Pages that a branch refers to, and that therefore cannot be roots.
     with_parent: PageSet,
-    /// Checksums of long pages, for each of [`WIDTHS`].
+    /// Checksums of the pages that are too long to read repeatedly. There is one set for each of
+    /// [`WIDTHS`].
     long_page_checksums: [LongPages; WIDTHS.len()],
     /// Children that need not be read again.
     recent: RecentChildren,
@@ -171,7 +172,8 @@ impl<'p> UnlistedTables<'p> {
     }
 }
 
-/// The smallest page at this offset that can hold `used_bytes`.
+/// The smallest page at this offset that can hold `used_bytes`; `None` if no page of that size can
+/// begin there.
 pub fn page_of(pages: &Pages, offset: u64, used_bytes: u64) -> Option<PageNumber> {
     let units = used_bytes.div_ceil(PAGE_BYTES).checked_next_power_of_two()?;
     pages.geometry.page_at(offset, u8::try_from(units.trailing_zeros()).ok()?)

@@ -1,5 +1,6 @@
-//! Decides which tables a group is written to, and refuses groups that a schema cannot hold.
-//! [`refuse_group`] runs the same checks before anything is written.
+//! Decides which tables a group is written to, and refuses groups that a schema cannot hold. These
+//! checks run while a group is written. [`refuse_group`] runs them in advance, before anything is
+//! written.
 
 use std::path::Path;
 
@@ -51,8 +52,8 @@ pub fn refuse_group(
 }
 
 impl TargetSchema<'_> {
-    /// The layout for a group. If the group was read in this schema, it keeps the layout that it
-    /// had.
+    /// The layout for a group. If the group comes from a source that has the same schema as the
+    /// target, it keeps the layout that it had there.
     pub fn layout(self, group: &GroupId, state: &LogState) -> Result<Layout, StoreError> {
         let is_same = state.schema.as_deref() == Some(self.schema.name());
         if !is_same && !self.schema.takes_any {
@@ -127,7 +128,8 @@ impl TargetSchema<'_> {
         Ok(())
     }
 
-    /// Whether the group had no table with these names when it was read in this schema.
+    /// Whether the group comes from a source that has the same schema as the target, and had no
+    /// table with these names there.
     pub fn had_no_table(self, names: &Names, state: &LogState) -> bool {
         let is_same = state.schema.as_deref() == Some(self.schema.name());
         is_same && RedbNote::read(&state.note).has_no_table(names)

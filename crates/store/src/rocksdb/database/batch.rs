@@ -65,7 +65,8 @@ pub fn operations(record: &[u8]) -> Result<Vec<Operation<'_>>, Unreadable> {
     let mut operations = Vec::new();
     while !cursor.is_empty() {
         let code = cursor.u8("operation")?;
-        // Operations that name their column family have separate codes.
+        // An operation has a different code if it names its column family. Map each such code to
+        // the code of the same operation on the default family.
         let (code, has_family) = match code {
             4 => (0, true),
             5 => (1, true),

@@ -61,8 +61,9 @@ impl BlockChecksums {
         }
     }
 
-    /// The error for an unsupported feature. If the table has no checksums, the bytes could just as
-    /// well be corrupt, so they are reported as damage.
+    /// The error for a field whose value names a feature that raftlog does not support. If the
+    /// table has no checksums, the field could just as well be corrupt, so the error reports damage
+    /// instead.
     pub fn unknown_feature(
         self,
         place: Place,
@@ -223,9 +224,9 @@ impl Rows {
         }
     }
 
-    /// Moves to the next row. [`Rows::key`] becomes its key, and `read_value` reads its value.
-    /// `read_value` receives the value length (0 if `has_value_len` is `false`) and whether the row
-    /// stores its full key.
+    /// Moves to the next row, stores that row's key in [`Rows::key`], and calls `read_value` to
+    /// read the value. `read_value` receives the value length (0 if `has_value_len` is `false`) and
+    /// whether the row stores its full key. Returns `None` after the last row.
     ///
     /// # Errors
     /// `Fault` when the row extends past the end of its block.

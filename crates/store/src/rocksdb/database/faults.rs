@@ -19,6 +19,8 @@ pub(super) fn log_faults(logs: &[Log], manifest: &Manifest) -> (Vec<Fault>, bool
     for (at, log) in logs.iter().enumerate() {
         let Some(stop) = log.stop() else { continue };
         // RocksDB reads a later log only if its sequence numbers continue those of this log.
+        // `Log::read` follows the same rule, so a later log that RocksDB would not read has no
+        // `sequences`.
         let mut later = logs.get(at + 1..).unwrap_or_default().iter();
         let is_resumed = later.clone().any(|log| log.sequences.is_some());
         let loses_later_log = later.any(|log| log.sequences.is_none() && log.source.size_bytes > 0);
@@ -64,7 +66,8 @@ fn describe_damage(stop: &Stop) -> FaultKind {
 }
 
 /// The fault for a log whose sequence numbers do not continue those of the previous log. Either
-/// another log is missing, or the MANIFEST was truncated and lacks the table that has these writes.
+/// another log is missing, or the MANIFEST was truncated and lacks the table that has the missing
+/// writes. Returns `None` if no writes are missing.
 fn missing_writes_fault(logs: &[Log], manifest: &Manifest) -> Option<Fault> {
     let mut previous = manifest.sequence;
     for log in logs {

@@ -30,7 +30,8 @@ pub struct Files {
     pub manifests: BTreeMap<u64, PathBuf>,
     /// The newest OPTIONS file.
     options: Option<PathBuf>,
-    /// The log directory named in the OPTIONS file. Only set if `dir` has no logs.
+    /// The directory of the write-ahead logs, as the OPTIONS file names it. Only set if `dir` has
+    /// no write-ahead logs.
     pub log_dir: Option<LogDir>,
     /// Files that belong to the database.
     pub live: Vec<StoreFile>,
@@ -163,7 +164,8 @@ impl Files {
         Ok(self.options_text(fs)?.lines().filter_map(name).collect())
     }
 
-    /// The path of a table, which may be missing.
+    /// The path of a table. If the table's file is missing, this is the path that it would usually
+    /// have.
     pub fn table(&self, number: u64) -> PathBuf {
         let usual = || self.dir.join(format!("{number:06}.sst"));
         self.tables.get(&number).cloned().unwrap_or_else(usual)

@@ -19,7 +19,8 @@ use raftlog_vfs::Fs;
 pub struct Log {
     pub number: u64,
     pub source: Source,
-    /// Length of the header before each piece of a record.
+    /// RocksDB splits a record into pieces where it crosses a block boundary. This is the length of
+    /// the header that precedes each piece.
     header_bytes: u64,
     pub ending: Ending,
     /// Size of all complete records.

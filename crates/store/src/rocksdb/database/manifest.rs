@@ -1,6 +1,6 @@
 //! Reads `CURRENT` and the MANIFEST of a RocksDB database. The MANIFEST lists the column families,
-//! their tables, and the first write-ahead log whose rows are not in tables yet. It is a series of
-//! changes (edits) to an empty database.
+//! their tables (the sorted `.sst` files), and the first write-ahead log whose rows are not in
+//! tables yet. The MANIFEST is stored as a series of changes (edits) to an empty database.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};

@@ -69,8 +69,9 @@ pub struct Database {
 struct OpenFamily {
     /// Sorted by level, then by key.
     tables: Vec<Table>,
-    /// Tables that cannot be read.
+    /// The key ranges of the tables that cannot be read.
     lost_ranges: Vec<LostRange>,
+    /// The rows that are in the write-ahead logs.
     logged: LoggedRows,
     deleted: DeletedRanges,
 }
@@ -202,8 +203,8 @@ impl Database {
                     Err(error) => return Err(error),
                 }
             }
-            // An unreadable file could override any row in the readable ones, so skip the whole
-            // family.
+            // A table or log that needs an unsupported feature could override any row in the other
+            // files, so skip the whole family.
             if !is_supported {
                 continue;
             }

@@ -39,7 +39,8 @@ impl DeletedRanges {
             match begins {
                 true => *count += 1,
                 false if *count > 1 => *count -= 1,
-                // The start of a range sorts before its end, so it was already counted.
+                // A deletion ends here. Its start sorts before its end and was already counted, so
+                // the count is 1: no other deletion with this sequence number still applies.
                 false => {
                     active.remove(&sequence);
                 }

@@ -15,9 +15,9 @@ use raftlog_vfs::Fs;
 /// A key greater than any key in a Raft log.
 const KEY_MAX: [u8; 64] = [0xff; 64];
 
-/// Uses the newest MANIFEST if the damage is in another file, such as `CURRENT`. Otherwise builds
-/// one from tables, logs and options. `fault` describes the damage, and is returned along with a
-/// note on what was used instead.
+/// Returns the newest MANIFEST if the damage is in another file, such as `CURRENT`. Otherwise
+/// builds a manifest from the tables, the logs and the OPTIONS file. `fault` describes the damage,
+/// and is returned along with a note on what was used instead.
 ///
 /// # Errors
 /// When a file cannot be read.
@@ -83,7 +83,8 @@ pub fn rebuild(
         let note = replacement_note(&fault, found);
         faults.splice(..0, [*fault, note]);
     } else if !files.has_no_database() {
-        // If all files are missing, RocksDB creates a new database, and nothing is damaged.
+        // Report the fault only if some file of a database exists. If all files are missing,
+        // RocksDB creates a new database, and nothing is damaged.
         faults.push(*fault);
     }
     let path = newest.map_or_else(|| files.dir.join(manifest::CURRENT), Clone::clone);

@@ -225,7 +225,7 @@ impl<'s> Records<'s> {
         Ok(bytes.get(..len).unwrap_or(bytes))
     }
 
-    /// Reads the data at `offset`. `in_block` is the number of bytes left in the block.
+    /// Tries to read a piece at `offset`. `in_block` is the number of bytes left in the block.
     fn read_piece(&mut self, offset: u64, in_block: u64) -> Result<Piece, StoreError> {
         let (number, is_first) = (self.number, offset == 0);
         let was_recycled = self.is_recycled;
@@ -251,7 +251,8 @@ impl<'s> Records<'s> {
             let Some(found) = u32_at(bytes, 7) else { return short("header of a record", header) };
             // The header has only the low 32 bits of the log number.
             is_older = u64::from(found) != number & u64::from(u32::MAX);
-            // A piece at offset 0 only counts as part of an older log if its checksum is correct.
+            // A piece with another log number belongs to an older log. For the first piece of the
+            // file, this is only believed if its checksum is correct, which is verified below.
             if is_older && !is_first {
                 return Ok(Piece::FromOlderLog);
             }
@@ -304,7 +305,7 @@ impl<'s> Records<'s> {
         let stop = Stop { place, kind };
         let block_end = at.saturating_add(BLOCK_BYTES);
         self.ending = Some(match has_later_piece {
-            // A torn write would be the last thing in the log, so this is damage.
+            // A sound piece follows. Nothing would follow a torn write, so this is damage.
             true => Ending::Damaged(stop),
             // A recycled file still contains older data after its last record.
             false if self.is_recycled && record_start.is_none() && !is_short => Ending::Whole,

@@ -1,6 +1,9 @@
 //! Iterates over the live rows of a column family in key order. RocksDB sorts tables into levels.
 //! Tables within a level do not overlap, except in level 0. This module merges the rows of all
 //! write-ahead logs and levels, and keeps one block per level in memory.
+//!
+//! A key may have several versions, and only the newest one counts. A lost range is the range of
+//! keys that an unreadable block or table may have held.
 
 use std::cmp::Reverse;
 

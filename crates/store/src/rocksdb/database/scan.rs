@@ -33,7 +33,7 @@ pub struct PartRow<'p> {
     pub key: Vec<u8>,
     /// `true` for a put, `false` for a deletion.
     pub is_put: bool,
-    /// Whether this version of the row is live.
+    /// Whether this version of the row is live, that is, it has not been replaced or deleted.
     pub is_live: bool,
 }
 

@@ -163,7 +163,7 @@ impl Table {
         Ok(found)
     }
 
-    /// Number of values, including replaced ones.
+    /// Number of rows that are not deletions, including rows whose value a newer row has replaced.
     pub fn value_count(&self) -> u64 {
         self.row_count.saturating_sub(self.deletion_count)
     }
@@ -218,7 +218,8 @@ impl Table {
     }
 }
 
-/// Splits an internal key into the row key, the sequence number and the operation kind.
+/// Splits a key as RocksDB stores it into the row key, the sequence number and the operation kind.
+/// `None` if the key is shorter than the 8 bytes that hold the last two.
 fn split_key(key: &[u8]) -> Option<(&[u8], u64, Kind)> {
     let (key, tag) = key.split_at_checked(key.len().checked_sub(8)?)?;
     let tag = u64_at(tag, 0)?;
@@ -250,8 +251,9 @@ impl Footer {
             return Err(invalid("table magic number", expected, format!("{magic:016x}")));
         }
         let version = u32_at(bytes, FOOTER_BYTES - 12).unwrap_or(0);
-        // From version 6 on, the footer has a checksum, which distinguishes a newer version from
-        // damage.
+        // An unknown version may be a newer version, or it may be damage. From version 6 on, the
+        // footer has a marker and a checksum. So a higher version is accepted here if the marker is
+        // present, and the checksum below then shows whether the footer is damaged.
         let may_be_newer = version > *VERSIONS.end() && u32_at(bytes, 1) == Some(FOOTER_MARK);
         if !VERSIONS.contains(&version) && !may_be_newer {
             return Err(invalid("table format version", "2 to 6", version.to_string()));
@@ -290,7 +292,7 @@ impl Footer {
     }
 }
 
-/// An index block, and the handle in its current row.
+/// An index block, and the handle in its current row. A handle is the offset and length of a block.
 struct Index {
     rows: Rows,
     handle: Handle,
@@ -331,7 +333,7 @@ pub struct TableRows<'t> {
     last_key: Vec<u8>,
     /// The last key of the previous block, according to the index.
     previous_last_key: Vec<u8>,
-    /// The last key covered by `part`.
+    /// The last key that the current second-level index block covers.
     part_last_key: Vec<u8>,
     has_started: bool,
     /// Keys below this one are skipped.
@@ -489,7 +491,8 @@ impl<'t> TableRows<'t> {
     }
 }
 
-/// The current row of a block. `value` is the position of its value in the block.
+/// Decodes the current row of a block, which is one version of a key. `value` is the position of
+/// the row's value in the block. `None` if the row's key is too short.
 fn version(rows: &Rows, value: std::ops::Range<usize>) -> Option<Version> {
     let (key, sequence, kind) = split_key(&rows.key)?;
     let place = rows.block.place_of(&value);

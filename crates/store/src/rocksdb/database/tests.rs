@@ -94,7 +94,7 @@ fn rows_can_be_read_in_any_key_range() {
 }
 
 #[test]
-fn a_damaged_table_does_not_restore_replaced_rows() {
+fn damage_to_a_table_does_not_bring_back_replaced_rows() {
     let (_dir, databases) = databases();
     for (path, expected) in databases {
         // The expected lines, by column family and key.

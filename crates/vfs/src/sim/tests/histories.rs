@@ -316,7 +316,8 @@ fn truncating_a_tail_and_writing_a_new_one() {
         fs.set_size("a", 100);
         fs.write("a", 50, 'B', 100);
     };
-    // If `set_size` does not survive, later writes survive only up to byte 100.
+    // The write covers offsets 50 to 150. If the truncation to 100 bytes is lost, only the part of
+    // the write below offset 100 can survive, and the old `A`s follow it.
     let images = ["a=A8192", "a=A50,B50,A8092", "a=A100", "a=A50,B50", "a=A100,.50", "a=A50,B100"];
     check_images(
         prepare,

@@ -26,8 +26,8 @@ const POWER_CUTS: [Profile; 4] =
     [Profile::StrictPosix, Profile::Ext4Ordered, Profile::Xfs, Profile::NoReorder];
 
 /// The digests of all images that are tried.
-fn digests(disk: &Disk, tries: ImageSampling) -> BTreeSet<u128> {
-    disk.images(tries).distinct().map(|image| image.digest).collect()
+fn digests(disk: &Disk, sampling: ImageSampling) -> BTreeSet<u128> {
+    disk.images(sampling).distinct().map(|image| image.digest).collect()
 }
 
 /// The digest of the only image of `disk` under `profile`.
@@ -38,7 +38,8 @@ fn only_digest(disk: &Disk, profile: Profile) -> u128 {
     images[0].digest
 }
 
-/// The files of a disk as text: `a=A4096` is the file `/a`, holding 4096 `A`s.
+/// The files of a disk as text: `a=A4096` is the file `/a`, holding 4096 `A`s. A dot stands for a
+/// zero byte, so `a=A4096,.100` is the same file with 100 zero bytes at its end.
 fn describe_disk(disk: &Disk) -> String {
     describe(&SimFs::on(disk.clone()), Path::new(ROOT))
 }
@@ -153,12 +154,12 @@ proptest! {
                 continue;
             }
             let all = digests(&disk, ImageSampling::default());
-            let tries = untorn_samples(Seed(seed));
-            let samples = digests(&disk, tries);
+            let sampling = untorn_samples(Seed(seed));
+            let samples = digests(&disk, sampling);
             prop_assert!(samples.is_subset(&all), "{}", profile);
             prop_assert!(samples.contains(&only_digest(&disk, Profile::Kill)), "{}", profile);
             prop_assert!(samples.contains(&only_digest(&disk, Profile::Drop)), "{}", profile);
-            let torn = ImageSampling { torn: Torn::Bytes, ..tries };
+            let torn = ImageSampling { torn: Torn::Bytes, ..sampling };
             let once: Vec<u128> = disk.images(torn).distinct().map(|image| image.digest).collect();
             let twice: Vec<u128> = disk.images(torn).distinct().map(|image| image.digest).collect();
             prop_assert_eq!(once, twice, "the same seed gave different samples");
@@ -169,8 +170,8 @@ proptest! {
     fn an_image_has_no_pending_changes(calls in prop::collection::vec(any_call(), 1..14)) {
         for profile in POWER_CUTS {
             let fs = fs_after(&calls, profile);
-            let tries = ImageSampling { exhaustive_max: 40, ..ImageSampling::default() };
-            for image in fs.disk().images(tries).distinct().take(40) {
+            let sampling = ImageSampling { exhaustive_max: 40, ..ImageSampling::default() };
+            for image in fs.disk().images(sampling).distinct().take(40) {
                 // With nothing pending, a second power cut can only leave the same image.
                 let images = digests(&image.disk, ImageSampling::default());
                 prop_assert_eq!(images, BTreeSet::from([image.digest]));
@@ -242,8 +243,8 @@ fn many_pending_changes_are_sampled_and_each_is_tried_alone() {
         file.write_at(page * 4096, &[b'B'; 4096]).expect("written");
     }
     let disk = fs.disk();
-    let tries = ImageSampling { torn: Torn::No, ..ImageSampling::default() };
-    let images = disk.images(tries);
+    let sampling = ImageSampling { torn: Torn::No, ..ImageSampling::default() };
+    let images = disk.images(sampling);
     assert!(!images.is_exhaustive());
     assert_eq!(images.len(), 512);
     let seen: BTreeSet<String> =
@@ -255,8 +256,8 @@ fn many_pending_changes_are_sampled_and_each_is_tried_alone() {
     assert!(seen.contains("a=A4096,.49152,B4096"), "the last write alone");
     assert!(seen.contains("a=B4096,.4096,B49152"), "all but the second");
     assert!(seen.contains("a=B53248"), "all but the last");
-    let other = digests(&disk, ImageSampling { seed: Seed(1), ..tries });
-    assert_ne!(digests(&disk, tries), other, "another seed, other samples");
+    let other = digests(&disk, ImageSampling { seed: Seed(1), ..sampling });
+    assert_ne!(digests(&disk, sampling), other, "another seed, other samples");
 }
 
 #[test]
@@ -265,8 +266,8 @@ fn torn_pages_mix_two_versions_by_sector_or_byte() {
         let (fs, file) = fs_with_one_page(Profile::StrictPosix);
         file.write_at(0, &[b'B'; 4096]).expect("written");
         let mut shortest_run = 4096;
-        let tries = ImageSampling { torn, exhaustive_max: 0, ..ImageSampling::default() };
-        for image in fs.disk().images(tries).distinct() {
+        let sampling = ImageSampling { torn, exhaustive_max: 0, ..ImageSampling::default() };
+        for image in fs.disk().images(sampling).distinct() {
             let fs = SimFs::on(image.disk);
             let mut bytes = [0; 4096];
             let file = fs.open(Path::new("/a"), OpenMode::Read).expect("there");
@@ -287,7 +288,7 @@ fn torn_pages_mix_two_versions_by_sector_or_byte() {
 fn torn_images_are_sampled_after_the_listed_images() {
     let (fs, file) = fs_with_one_page(Profile::StrictPosix);
     file.write_at(0, &[b'B'; 4096]).expect("written");
-    let all = |tries| fs.disk().images(tries).distinct().map(|image| image.digest);
+    let all = |sampling| fs.disk().images(sampling).distinct().map(|image| image.digest);
     let whole: Vec<u128> = all(ImageSampling::default()).collect();
     // Eight images with torn pages are tried after all others. Some of them may be the same.
     let images = fs.disk().images(ImageSampling { torn_more: 8, ..ImageSampling::default() });
@@ -322,9 +323,9 @@ fn without_powersafe_overwrite_a_torn_sector_may_hold_anything() {
         let (fs, file) = fs_with_one_page(Profile::StrictPosix);
         // Changes a few bytes of the third sector.
         file.write_at(1030, b"BBB").expect("written");
-        let tries = ImageSampling { exhaustive_max: 0, psow, ..ImageSampling::default() };
+        let sampling = ImageSampling { exhaustive_max: 0, psow, ..ImageSampling::default() };
         let mut images_with_other_bytes = 0;
-        for image in fs.disk().images(tries).distinct() {
+        for image in fs.disk().images(sampling).distinct() {
             let fs = SimFs::on(image.disk);
             let mut bytes = [0; 4096];
             let file = fs.open(Path::new("/a"), OpenMode::Read).expect("there");
