@@ -273,7 +273,7 @@ impl Case<'_> {
     /// Whether the damaged file looks as if nothing had been written after one of the offsets in
     /// `ends`. These are offsets at which a complete write ends, so a reader may be unable to tell
     /// such a file from a shorter log.
-    fn ends_at(&self, ends: &[usize]) -> bool {
+    fn seems_to_end_at(&self, ends: &[usize]) -> bool {
         let Damage { kind, at, bytes, .. } = self.damage;
         let original = self.original();
         let is_empty = |rest: &[u8]| rest.iter().all(|byte| *byte == 0);

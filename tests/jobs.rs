@@ -94,25 +94,25 @@ const JOBS: [Job; 19] = [
     repair("repair FastLog", |profile| damaged_copy(profile, Format::FastLog)),
     Job {
         name: "backup",
-        start: node,
+        start: disk_with_data_dir,
         run: |fs| back_up(fs, NODE, "/made/node.tar.gz"),
         target: "/made/node.tar.gz",
     },
     Job {
         name: "restore",
-        start: |profile| backed_up(profile, NODE),
+        start: |profile| disk_with_archive(profile, NODE),
         run: restore,
         target: TARGET,
     },
     Job {
         name: "restore a single file",
-        start: |profile| backed_up(profile, "/source/node/raft/raft.db"),
+        start: |profile| disk_with_archive(profile, "/source/node/raft/raft.db"),
         run: restore,
         target: TARGET,
     },
     Job {
         name: "restore from a stream",
-        start: |profile| backed_up(profile, NODE),
+        start: |profile| disk_with_archive(profile, NODE),
         run: |fs| {
             let archive = copy_file_tree(&fs.disk(), Path::new(ARCHIVE)).unwrap();
             let bytes = archive.into_values().flatten().next().unwrap();
@@ -219,7 +219,7 @@ fn fail_everywhere(job: &Job, start: &Disk, fault: &dyn Fn(u64) -> FaultPlan) ->
 
 /// The contents of a store, or `None` if it is missing or unreadable.
 fn read(disk: &Disk, path: &Path) -> Option<Vec<(GroupId, LogState, Vec<Entry>)>> {
-    let fs = shared(&SimFs::on(disk.clone()));
+    let fs = shared_fs(&SimFs::on(disk.clone()));
     let store = open(&fs, &SimClock::default(), path, &with_groups_in_names()).ok()?.store;
     let read_group = |group: GroupId| {
         let entries = store.entries(&group, IndexRange::ALL).ok()?;
@@ -265,7 +265,7 @@ fn two_files(profile: Profile) -> Disk {
 }
 
 /// A disk with a data directory.
-fn node(profile: Profile) -> Disk {
+fn disk_with_data_dir(profile: Profile) -> Disk {
     let mut dice = raftlog::vfs::sim::Dice::new(raftlog::vfs::sim::Seed(7));
     let random_bytes = (0..40_000).map(|_| dice.next_u64() as u8).collect();
     let files =
@@ -278,8 +278,8 @@ fn node(profile: Profile) -> Disk {
 }
 
 /// A disk with an archive of `path`, which is the data directory or a file in it.
-fn backed_up(profile: Profile, path: &str) -> Disk {
-    let fs = SimFs::on(node(profile));
+fn disk_with_archive(profile: Profile, path: &str) -> Disk {
+    let fs = SimFs::on(disk_with_data_dir(profile));
     back_up(&fs, path, ARCHIVE).unwrap_or_else(|failed| panic!("{}", failed.message));
     fs.disk()
 }
@@ -318,7 +318,7 @@ fn damaged_copy(profile: Profile, format: Format) -> Disk {
     disk(profile, files)
 }
 
-fn shared(fs: &SimFs) -> Arc<dyn Fs> {
+fn shared_fs(fs: &SimFs) -> Arc<dyn Fs> {
     Arc::new(fs.clone())
 }
 
@@ -350,7 +350,7 @@ fn migrate_directory(fs: &SimFs) -> Result<(), Failed> {
 }
 
 fn migrate(fs: &SimFs, options: &migrate::Options) -> Result<(), Failed> {
-    let (fs, clock, path) = (shared(fs), SimClock::default(), Path::new(LOG));
+    let (fs, clock, path) = (shared_fs(fs), SimClock::default(), Path::new(LOG));
     let run = || {
         let opened = open(&fs, &clock, path, &with_groups_in_names())?;
         let target = Target::check(Arc::clone(&fs), Path::new(TARGET), REPLACE_PARTIAL)?;
@@ -365,7 +365,7 @@ fn migrate(fs: &SimFs, options: &migrate::Options) -> Result<(), Failed> {
 }
 
 fn repair_log(fs: &SimFs) -> Result<(), Failed> {
-    let (fs, clock, redb) = (shared(fs), SimClock::default(), RedbSchema::default());
+    let (fs, clock, redb) = (shared_fs(fs), SimClock::default(), RedbSchema::default());
     let run = || {
         let (source, options) = (Path::new(LOG), OpenOptions::default());
         let Damaged { salvage, snapshots, .. } =
@@ -398,7 +398,7 @@ fn back_up(fs: &SimFs, path: &str, archive: &str) -> Result<(), Failed> {
     let mut find_nothing = |_: &Opened, _: &mut dyn Observer| {
         ControlFlow::Continue(Verdict::of(Level::Full, &Findings::default()))
     };
-    let (fs, clock, path) = (shared(fs), SimClock::default(), Path::new(path));
+    let (fs, clock, path) = (shared_fs(fs), SimClock::default(), Path::new(path));
     let to = Destination::File(archive.into());
     let result =
         backup::backup(&fs, &clock, path, to, &options, &mut find_nothing, &mut Unobserved);
@@ -411,7 +411,7 @@ fn restore(fs: &SimFs) -> Result<(), Failed> {
 
 fn restore_from(fs: &SimFs, source: backup::Source) -> Result<(), Failed> {
     let (target, options) = (Path::new(TARGET), RestoreOptions::default());
-    let result = backup::restore(&shared(fs), source, target, options, &mut Unobserved);
+    let result = backup::restore(&shared_fs(fs), source, target, options, &mut Unobserved);
     result.map(drop).map_err(failed_backup)
 }
 

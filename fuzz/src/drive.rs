@@ -388,7 +388,7 @@ pub fn archive(input: &Input) {
     }
 }
 
-const PROGRAMS: [Option<Program>; 7] = [
+const PROGRAMS: [Option<Program>; 9] = [
     None,
     Some(Program::Dkron),
     Some(Program::Consul),
@@ -396,9 +396,11 @@ const PROGRAMS: [Option<Program>; 7] = [
     Some(Program::Vault),
     Some(Program::OpenBao),
     Some(Program::Etcd),
+    Some(Program::DgraphAlpha),
+    Some(Program::DgraphZero),
 ];
 /// How the programs and libraries encode memberships.
-const DIALECTS: [Dialect; 9] = [
+const DIALECTS: [Dialect; 12] = [
     Dialect::Any,
     Dialect::Hashicorp,
     Dialect::OpenraftJson,
@@ -408,6 +410,9 @@ const DIALECTS: [Dialect; 9] = [
     Dialect::OpenraftBincode(NodeIds::Numbers),
     Dialect::OpenraftBincode(NodeIds::Names),
     Dialect::Sorock,
+    Dialect::Sofa,
+    Dialect::RaftRs,
+    Dialect::DEngine,
 ];
 
 /// Decodes a payload with the decoder of each program in `PROGRAMS`, and as each entry kind.

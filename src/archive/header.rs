@@ -160,7 +160,7 @@ pub(super) fn member_of(
         0 | b'0' | b'7' | b'S' => MemberKind::File,
         other => MemberKind::Other(describe_type(other)),
     };
-    let size_bytes = size_of(header)?;
+    let size_bytes = stored_size(header)?;
     // Links, devices, directories and pipes have no content, even if the header has a size.
     let has_no_content = matches!(header.entry_type().as_byte(), b'1'..=b'6');
     Ok(Member {
@@ -277,7 +277,7 @@ fn put_number(block: &mut [u8], offset: usize, number: u64) {
 }
 
 /// Number of content bytes that follow `header`.
-pub(super) fn size_of(header: &Header) -> Result<u64, HeaderFault> {
+pub(super) fn stored_size(header: &Header) -> Result<u64, HeaderFault> {
     number_at(header.as_bytes(), STORED_SIZE_AT).ok_or_else(|| HeaderFault {
         what: "the size of a file in the archive",
         expected: "a number",

@@ -9,7 +9,7 @@ use std::rc::Rc;
 
 use crate::archive::header::{
     Extent, HeaderFault, TAR_BLOCK_BYTES, extents_of_block, extents_of_header, member_of, padded,
-    size_of, verified_header,
+    stored_size, verified_header,
 };
 use crate::archive::inflate::{Inflater, ReaderState, place, truncation_fault};
 use crate::archive::{Error, Member};
@@ -116,7 +116,7 @@ impl Unpacker {
             is_first = false;
             let kind = header.entry_type().as_byte();
             if let b'L' | b'K' | b'x' | b'g' = kind {
-                let content = self.read_extension(size_of(&header).unwrap_or(u64::MAX))?;
+                let content = self.read_extension(stored_size(&header).unwrap_or(u64::MAX))?;
                 match kind {
                     // A GNU long name.
                     b'L' => {

@@ -40,7 +40,7 @@ const HOLE_BYTES_MIN: u64 = 1 << 20;
 pub(super) const SPARSE_HOLE_BYTES_MIN: u64 = 1 << 30;
 
 /// Returns the file's extents (the ranges between its holes) if the holes are worth leaving out.
-pub(super) fn extents_without_holes(
+pub(super) fn extents_if_sparse(
     file: &dyn VfsFile,
     size_bytes: u64,
 ) -> io::Result<Option<Vec<Extent>>> {
@@ -123,7 +123,7 @@ mod tests {
         let file = OsFs.open(&dir.path().join("sparse"), OpenMode::CreateNew).unwrap();
         let listed_bytes = 2 * SPARSE_HOLE_BYTES_MIN;
         file.write_at(listed_bytes - 3, b"end, and more").unwrap();
-        let extents = extents_without_holes(file.as_ref(), listed_bytes).unwrap().unwrap();
+        let extents = extents_if_sparse(file.as_ref(), listed_bytes).unwrap().unwrap();
         let ends: Vec<u64> = extents.iter().map(|it| it.offset_bytes + it.len_bytes).collect();
         assert_eq!(ends, [listed_bytes]);
     }

@@ -13,7 +13,7 @@ use crate::archive::{
     HashingWriter, Member, MemberKind, Packer,
 };
 use crate::backup::codec::{Line, MemberOrder};
-use crate::backup::content::{Part, extents_without_holes, read_parts};
+use crate::backup::content::{Part, extents_if_sparse, read_parts};
 use crate::backup::file_list::ListedFile;
 use crate::backup::manifest::{
     DirectoryLine, END_NAME, FileLine, LayoutNote, MANIFEST_BYTES_MAX, MANIFEST_NAME,
@@ -414,7 +414,7 @@ fn extents(fs: &dyn Fs, file: &ListedFile) -> Result<Extents, Error> {
     }
     let opened =
         fs.open(&file.path, OpenMode::Read).map_err(io_error("look for holes in", &file.path))?;
-    Ok(extents_without_holes(opened.as_ref(), file.metadata.size_bytes)
+    Ok(extents_if_sparse(opened.as_ref(), file.metadata.size_bytes)
         .map_err(io_error("look for holes in", &file.path))?)
 }
 

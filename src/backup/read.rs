@@ -598,12 +598,12 @@ impl ReadResult {
             );
             Fault { kind: FaultKind::Note { found }, ..fault }.as_severity(Severity::Warning)
         }));
-        self.compare_rest(path, valid, members);
+        self.check_unlisted_members(path, valid, members);
     }
 
     /// Checks the members that are not in the manifest. They are never restored, but a name that
     /// escapes the target directory is an error, because `tar` would write the file.
-    fn compare_rest(
+    fn check_unlisted_members(
         &mut self,
         path: &Path,
         valid: &ValidManifest,

@@ -248,7 +248,9 @@ impl Choice {
 
     /// Adds the same cell for each engine, and for each FastLog mode.
     fn add_for_each_engine(&self, cell: &Cell, cells: &mut Vec<Cell>) {
-        for engine in Engine::ALL.iter().copied().filter(|engine| self.is_compared(*engine, cell)) {
+        for engine in
+            Engine::ALL.iter().copied().filter(|engine| self.is_measured_with(*engine, cell))
+        {
             let cell = Cell { engine, ..cell.clone() };
             match engine {
                 Engine::FastLog => cells.extend(
@@ -264,7 +266,7 @@ impl Choice {
     }
 
     /// Whether `engine` is one of the engines with which `cell` is measured.
-    fn is_compared(&self, engine: Engine, cell: &Cell) -> bool {
+    fn is_measured_with(&self, engine: Engine, cell: &Cell) -> bool {
         let is_chosen = match self.engines.is_empty() {
             true => engine.is_built_in(),
             false => self.engines.contains(&engine),

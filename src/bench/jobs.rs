@@ -14,7 +14,7 @@ use crate::bench::job_limits::{
     compressor, copy_and_sync, files_at, io_error, prepare_machine, read_and_crc, tar_and_compress,
 };
 use crate::bench::jobs::list::{Job, Limit, PeerTarget, archive_path, choose_jobs};
-use crate::bench::rounds::{Measured, check_free_space, notify, repeat};
+use crate::bench::rounds::{Measured, check_free_space, notify, run_rounds};
 use crate::bench::{BenchResult, Error, JobRow, LogShape, Machine, Pace, Peer, Spread};
 use crate::event::{Event, Observer};
 use crate::store::Format;
@@ -127,7 +127,7 @@ impl Run<'_, '_> {
         let message = format!("making a log of {}", shape.description());
         let noted = notify(observer, &Event::Noted { message });
         let ended = noted.and_then(|()| self.make_logs(shape, jobs)).and_then(|()| {
-            repeat(observer, rounds, jobs.len(), &mut |observer, round, number| {
+            run_rounds(observer, rounds, jobs.len(), &mut |observer, round, number| {
                 let (job, times) = (&jobs[number], &mut times[number]);
                 let message =
                     format!("round {round} of {rounds}: {}, {}", job.name, shape.description());
@@ -266,7 +266,8 @@ fn compare_with_peer(
     if peer.seconds.is_empty() {
         return None;
     }
-    let PeerTarget { job, large, small } = target;
+    let PeerTarget { job, speedup_for_large_entries: large, speedup_for_small_entries: small } =
+        target;
     let target = if shape.payload_bytes < 1024 { small } else { large };
     let times_faster = Spread::of_ratios(&peer.seconds, &own.seconds);
     let met = times_faster.median >= target;

@@ -137,9 +137,9 @@ pub fn run_cells(
         options.cells.iter().cloned().map(MeasuredCell::new).collect();
     let dir = options.dir.join(format!("raftlog-bench.{}", std::process::id()));
     let ended = create(fs.as_ref(), &dir).and_then(|()| {
-        let mut run = Run { fs, dir: &dir, existing: BTreeSet::new(), launch };
+        let mut run = Run { fs, dir: &dir, generated_paths: BTreeSet::new(), launch };
         let count = cells.len();
-        let ended = repeat(observer, options.rounds, count, &mut |_, round, number| {
+        let ended = run_rounds(observer, options.rounds, count, &mut |_, round, number| {
             let at = if round % 2 == 0 { count - 1 - number } else { number };
             cells.get_mut(at).map_or(Ok(()), |cell| run.measure_once(cell))
         });
@@ -173,7 +173,7 @@ struct Run<'a, 'l> {
     dir: &'a Path,
     /// The paths of the logs that have been generated so far, and of their directories. These logs
     /// are for the cells that measure how long it takes to open a log.
-    existing: BTreeSet<PathBuf>,
+    generated_paths: BTreeSet<PathBuf>,
     launch: &'a mut LaunchCell<'l>,
 }
 
@@ -207,11 +207,11 @@ impl Run<'_, '_> {
     fn ensure_log(&mut self, cell: &Cell, shape: LogShape) -> Result<PathBuf, Error> {
         let fs = self.fs;
         let dir = self.dir.join(format!("{}x{}", shape.entries, shape.payload_bytes));
-        if self.existing.insert(dir.clone()) {
+        if self.generated_paths.insert(dir.clone()) {
             create(fs.as_ref(), &dir)?;
         }
         let path = log_path(cell.engine, &dir);
-        if self.existing.insert(path.clone()) {
+        if self.generated_paths.insert(path.clone()) {
             let format = if cell.engine == Engine::Redb { Format::Redb } else { Format::FastLog };
             shape.write(fs, format, &path)?;
             let writing_bytes = 0;
@@ -226,7 +226,7 @@ impl Run<'_, '_> {
 type Measure<'a> = dyn FnMut(&mut dyn Observer, u64, usize) -> Result<(), Error> + 'a;
 
 /// Calls `measure` in each round for `count` cells or jobs.
-pub(super) fn repeat(
+pub(super) fn run_rounds(
     observer: &mut dyn Observer,
     rounds: u64,
     count: usize,

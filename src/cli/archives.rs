@@ -14,7 +14,7 @@ use crate::cli::failure::{Failure, Kind, Result};
 use crate::cli::flags::TargetArgs;
 use crate::cli::opening::{archive_source, is_locked, is_stream, source_at, source_of};
 use crate::cli::quote::quoted_path;
-use crate::cli::session::{Answer, Session, chown_command, exit_of};
+use crate::cli::session::{Answer, Session, chown_command, exit_for_severity};
 use crate::event::Observer;
 use crate::model::Findings;
 use crate::report::output::tell;
@@ -40,7 +40,7 @@ pub fn backup(session: &Session, arguments: &Backup) -> Result<Exit> {
         session.print_evidence(&source);
         answer.sources = Sources::One(source);
         let is_strict = false;
-        answer.exit = exit_of(findings.worst(), is_strict).more_serious(answer.exit);
+        answer.exit = exit_for_severity(findings.worst(), is_strict).more_serious(answer.exit);
         answer.result = Some(result);
         answer.findings = findings;
         if is_stream(&arguments.dest) {
@@ -226,7 +226,7 @@ fn restore_archive(
     answer.text = archive::restore_text(&name, &restored, session.out);
     answer.is_plan = dry_run;
     let is_strict = false;
-    answer.exit = exit_of(restored.findings.worst(), is_strict);
+    answer.exit = exit_for_severity(restored.findings.worst(), is_strict);
     answer.chown = restored.owner.map(|owner| chown_command(owner, dest));
     match dry_run {
         true => answer.next.push(session.context(path).without_dry_run()),

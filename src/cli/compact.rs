@@ -111,7 +111,7 @@ fn replace_in_place(
 ) -> Result<()> {
     let fs = session.fs.as_ref();
     let store = &opened.description.store;
-    let store = resolve_link(fs, store).map_err(session.failed("resolve", store))?;
+    let store = resolve_link(fs, store).map_err(session.io_failure("resolve", store))?;
     let old = with_suffix(&store, ".old");
     if fs.symlink_metadata(&old).is_ok() {
         let message = format!("{}: an old file already exists", words::path(&old));
@@ -161,7 +161,7 @@ fn exchange(session: &Session, store: &Path, copy: &Path, source: &Path) -> Resu
     if let Err(error) = fs.exchange(store, copy) {
         // Nothing was swapped, so `copy` is still the new file.
         let _nothing_else_can_be_done = remove_tree(fs, copy);
-        let mut failure = session.failed("exchange the old and the new file at", store)(error);
+        let mut failure = session.io_failure("exchange the old and the new file at", store)(error);
         failure.hints = vec![format!("raftlog compact {} --out NEW", quoted_path(source))];
         return Err(failure);
     }
@@ -174,7 +174,9 @@ fn exchange(session: &Session, store: &Path, copy: &Path, source: &Path) -> Resu
     // Now `copy` names the old log, which raftlog still locks. A server waiting for that lock has
     // already opened the old log and would write to it, so undo the swap if there is such a server.
     if let Ok(Writers::Seen(holder)) = fs.writers(copy) {
-        fs.exchange(store, copy).map_err(session.failed("restore", store)).map_err(after_swap)?;
+        fs.exchange(store, copy)
+            .map_err(session.io_failure("restore", store))
+            .map_err(after_swap)?;
         let _nothing_else_can_be_done = remove_tree(fs, copy);
         let who = holder.name.unwrap_or_else(|| "a process".to_owned());
         let message =
@@ -182,7 +184,7 @@ fn exchange(session: &Session, store: &Path, copy: &Path, source: &Path) -> Resu
         return Err(Failure::new(Kind::Locked, message).hint("stop the server first"));
     }
     let parent = parent_of(store);
-    fs.sync_dir(parent).map_err(session.failed("sync", parent)).map_err(|failure| {
+    fs.sync_dir(parent).map_err(session.io_failure("sync", parent)).map_err(|failure| {
         after_swap(failure)
             .hint("a power cut may undo the swap, so check the disk before you start the server")
     })

@@ -8,7 +8,7 @@ use crate::cli::arguments::Compare;
 use crate::cli::failure::{Failure, Kind, Result};
 use crate::cli::opening::source_at;
 use crate::cli::quote::{group_flag, quoted_path};
-use crate::cli::session::{Session, exit_of};
+use crate::cli::session::{Session, exit_for_severity};
 use crate::compare::nodes::{
     self, Cluster, Conflict, ConflictKind, Given, JointGroups, LeftOutKind, Outcome, WhyNotKind,
 };
@@ -145,7 +145,7 @@ fn exit_code(outcome: &Outcome, joint_groups: &JointGroups) -> Exit {
     let findings_exit =
         match outcome.unreadable || cluster.conflict.as_ref().is_some_and(needs_operator) {
             true => Exit::Findings,
-            false => exit_of(outcome.findings.worst(), is_strict),
+            false => exit_for_severity(outcome.findings.worst(), is_strict),
         };
     let left_out = cluster.nodes.iter().filter_map(|node| node.left_out.as_ref());
     let left_out_exits = left_out.map(|left_out| match left_out.kind {

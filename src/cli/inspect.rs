@@ -11,7 +11,7 @@ use crate::cli::failure::{Failure, Kind, Result};
 use crate::cli::flags::OutputFormat;
 use crate::cli::opening::{source_at, source_of};
 use crate::cli::quote::{group_flag, quoted_path};
-use crate::cli::session::{Answer, Session, exit_of};
+use crate::cli::session::{Answer, Session, exit_for_severity};
 use crate::cli::when::When;
 use crate::cli::{advice, compact};
 use crate::inspect::{
@@ -88,7 +88,7 @@ fn show_overview(
     let is_verbose = session.flags.messages.verbose;
     answer.text = overview::text(view, &source, &overview, &findings, session.out, is_verbose);
     let is_strict = false;
-    answer.exit = exit_of(findings.worst(), is_strict);
+    answer.exit = exit_for_severity(findings.worst(), is_strict);
     let context = session.context(path);
     answer.next.push(context.on_path("verify") + &group_flag(group.as_ref()));
     answer.next.extend(advice::salvage_command(&context, source.format.as_deref(), &findings));
@@ -119,7 +119,7 @@ fn entry_options(session: &Session, arguments: &Inspect) -> Result<EntryOptions>
         Ok(Some(time))
     };
     let since = resolve("--since", arguments.since, When::resolve_to_start)?;
-    let until = resolve("--until", arguments.until, When::resolve_as_end)?;
+    let until = resolve("--until", arguments.until, When::resolve_to_end)?;
     if since.zip(until).is_some_and(|(since, until)| since > until) {
         let message = "--since is later than --until, so no entry can match";
         return Err(Failure::new(Kind::Usage, message));
@@ -187,7 +187,8 @@ fn stream(
         failure = Some(Failure::cancelled(Some(exit)));
     }
     let is_strict = false;
-    let exit = failure.as_ref().map_or(exit_of(worst, is_strict), |failure| failure.kind.exit());
+    let exit =
+        failure.as_ref().map_or(exit_for_severity(worst, is_strict), |failure| failure.kind.exit());
     let (shown, findings) = (stream.shown_count(), stream.findings().clone());
     let summary = Summary::of(&findings, session.elapsed_ms());
     let written = stream.end(shown, summary, failure.as_ref().map(|failure| failure.note()), exit);

@@ -50,7 +50,7 @@ impl Session {
         let opened = self.open(path, options);
         *sources = Sources::One(match &opened {
             Ok(opened) => source_of(&opened.description),
-            Err(_) => self.source_by_content(path, options),
+            Err(_) => self.describe_unopened_source(path, options),
         });
         opened.map_err(|error| self.opening_failure(path, error))
     }
@@ -68,7 +68,7 @@ impl Session {
                 Ok(opened)
             }
             Err(error) => {
-                *source = self.source_by_content(path, options);
+                *source = self.describe_unopened_source(path, options);
                 Err(self.opening_failure(path, error))
             }
         }
@@ -128,7 +128,7 @@ impl Session {
         let is_unsupported = matches!(error, StoreError::Unsupported { .. });
         let mut failure = advice::for_store(error, &self.context(path));
         if let Some(fault) = failure.fault.clone() {
-            let format = self.source_by_content(path, &OpenOptions::default()).format;
+            let format = self.describe_unopened_source(path, &OpenOptions::default()).format;
             let mut findings = Findings::default();
             findings.add(fault);
             let repair_command =
@@ -151,7 +151,7 @@ impl Session {
     }
 
     /// Describes a path that could not be opened, using format detection alone.
-    pub fn source_by_content(&self, path: &Path, options: &OpenOptions) -> Source {
+    pub fn describe_unopened_source(&self, path: &Path, options: &OpenOptions) -> Source {
         match detect(&self.fs, path, options) {
             Ok(Detected::Store(description)) => source_of(&description),
             Ok(Detected::Archive { evidence }) => archive_source(path, evidence),

@@ -121,14 +121,14 @@ pub fn man(session: &Session, dir: &Path) -> Result<Exit> {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
         created => created.and_then(|()| make_readable(session, dir, 0o755)),
     };
-    created.map_err(session.failed("create", dir))?;
+    created.map_err(session.io_failure("create", dir))?;
     let mut names = String::new();
     for (name, page) in PAGES {
         let path = dir.join(name);
         write_page(session, &path, page)?;
         names.push_str(&format!("{}\n", words::path(&path)));
     }
-    session.fs.sync_dir(dir).map_err(session.failed("sync", dir))?;
+    session.fs.sync_dir(dir).map_err(session.io_failure("sync", dir))?;
     session.print_text(&names)
 }
 
@@ -143,19 +143,19 @@ fn write_page(session: &Session, path: &Path, page: &str) -> Result<()> {
     let file = match session.fs.open(path, OpenMode::CreateNew) {
         Ok(file) => file,
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-            if has_text(session, path, page).map_err(session.failed("read", path))? {
+            if has_text(session, path, page).map_err(session.io_failure("read", path))? {
                 return Ok(());
             }
             let message = format!("{} exists with different contents", path.display());
             let hint = format!("rm {}", quoted_path(path));
             return Err(Failure::new(Kind::Refused, message).hint(hint));
         }
-        Err(error) => return Err(session.failed("create", path)(error)),
+        Err(error) => return Err(session.io_failure("create", path)(error)),
     };
     file.write_at(0, page.as_bytes())
         .and_then(|()| make_readable(session, path, 0o644))
         .and_then(|()| file.sync())
-        .map_err(session.failed("write", path))
+        .map_err(session.io_failure("write", path))
 }
 
 fn has_text(session: &Session, path: &Path, text: &str) -> io::Result<bool> {

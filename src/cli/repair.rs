@@ -27,7 +27,7 @@ fn repair(session: &Session, arguments: &Arguments, answer: &mut Answer<Repair>)
     let (path, dry_run) = (&arguments.source, arguments.target_args.dry_run);
     let options = OpenOptions { format: arguments.from, ..session.open_options() };
     let damaged = open(session, arguments, &options).inspect_err(|_| {
-        answer.sources = Sources::One(session.source_by_content(path, &options));
+        answer.sources = Sources::One(session.describe_unopened_source(path, &options));
     })?;
     let Damaged { salvage, description, snapshots } = &damaged;
     let source = source_of(description);

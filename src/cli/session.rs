@@ -202,7 +202,7 @@ impl Session {
     }
 
     /// Turns an I/O error into a failure. `action` names the operation that failed on `path`.
-    pub fn failed(
+    pub fn io_failure(
         &self,
         action: &'static str,
         path: &Path,
@@ -357,7 +357,7 @@ impl Observer for Watch {
 }
 
 /// The exit code for a command whose most severe finding is `worst`.
-pub fn exit_of(worst: Option<Severity>, is_strict: bool) -> Exit {
+pub fn exit_for_severity(worst: Option<Severity>, is_strict: bool) -> Exit {
     match worst {
         Some(Severity::Error) => Exit::Findings,
         Some(Severity::Warning) if is_strict => Exit::Findings,

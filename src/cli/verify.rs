@@ -11,7 +11,7 @@ use crate::cli::compact;
 use crate::cli::failure::{Context, Failure, Kind, Result};
 use crate::cli::opening::{archive_source, is_stream, source_at, source_of};
 use crate::cli::quote::{group_flag, new_path, quoted_path};
-use crate::cli::session::{Answer, Session, exit_of};
+use crate::cli::session::{Answer, Session, exit_for_severity};
 use crate::model::{Code, Fault, FaultKind, Findings, GroupId, LogIndex, Place, Severity};
 use crate::report::findings::explain_commands;
 use crate::report::{Exit, Source, SourceFile, Sources, StoreVerdict, Verdicts, words};
@@ -193,7 +193,7 @@ fn judge_store(
     (path, source): (&Path, &mut Source),
 ) -> Result<Judged> {
     let opened = session.open(path, options).map_err(|error| {
-        *source = session.source_by_content(path, options);
+        *source = session.describe_unopened_source(path, options);
         advice::for_store(error, &session.context(path))
     })?;
     *source = source_of(&opened.description);
@@ -201,7 +201,7 @@ fn judge_store(
     let outcome = verify::verify((&opened).into(), &options, &mut session.watch())
         .map_err(|error| advice::for_verify(error, &session.context(path)))?;
     Ok(Judged {
-        exit: exit_of(outcome.findings.worst(), arguments.strict),
+        exit: exit_for_severity(outcome.findings.worst(), arguments.strict),
         verdict: StoreVerdict::of_store(outcome.verdict),
         findings: outcome.findings,
         failure: None,
@@ -256,7 +256,7 @@ fn judge_archive(
     let level = arguments.level.as_str().to_owned();
     let is_sound = findings.is_sound();
     Ok(Judged {
-        exit: exit_of(findings.worst(), arguments.strict),
+        exit: exit_for_severity(findings.worst(), arguments.strict),
         verdict: StoreVerdict::of_archive(source.path.clone(), level, &checked, is_sound),
         findings,
         failure: None,

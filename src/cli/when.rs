@@ -16,7 +16,7 @@ pub enum When {
     /// A date alone.
     Day(Date),
     /// A time without a date: its most recent occurrence, today or yesterday.
-    Clock(Time),
+    TimeOfDay(Time),
     /// A time span, counted back from now.
     Ago(Span),
     /// The whole day that is this many days before today.
@@ -38,7 +38,7 @@ impl When {
             .or_else(|| text.parse().ok().filter(|_| is_day).map(When::Day))
             .or_else(|| text.parse().ok().map(When::At))
             .or_else(|| text.parse().ok().map(When::DateAndTime))
-            .or_else(|| text.parse().ok().map(When::Clock))
+            .or_else(|| text.parse().ok().map(When::TimeOfDay))
             .or_else(|| text.parse().ok().map(|span: Span| When::Ago(span.abs())));
         typed.ok_or_else(|| {
             "write how long ago (2h, \"3 days\") or a time (14:00, \"2026-12-20 14:00\")".to_owned()
@@ -51,7 +51,7 @@ impl When {
     }
 
     /// As [`When::resolve_to_start`], but a day without a time resolves to its end.
-    pub fn resolve_as_end(self, now: Duration) -> Option<Timestamp> {
+    pub fn resolve_to_end(self, now: Duration) -> Option<Timestamp> {
         const TO_END_OF_DAY: Duration = Duration::from_nanos(24 * 3600 * 1_000_000_000 - 1);
         let time = self.resolve_to_start(now)?;
         match self {
@@ -71,7 +71,7 @@ impl When {
             When::At(time) => return Some(time),
             When::DateAndTime(date) => date,
             When::Day(date) => DateTime::from_parts(date, Time::midnight()),
-            When::Clock(time) => {
+            When::TimeOfDay(time) => {
                 let today = DateTime::from_parts(now.date(), time);
                 if today <= now { today } else { today.checked_sub(1.day()).ok()? }
             }
@@ -130,7 +130,7 @@ mod tests {
             ("2026-12-20 14:00", "2026-12-20T14:00:00Z"),
             ("2h", "2026-12-21T01:00:00Z"),
         ] {
-            let end = When::of(text).ok().and_then(|when| when.resolve_as_end(NOW));
+            let end = When::of(text).ok().and_then(|when| when.resolve_to_end(NOW));
             assert_eq!(end.map(|time| time.to_string()).as_deref(), Some(wanted), "{text}");
         }
     }

@@ -183,11 +183,11 @@ impl<'b> Reader<'b> {
             Token::Text(bytes) if !self.is_go => std::str::from_utf8(bytes).ok()?.into(),
             Token::Bytes(_) | Token::Extension(..) if !self.is_go => return None,
             Token::Text(bytes) | Token::Bytes(bytes) => {
-                go_time(bytes).unwrap_or_else(|| readable::value(bytes).into())
+                go_time(bytes).unwrap_or_else(|| readable::text_or_size(bytes).into())
             }
             Token::Extension(kind, bytes) => {
                 let time = if kind == TIME { timestamp_extension(bytes) } else { None };
-                time.unwrap_or_else(|| readable::value(bytes).into())
+                time.unwrap_or_else(|| readable::text_or_size(bytes).into())
             }
         })
     }

@@ -22,7 +22,7 @@ pub fn text(bytes: &[u8]) -> String {
 
 /// Like [`text`], but for a single value inside a decoded payload. If the value is not valid text,
 /// and at most half of its bytes are readable ASCII characters, only its size is shown.
-pub(super) fn value(bytes: &[u8]) -> String {
+pub(super) fn text_or_size(bytes: &[u8]) -> String {
     let is_text = std::str::from_utf8(bytes).is_ok_and(|text| !text.contains('\0'));
     let is_readable = |byte: &&u8| matches!(byte, b' '..=b'~' | b'\n' | b'\r' | b'\t');
     if is_text || bytes.iter().filter(is_readable).count() > bytes.len() / 2 {
@@ -54,7 +54,7 @@ fn replace_base64(value: &mut Value) {
         Value::Array(list) => list.iter_mut().for_each(replace_base64),
         Value::Object(fields) => {
             let base64 = fields.get("b64").filter(|_| fields.len() == 1);
-            match base64.and_then(|text| from_base64(text, self::value)) {
+            match base64.and_then(|text| from_base64(text, self::text_or_size)) {
                 Some(text) => *value = text,
                 None => fields.values_mut().for_each(replace_base64),
             }
@@ -92,9 +92,12 @@ mod tests {
     #[test]
     fn bytes_that_are_not_text_become_escapes() {
         assert_eq!(text(b"k8s\xff\xc3\xa9\xc3"), "k8s\\xff\u{e9}\\xc3");
-        assert_eq!(value(b"name\x00\xffpod"), "name\0\\xffpod");
-        assert_eq!(value(&[0xfe, 1, 2, 3, 4]), "<5 bytes>");
-        assert_eq!(value("Abrechnung \u{2014} \u{fc}".as_bytes()), "Abrechnung \u{2014} \u{fc}");
+        assert_eq!(text_or_size(b"name\x00\xffpod"), "name\0\\xffpod");
+        assert_eq!(text_or_size(&[0xfe, 1, 2, 3, 4]), "<5 bytes>");
+        assert_eq!(
+            text_or_size("Abrechnung \u{2014} \u{fc}".as_bytes()),
+            "Abrechnung \u{2014} \u{fc}"
+        );
     }
 
     #[test]

@@ -6,7 +6,7 @@ use crate::decode::Program;
 use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::inspect::{
     EntryItem, EntryLine, EntryOptions, Error, PayloadMode, PayloadView, Streamed, UtcTime,
-    chosen_groups, fault_or_error, program_of, without_r127,
+    chosen_groups, fault_or_error, program_of, without_unusual_index_faults,
 };
 use crate::model::{Dialect, Entry, Fault, GroupId, IndexRange, LogIndex, Selection, Term};
 use crate::store::detect::{product_of, product_of_requests};
@@ -64,7 +64,7 @@ pub fn entries(
     let may_be_partial = options.index != Selection::ALL || options.term.needs_highest();
     if may_be_partial && stream.streamed.items == 0 && stream.streamed.findings.total() == 0 {
         for group in chosen_groups(store, options.group.as_ref())? {
-            damage_in(store, &group, &mut stream, (&mut meter, observer))?;
+            report_damage(store, &group, &mut stream, (&mut meter, observer))?;
         }
     }
     meter.finish(observer)?;
@@ -72,7 +72,7 @@ pub fn entries(
 }
 
 /// Reads a whole group and reports all damage in it.
-fn damage_in(
+fn report_damage(
     store: &dyn Store,
     group: &GroupId,
     stream: &mut Stream<'_>,
@@ -81,7 +81,7 @@ fn damage_in(
     for piece in store.head_runs(group, IndexRange::ALL)? {
         let faults = match piece {
             Ok(HeadPiece::Run(_)) => Vec::new(),
-            Ok(HeadPiece::One(located)) => without_r127(located.faults).collect(),
+            Ok(HeadPiece::One(located)) => without_unusual_index_faults(located.faults).collect(),
             Err(error) => vec![fault_or_error(error)?],
         };
         meter.entry(0, observer)?;
@@ -265,7 +265,7 @@ impl<'v> Stream<'v> {
             return ControlFlow::Continue(());
         }
         // Only the overview reports R127, an unusual index.
-        for fault in without_r127(faults) {
+        for fault in without_unusual_index_faults(faults) {
             self.finding(fault)?;
         }
         let payload = match (self.options.payload, decoded) {

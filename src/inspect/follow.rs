@@ -212,7 +212,7 @@ impl Following<'_> {
             if self.wait(clock, wait, pause, observer)?.is_break() {
                 return Ok(ControlFlow::Break(()));
             }
-            let outcome = match self.look(live.as_mut(), observer) {
+            let outcome = match self.show_polled_entries(live.as_mut(), observer) {
                 Ok(outcome) => {
                     self.failures.reset();
                     outcome
@@ -293,7 +293,7 @@ impl Following<'_> {
     }
 
     /// Shows the entries that were written since the previous poll.
-    fn look(
+    fn show_polled_entries(
         &mut self,
         live: &mut dyn Follow,
         observer: &mut dyn Observer,

@@ -202,7 +202,7 @@ fn chosen_groups(store: &dyn Store, group: Option<&GroupId>) -> Result<Vec<Group
 }
 
 /// Leaves out R127 (unusual index), which the overview reports when it checks Raft's invariants.
-fn without_r127(faults: Vec<Fault>) -> impl Iterator<Item = Fault> {
+fn without_unusual_index_faults(faults: Vec<Fault>) -> impl Iterator<Item = Fault> {
     faults.into_iter().filter(|fault| fault.code != Code::R127)
 }
 

@@ -87,7 +87,7 @@ struct TypeCounts {
     /// Number of entries in each step.
     steps: Vec<u64>,
     /// Length of a step in seconds.
-    width_s: i64,
+    step_seconds: i64,
 }
 
 impl TypeCounts {
@@ -112,16 +112,16 @@ impl TypeCounts {
     /// Merges adjacent pairs of steps until a step is `width_s` seconds long.
     fn widen(&mut self, width_s: i64) {
         if self.steps.is_empty() {
-            self.width_s = width_s;
+            self.step_seconds = width_s;
         }
-        while self.width_s < width_s {
+        while self.step_seconds < width_s {
             self.steps = self.steps.chunks(2).map(|pair| pair.iter().sum()).collect();
-            self.width_s = self.width_s.saturating_mul(2);
+            self.step_seconds = self.step_seconds.saturating_mul(2);
         }
     }
 
     fn stats(mut self, name: Cow<'static, str>, times: &Timeline) -> RequestStats {
-        self.widen(times.width_s);
+        self.widen(times.step_seconds);
         if let Some(last) = times.last_step() {
             self.steps.resize(last + 1, 0);
         }
@@ -145,12 +145,12 @@ struct Timeline {
     /// The latest time so far, in Unix seconds.
     last_s: i64,
     /// Length of a step in seconds.
-    width_s: i64,
+    step_seconds: i64,
 }
 
 impl Timeline {
     fn new() -> Timeline {
-        Timeline { first_s: None, last_s: i64::MIN, width_s: 1 }
+        Timeline { first_s: None, last_s: i64::MIN, step_seconds: 1 }
     }
 
     /// The step that contains `time_s`, and the current step length. A time earlier than the first
@@ -160,16 +160,16 @@ impl Timeline {
         self.last_s = self.last_s.max(time_s);
         let since_s = time_s.saturating_sub(first_s).max(0);
         loop {
-            let step = usize::try_from(since_s / self.width_s).unwrap_or(usize::MAX);
+            let step = usize::try_from(since_s / self.step_seconds).unwrap_or(usize::MAX);
             if step < STEPS_MAX {
-                return (step, self.width_s);
+                return (step, self.step_seconds);
             }
-            self.width_s = self.width_s.saturating_mul(2);
+            self.step_seconds = self.step_seconds.saturating_mul(2);
         }
     }
 
     fn last_step(&self) -> Option<usize> {
-        usize::try_from(self.last_s.saturating_sub(self.first_s?) / self.width_s).ok()
+        usize::try_from(self.last_s.saturating_sub(self.first_s?) / self.step_seconds).ok()
     }
 
     fn view(&self) -> Option<TimesView> {
@@ -177,7 +177,7 @@ impl Timeline {
         Some(TimesView {
             first: time(self.first_s?)?,
             last: time(self.last_s)?,
-            step_seconds: self.width_s.unsigned_abs(),
+            step_seconds: self.step_seconds.unsigned_abs(),
         })
     }
 }
@@ -196,7 +196,7 @@ mod tests {
             let step = times.step(1_700_000_000 + second);
             counts.add(&entry, 1, Some(step));
         }
-        assert_eq!(times.width_s, 32);
+        assert_eq!(times.step_seconds, 32);
         let stats = counts.stats("a".into(), &times);
         assert_eq!(stats.over_time.iter().sum::<u64>(), 1_000);
         // 31 steps of 32 seconds are full, and 8 seconds remain for the last step.

@@ -129,7 +129,7 @@ impl<'p> Planner<'p> {
         let Source { store, snapshots, .. } = self.source;
         let source = node::Source { store, description: None, snapshots };
         let mut reader = Reader::new(source, (Level::Full, self.options.group.as_ref()), observer)?;
-        let counts = &reader.container.counts;
+        let counts = &reader.check_stats.counts;
         let counted_losses = [
             (SUPERSEDED_RECORDS, LossName::SupersededRecords),
             (ENCRYPTED_PAYLOADS, LossName::Payloads),

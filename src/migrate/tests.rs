@@ -49,7 +49,7 @@ fn refused(result: Result<Outcome, Error>) -> (String, Outcome) {
 fn a_sound_log_is_copied_compared_and_published() {
     let test = test_migration(&EVERYTHING);
     let outcome = test.run(&sound_log()).expect("migrated");
-    assert_eq!(test.other_files(), ["target"]);
+    assert_eq!(test.files_except_source(), ["target"]);
     let Migration { plan, copied, compared } = outcome.migration;
     assert_eq!((plan.from.as_str(), plan.to.as_str()), ("fastlog", "fastlog"));
     assert_eq!(plan.losses, []);
@@ -74,7 +74,7 @@ fn a_dry_run_plans_and_writes_nothing() {
     let mut test = test_migration(&EVERYTHING);
     test.options.dry_run = true;
     let outcome = test.run(&sound_log()).expect("planned");
-    assert_eq!(test.other_files(), [""; 0]);
+    assert_eq!(test.files_except_source(), [""; 0]);
     assert_eq!(outcome.migration.plan.groups[0].entries, 3);
     assert!(outcome.migration.copied.is_none() && outcome.migration.compared.is_none());
 }
@@ -135,7 +135,7 @@ fn every_loss_is_counted_and_stops_the_migration_until_it_is_accepted() {
     let found: Vec<(LossName, u64)> =
         losses(&outcome).into_iter().map(|(name, count, _)| (name, count)).collect();
     assert_eq!(found, expected);
-    assert_eq!(test.other_files(), [""; 0], "nothing was written");
+    assert_eq!(test.files_except_source(), [""; 0], "nothing was written");
     let accepted: Vec<bool> =
         losses(&outcome).into_iter().map(|(_, _, accepted)| accepted).collect();
     assert_eq!(
@@ -230,7 +230,7 @@ fn an_oversized_entry_is_reported_before_a_target_is_created() {
     let (what, _) = refused(test.run(&large));
     assert_eq!(what, "entry 3 has 1001 bytes; the target allows at most 1000");
     let has_target = |test: &TestMigration| !test.written().groups.is_empty();
-    assert!(!has_target(&test) && test.other_files().is_empty(), "something was written");
+    assert!(!has_target(&test) && test.files_except_source().is_empty(), "something was written");
     let mut largest = sound_log();
     largest.unnamed_entry(2).payload = Some(vec![0; 1_000].into());
     test.run(&largest).expect("fits");
@@ -258,7 +258,7 @@ fn damage_stops_the_migration_and_cannot_be_accepted() {
             Err(Error::Findings { outcome }) => assert_eq!(outcome.findings.count(code), 1),
             other => panic!("{code} does not stop: {other:?}"),
         }
-        assert_eq!(test.other_files(), [""; 0], "after {code}");
+        assert_eq!(test.files_except_source(), [""; 0], "after {code}");
     }
     // A torn write at the end of a log is not damage.
     let outcome = test.run(&damaged(Code::R114, None)).expect("an incomplete write stops nothing");
@@ -275,14 +275,14 @@ fn a_broken_rule_stops_the_migration_until_its_code_is_accepted() {
         }
         other => panic!("not stopped: {other:?}"),
     }
-    assert_eq!(test.other_files(), [""; 0]);
+    assert_eq!(test.files_except_source(), [""; 0]);
     // R106 is about the current term; R102 is about decreasing entry terms.
     test.options.accept = vec![Code::R106];
     assert!(matches!(test.run(&falling_terms), Err(Error::Findings { .. })), "another rule");
     test.options.accept = vec![Code::R102];
     let outcome = test.run(&falling_terms).expect("accepted");
     assert_eq!(outcome.migration.plan.accepted, ["R102"]);
-    assert_eq!(test.other_files(), ["target"]);
+    assert_eq!(test.files_except_source(), ["target"]);
 }
 
 #[test]
@@ -328,7 +328,7 @@ fn a_target_that_differs_is_set_aside_and_never_published() {
             }
             other => panic!("{difference}: {other:?}"),
         }
-        assert_eq!(test.other_files(), ["target.failed"]);
+        assert_eq!(test.files_except_source(), ["target.failed"]);
     }
 }
 
@@ -372,7 +372,7 @@ fn a_cancelled_migration_leaves_no_file_in_any_phase() {
     for phase in [Phase::Verifying, Phase::Reading, Phase::Copying, Phase::Comparing] {
         let result = test.run_observed(&sound_log(), &mut CancelIn(phase));
         assert!(matches!(result, Err(Error::Cancelled)), "{phase:?}");
-        assert_eq!(test.other_files(), [""; 0], "{phase:?}");
+        assert_eq!(test.files_except_source(), [""; 0], "{phase:?}");
     }
 }
 
@@ -397,7 +397,7 @@ fn a_change_to_the_source_during_the_migration_is_detected() {
         Err(Error::SourceChanged { path }) => assert_eq!(path, test.path("source")),
         other => panic!("not noticed: {other:?}"),
     }
-    assert_eq!(test.other_files(), [""; 0]);
+    assert_eq!(test.files_except_source(), [""; 0]);
 }
 
 #[test]
@@ -454,7 +454,7 @@ fn if_the_target_cannot_hold_a_hole_the_hole_is_reported_before_anything_is_writ
         "indexes 7 to 8 are missing from the log and its snapshots, and the target cannot hold \
          holes"
     );
-    assert_eq!(test.other_files(), [""; 0]);
+    assert_eq!(test.files_except_source(), [""; 0]);
     assert_eq!(outcome.findings.count(Code::R101), 1, "reported once");
 
     let state = log_with_hole.unnamed_state();

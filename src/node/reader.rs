@@ -45,7 +45,7 @@ pub(super) fn read(
     let mut groups = match store.groups() {
         Ok(groups) => groups,
         Err(error) => {
-            reader.damage.add(damage(error)?);
+            reader.damage.add(fault_if_damage(error)?);
             Vec::new()
         }
     };
@@ -74,7 +74,7 @@ pub(super) fn read(
         logs,
         other_logs: description.map(|it| it.other_logs.clone()).unwrap_or_default(),
         recovery: None,
-        container: reader.container,
+        container: reader.check_stats,
         damage: reader.damage,
         broken: reader.rule_findings,
     };
@@ -94,7 +94,7 @@ fn stopped(_: Stopped) -> StoreError {
 }
 
 /// Extracts the fault if `error` reports damage, which becomes a finding. Any other error is fatal.
-fn damage(error: StoreError) -> Result<Fault, StoreError> {
+fn fault_if_damage(error: StoreError) -> Result<Fault, StoreError> {
     match error {
         StoreError::Fault(fault) => Ok(*fault),
         other => Err(other),
@@ -150,7 +150,7 @@ fn log_with_higher_term(source: Source<'_>, state: &LogState, snapshot: &Snapsho
 pub(crate) struct Reader<'s> {
     source: Source<'s>,
     /// Statistics from checking the store and the snapshots.
-    pub(crate) container: StoreCheckStats,
+    pub(crate) check_stats: StoreCheckStats,
     /// Damage to the store.
     pub(crate) damage: Findings,
     /// Violations of the rules of Raft, and notes (severity `Info`) from checking the store.
@@ -181,11 +181,12 @@ impl<'s> Reader<'s> {
         let store = source.store;
         let total = store.files().iter().map(|file| file.size_bytes).sum();
         let check = |progress: &mut dyn FnMut(u64) -> _| store.check(level, progress);
-        let mut checked =
-            match Meter::over(Phase::Verifying, total, observer, check).map_err(stopped)? {
-                Ok(checked) => checked,
-                Err(error) => Checked { faults: vec![damage(error)?], ..Checked::default() },
-            };
+        let mut checked = match Meter::over(Phase::Verifying, total, observer, check)
+            .map_err(stopped)?
+        {
+            Ok(checked) => checked,
+            Err(error) => Checked { faults: vec![fault_if_damage(error)?], ..Checked::default() },
+        };
         if let Some(group) = group {
             checked.faults.retain(|fault| fault.group.as_ref().is_none_or(|of| of == group));
         }
@@ -210,7 +211,7 @@ impl<'s> Reader<'s> {
         };
         Ok(Reader {
             source,
-            container,
+            check_stats: container,
             damage,
             rule_findings,
             snapshot_faults: snapshot_faults.cloned().collect(),
@@ -261,7 +262,7 @@ impl<'s> Reader<'s> {
         match self.source.store.state(group) {
             Ok(state) => Ok(Some(state)),
             Err(error) => {
-                let fault = damage(error)?;
+                let fault = fault_if_damage(error)?;
                 self.add_damage(fault);
                 Ok(None)
             }
@@ -445,7 +446,7 @@ impl<'s> Reader<'s> {
         checker: &mut Checker<'_>,
     ) -> Result<Fault, StoreError> {
         checker.skip_unreadable();
-        let fault = damage(error)?;
+        let fault = fault_if_damage(error)?;
         self.add_damage(fault.clone());
         Ok(fault)
     }
@@ -482,7 +483,7 @@ impl<'s> Reader<'s> {
                     return Ok(decode::decodes_as_membership(dialect, entry.kind, members));
                 }
                 Ok(_) => {}
-                Err(error) => drop(damage(error)?),
+                Err(error) => drop(fault_if_damage(error)?),
             }
         }
         Ok(Some(false))

@@ -48,13 +48,13 @@ impl BenchDir {
         let (code, stdout, stderr) = self.bench(&format!("{arguments} {SHORT} --json"));
         assert_eq!(code, 0, "{arguments}: {stderr}");
         let value: Value = serde_json::from_str(&stdout).expect("one object");
-        assert_fits(&value);
+        assert_fits_bench_schema(&value);
         assert_eq!(value["error"], Value::Null);
         value["result"]["rows"].as_array().expect("rows").clone()
     }
 }
 
-fn assert_fits(value: &Value) {
+fn assert_fits_bench_schema(value: &Value) {
     let (_, schema, _) = result_of(&raftlog(["schema", "bench"]));
     let schema: Value = serde_json::from_str(&schema).expect("JSON");
     support::schema::assert_fits(&schema, value);
@@ -361,7 +361,7 @@ fn ctrl_c_prints_finished_cells_and_leaves_no_files() {
     assert_eq!(code, 130, "{stderr}");
     assert!(stderr.contains("error: stopped"), "{stderr}");
     let value: Value = serde_json::from_str(&stdout).expect("one object");
-    assert_fits(&value);
+    assert_fits_bench_schema(&value);
     assert_eq!(value["error"]["kind"], "interrupted");
     let rows = value["result"]["rows"].as_array().expect("rows");
     assert_eq!(rows.len(), 1, "{value:#}");
@@ -386,7 +386,7 @@ fn jobs_run_on_every_format_and_are_compared_with_the_go_libraries() {
     let (code, stdout, stderr) = temp.bench(&arguments);
     assert_eq!(code, 0, "{stderr}");
     let value: Value = serde_json::from_str(&stdout).expect("one object");
-    assert_fits(&value);
+    assert_fits_bench_schema(&value);
     let jobs = value["result"]["jobs"].as_array().expect("jobs");
     let names: Vec<&str> = jobs.iter().map(|job| job["job"].as_str().expect("a name")).collect();
     for format in ["redb", "fastlog", "boltdb", "raft-wal", "etcd-wal"] {

@@ -175,7 +175,7 @@ const RAFT_WAL: FormatRules = FormatRules {
     // Type and length of a frame.
     integer_fields: &[(0, 1), (4, 4)],
     // If the newest segment is truncated after a batch, nothing shows that later batches existed.
-    may_lose: |case| is_newest(case) && case.ends_at(&batch_ends(case)),
+    may_lose: |case| is_newest(case) && case.seems_to_end_at(&batch_ends(case)),
     extra_check: |case| {
         let Case { subject, damage, after } = case;
         let (ends, description) = (batch_ends(case), case.description());
@@ -255,7 +255,7 @@ fn ends_at_batch(case: &Case<'_>) -> bool {
     let batches = raft_engine::batches(case.original());
     let mut ends: Vec<usize> = batches.iter().map(|batch| batch.end).collect();
     ends.extend(batches.first().map(|batch| batch.start));
-    case.ends_at(&ends)
+    case.seems_to_end_at(&ends)
 }
 
 /// Whether the file has all of its batches, but in a different order.
@@ -323,7 +323,7 @@ const ETCD: FormatRules = FormatRules {
 };
 
 fn ends_at_frame(case: &Case<'_>) -> bool {
-    case.ends_at(&frame_ends(case.original()))
+    case.seems_to_end_at(&frame_ends(case.original()))
 }
 
 /// Copies the segments of a bundled etcd log to `to`. Drops most of the 64 MB that etcd
@@ -358,7 +358,7 @@ fn check_cut_segment(case: &Case<'_>) {
     let is_boundary = len == 0 || ends.contains(&len);
     let found = [TORN_TAIL, DAMAGE, MISSING_FILES].map(|code| after.has(code));
     if is_newest(case) {
-        let is_incomplete = !is_boundary || lacks_state(&case.original()[..len]);
+        let is_incomplete = !is_boundary || last_entry_term_is_unsaved(&case.original()[..len]);
         // etcd never leaves a segment without metadata.
         let lacks_metadata = is_boundary && len <= ends[0];
         assert_eq!(found, [is_incomplete, false, lacks_metadata], "{description}");
@@ -378,7 +378,7 @@ fn check_cut_segment(case: &Case<'_>) {
 
 /// Whether the last entry has a higher term than the last HardState record. etcd saves such an
 /// entry and the HardState in one write, so `true` means that the write was torn.
-fn lacks_state(bytes: &[u8]) -> bool {
+fn last_entry_term_is_unsaved(bytes: &[u8]) -> bool {
     let varint = |bytes: &[u8]| {
         let len = bytes.iter().position(|byte| byte & 0x80 == 0).expect("ends") + 1;
         bytes[..len].iter().rev().fold(0, |all, byte| all << 7 | u64::from(byte & 0x7f))
@@ -550,7 +550,7 @@ const ROCKSDB: FormatRules = FormatRules {
 fn log_ends_at_record(case: &Case<'_>) -> bool {
     let records = case.subject.records(case.damage.file);
     let ends: Vec<usize> = records.iter().map(|record| record.end).collect();
-    case.path().extension().is_some_and(|suffix| suffix == "log") && case.ends_at(&ends)
+    case.path().extension().is_some_and(|suffix| suffix == "log") && case.seems_to_end_at(&ends)
 }
 
 #[test]

@@ -6,7 +6,9 @@ use std::fs;
 
 use serde_json::json;
 
-use super::{copy, expect_problem, fields, indexes, member, verify, write_log_with_vote};
+use super::{
+    copy_member, expect_problem, fields, indexes, shared_member_dir, verify, write_log_with_vote,
+};
 use crate::support::codes::{
     DAMAGE, DAMAGED_SNAPSHOT, MISSING_FILES, SERVER_REFUSES, TORN_TAIL, WRONG_HARD_STATE,
 };
@@ -185,7 +187,7 @@ fn a_last_record_that_some_releases_refuse_is_reported_with_advice() {
     for (name, releases) in
         [("early-end", "etcd from 3.7 on"), ("past-the-end", "etcd 3.5.5 to 3.5.6")]
     {
-        let (code, out, err) = result_of(&raftlog(["verify", text(&member(name))]));
+        let (code, out, err) = result_of(&raftlog(["verify", text(&shared_member_dir(name))]));
         assert_eq!(code, 3, "{out}{err}");
         assert!(out.contains(SERVER_REFUSES) && out.contains(releases), "{out}");
         assert!(err.contains("next: raftlog repair "), "{err}");
@@ -249,13 +251,13 @@ fn entries_before_damage_stay_in_the_log() {
 
 #[test]
 fn etcd_does_not_start_with_damage_that_a_snapshot_covers() {
-    let problem = expect_problem(&member("damage-before-snapshot"), 1, DAMAGE, "error");
+    let problem = expect_problem(&shared_member_dir("damage-before-snapshot"), 1, DAMAGE, "error");
     assert!(problem.contains("from 3.4.8 on etcd reads every segment"), "{problem}");
 }
 
 #[test]
 fn trailing_zeros_in_an_older_segment_lose_no_entries() {
-    let zeros = member("zeros-behind");
+    let zeros = shared_member_dir("zeros-behind");
     let problem = expect_problem(&zeros, 3, DAMAGE, "warning");
     assert!(problem.contains("an older segment; etcd ignores them"), "{problem}");
     let dir = tempfile::tempdir().expect("directory");
@@ -264,7 +266,7 @@ fn trailing_zeros_in_an_older_segment_lose_no_entries() {
     let (code, out, err) = result_of(&raftlog(words));
     assert!(code == 3 && out.contains("199 entries"), "{out}{err}");
     // If the next segment is missing, its entries are lost.
-    let lost = copy("zeros-behind", dir.path().join("lost"));
+    let lost = copy_member("zeros-behind", dir.path().join("lost"));
     let second = lost.join("0000000000000001-000000000000005d.wal");
     fs::remove_file(second).expect("removed");
     let (code, report) = run_json(&["verify", text(&lost)]);

@@ -3,7 +3,9 @@
 
 use std::fs;
 
-use super::{copy, expect_problem, member, problems, remove_files, set_applied, verify};
+use super::{
+    copy_member, expect_problem, problems, remove_files, set_applied, shared_member_dir, verify,
+};
 use crate::support;
 use crate::support::codes::{STATE_MACHINE_DIFFERS, UNKNOWN_MEMBERS};
 use crate::support::etcd::{BASIC, INSTALLED, SNAP, contents, unpack};
@@ -34,13 +36,14 @@ fn a_key_value_store_older_than_the_snapshot_is_an_error() {
 
 #[test]
 fn a_key_value_store_older_than_the_newest_marker_is_an_error() {
-    let problem = expect_problem(&member("older-store"), 1, STATE_MACHINE_DIFFERS, "error");
+    let problem =
+        expect_problem(&shared_member_dir("older-store"), 1, STATE_MACHINE_DIFFERS, "error");
     assert!(problem.contains("failed to recover v3 backend from snapshot"), "{problem}");
-    let (code, report) = run_json(&["inspect", text(&member("older-store"))]);
+    let (code, report) = run_json(&["inspect", text(&shared_member_dir("older-store"))]);
     assert_eq!((code, problems(&report).len()), (1, 1), "`inspect` reports it too: {report:#}");
     // The whole directory with the snapshots and the key-value store is missing.
     let dir = tempfile::tempdir().expect("directory");
-    let root = copy("older-store", dir.path().join("data"));
+    let root = copy_member("older-store", dir.path().join("data"));
     fs::remove_dir_all(root.join("member/snap")).expect("removed");
     let problem = expect_problem(&root, 1, STATE_MACHINE_DIFFERS, "error");
     assert!(problem.contains("is missing"), "{problem}");
@@ -49,7 +52,7 @@ fn a_key_value_store_older_than_the_newest_marker_is_an_error() {
 #[test]
 fn the_snap_files_newer_than_the_key_value_store_have_to_be_moved_away() {
     let dir = tempfile::tempdir().expect("directory");
-    let root = copy("older-than-snap", dir.path().join("data"));
+    let root = copy_member("older-than-snap", dir.path().join("data"));
     let problem = expect_problem(&root, 1, STATE_MACHINE_DIFFERS, "error");
     // The message lists three files. Without them, the member is sound.
     let (_, advice) = problem
@@ -74,7 +77,7 @@ fn the_snap_files_newer_than_the_key_value_store_have_to_be_moved_away() {
 #[test]
 fn with_a_complete_log_but_no_key_value_store_the_snap_files_have_to_be_moved_away() {
     let dir = tempfile::tempdir().expect("directory");
-    let root = copy("older-than-snap", dir.path().join("member"));
+    let root = copy_member("older-than-snap", dir.path().join("member"));
     let snap = root.join("member/snap");
     fs::remove_file(snap.join("db")).expect("removed");
     let problem = expect_problem(&root, 1, STATE_MACHINE_DIFFERS, "error");
@@ -116,9 +119,10 @@ fn a_damaged_key_value_store_has_to_be_moved_away_if_the_log_is_complete() {
 #[test]
 fn a_key_value_store_of_another_cluster_is_reported_and_ignored() {
     let dir = tempfile::tempdir().expect("directory");
-    let (one, two) = (copy("five-m1", dir.path().join("m1")), member("five-m2"));
+    let (one, two) = (copy_member("five-m1", dir.path().join("m1")), shared_member_dir("five-m2"));
     let replace_store = |from: &str| {
-        fs::copy(member(from).join("member/snap/db"), one.join("member/snap/db")).expect("copied");
+        fs::copy(shared_member_dir(from).join("member/snap/db"), one.join("member/snap/db"))
+            .expect("copied");
     };
     // Both stores come from other clusters, and both must be reported. The first has applied more
     // entries than this log contains, and the second has not.

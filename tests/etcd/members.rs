@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{member, members, verify, write_log_with_vote};
+use super::{members, shared_member_dir, verify, write_log_with_vote};
 use crate::support::etcd::{BASIC, unpacked};
 use crate::support::etcd_builder::{WalBuilder, change_members, numbers, write_snap_with_members};
 use crate::support::{json, pairs, raftlog, result_of, run_json, stdout_of, text};
@@ -11,12 +11,12 @@ use crate::support::{json, pairs, raftlog, result_of, run_json, stdout_of, text}
 fn members_are_read_from_the_key_value_store_as_in_etcd() {
     // The log also adds member e482804ea17ca5d2, but etcd refused it when it applied the entry.
     let expected = pairs(&[("4d7f523160a5b3d", "nonvoter"), ("667880157b8812c8", "voter")]);
-    assert_eq!(members(&member("refused-member")), expected);
+    assert_eq!(members(&shared_member_dir("refused-member")), expected);
     // The entry that added the learner is past the log's commit index, but the key-value store has
     // applied it, so it is committed.
     let expected = pairs(&[("12e66c91f7f458be", "nonvoter"), ("667880157b8812c8", "voter")]);
-    assert_eq!(members(&member("learner")), expected);
-    assert_eq!(members(&member("five-m1")).len(), 5);
+    assert_eq!(members(&shared_member_dir("learner")), expected);
+    assert_eq!(members(&shared_member_dir("five-m1")).len(), 5);
 }
 
 #[test]

@@ -96,16 +96,16 @@ fn indexes(code: i32, path: &Path) -> Vec<u64> {
 }
 
 /// An archive of faulty etcd members. `fixtures/README.md` describes each of them.
-const TROUBLES: &str = "etcd-troubles";
+const FAULTY_MEMBERS_ARCHIVE: &str = "etcd-troubles";
 
 /// Returns a member's data directory. Tests share it, so never write to it.
-fn member(name: &str) -> PathBuf {
-    unpacked(TROUBLES).join(name)
+fn shared_member_dir(name: &str) -> PathBuf {
+    unpacked(FAULTY_MEMBERS_ARCHIVE).join(name)
 }
 
 /// Copies a member, so that a test may change it. Returns the new directory.
-fn copy(name: &str, to: PathBuf) -> PathBuf {
-    copy_tree(&member(name), &to);
+fn copy_member(name: &str, to: PathBuf) -> PathBuf {
+    copy_tree(&shared_member_dir(name), &to);
     to
 }
 

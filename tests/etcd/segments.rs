@@ -5,7 +5,7 @@ use std::fs;
 
 use serde_json::Value;
 
-use super::{copy, member, verify};
+use super::{copy_member, shared_member_dir, verify};
 use crate::support;
 use crate::support::codes::{LEFTOVER, MISSING_FILES};
 use crate::support::etcd::{
@@ -145,7 +145,7 @@ fn renamed_segments_are_reported_with_their_proper_names() {
         let renamed = dir.path().join(at.to_string());
         fs::create_dir(&renamed).expect("directory");
         let mut lines = Vec::new();
-        for (path, bytes) in contents(&member("zeros-behind")) {
+        for (path, bytes) in contents(&shared_member_dir("zeros-behind")) {
             let name = path.file_name().expect("a name").to_str().expect("UTF-8").to_owned();
             let new = renamed.join(rename(&name));
             fs::write(&new, bytes).expect("copied");
@@ -160,7 +160,8 @@ fn renamed_segments_are_reported_with_their_proper_names() {
     let copies = dir.path().join("copies");
     fs::create_dir(&copies).expect("directory");
     let name = "0000000000000000-0000000000000000";
-    let segment = fs::read(member("zeros-behind").join(format!("{name}.wal"))).expect("read");
+    let segment =
+        fs::read(shared_member_dir("zeros-behind").join(format!("{name}.wal"))).expect("read");
     for number in 1..=2 {
         fs::write(copies.join(format!("{name} ({number}).wal")), &segment).expect("copied");
     }
@@ -169,7 +170,7 @@ fn renamed_segments_are_reported_with_their_proper_names() {
     assert_eq!((code, arrows), (10, 1), "{err}");
     assert!(err.contains("rename only one of them"), "{err}");
     // Only one of the segments is renamed.
-    let wal = copy("zeros-behind", dir.path().join("some"));
+    let wal = copy_member("zeros-behind", dir.path().join("some"));
     let name = "0000000000000001-000000000000005d.wal";
     fs::rename(wal.join(name), wal.join(format!("{name}.1"))).expect("renamed");
     let (_, report) = run_json(&["verify", text(&wal)]);

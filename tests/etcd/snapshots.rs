@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::{copy, indexes, members, problems, remove_files, set_applied, verify};
+use super::{copy_member, indexes, members, problems, remove_files, set_applied, verify};
 use crate::support;
 use crate::support::codes::{
     COMMIT_PAST_END, DAMAGED_DATABASE, DAMAGED_SNAPSHOT, FALLING_TERM, GAP_AFTER_SNAPSHOT,
@@ -314,7 +314,7 @@ fn leftovers_in_the_snap_directory_and_a_missing_store_are_reported() {
 #[test]
 fn etcd_needs_no_snap_files_from_3_7_on() {
     let dir = tempfile::tempdir().expect("directory");
-    let root = copy("learner", dir.path().join("new"));
+    let root = copy_member("learner", dir.path().join("new"));
     let before = members(&root);
     remove_files(&root.join("member/snap"), ".snap");
     let (code, report) = run_json(&["verify", text(&root)]);

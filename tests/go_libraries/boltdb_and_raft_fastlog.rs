@@ -23,26 +23,26 @@ const STATE_KEYS: usize = 3;
 
 /// Migrates a file under `dir` to FastLog and back to `format`. Returns the path of the new file.
 fn there_and_back(path: &Path, dir: &Path, format: &str) -> PathBuf {
-    let fastlog = path_for(path, dir, "fl");
+    let fastlog = derived_path(path, dir, "fl");
     let fastlog = match format {
         // The source may have ghosts: deleted entries that the library brings back. They cause a
         // warning.
         "raft-fastlog" => migrate_with_warnings(path, fastlog, "fastlog", &[]),
         _ => migrate(path, fastlog, "fastlog", &[]),
     };
-    migrate(&fastlog, path_for(path, dir, "back"), format, &[])
+    migrate(&fastlog, derived_path(path, dir, "back"), format, &[])
 }
 
 /// Returns a path for a file derived from `path`. The new path is directly in `dir`, outside the
 /// source's data directory.
-fn path_for(path: &Path, dir: &Path, extension: &str) -> PathBuf {
+fn derived_path(path: &Path, dir: &Path, extension: &str) -> PathBuf {
     let name = text(path.strip_prefix(dir).expect("below the directory")).replace('/', "-");
     dir.join(format!("{name}.{extension}"))
 }
 
 /// The raft-boltdb configurations (version, time encoding) that can read this file's append times.
 /// Version 1 reads only the old encoding.
-fn readers(bundled: &Bundled) -> &'static [(&'static str, &'static str)] {
+fn library_configurations(bundled: &Bundled) -> &'static [(&'static str, &'static str)] {
     let has_new_times = ["bolt1-churn", "nomad-bolt", "openbao-raft", "wide-boltdb2-vault"];
     match has_new_times.contains(&bundled.fixture) {
         true => &[("v2", "new"), ("v2", "old")],
@@ -58,7 +58,7 @@ fn raft_boltdb_reads_the_same_log_from_a_copy_and_its_original() {
         let original = file(bundled, dir.path());
         let target = there_and_back(&original, dir.path(), "boltdb");
         output_of(program, &["check", text(&target)]);
-        for (version, form) in readers(bundled) {
+        for (version, form) in library_configurations(bundled) {
             let lines = library_dump(program, version, form, &target);
             // `library_dump` let the library open a copy with the extension `.read`. The library
             // may have changed that copy, so check it too.
@@ -155,12 +155,12 @@ fn both_libraries_read_the_same_log_from_boltdb_and_raft_fastlog() {
     for bundled in DUMPED.iter().filter(|one| is_tested(one.fixture)) {
         let bolt = file(bundled, dir.path());
         let losses = ["--allow-loss", "appended-at,extensions,unknown-fields"];
-        let fast = migrate(&bolt, path_for(&bolt, dir.path(), "fast"), "raft-fastlog", &losses);
+        let fast = migrate(&bolt, derived_path(&bolt, dir.path(), "fast"), "raft-fastlog", &losses);
         // The fields that raft-fastlog can hold.
         let fields = |line: &Value| {
             ["stable", "hex", "index", "term", "kind", "data_hex"].map(|name| line[name].clone())
         };
-        let (_, form) = readers(bundled)[0];
+        let (_, form) = library_configurations(bundled)[0];
         let bolt_lines = library_dump(program, "v2", form, &bolt);
         let fast_lines = library_dump(program, "fast", "old", &fast);
         let expected = bolt_lines.iter().map(|line| fields(&with_other_byte_order(line)));

@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::support::{archives, etcd, raftlog, result_of, text};
 
 /// Unpacks the data directory of a real server. It exists until the `TempDir` is dropped.
-fn server(name: &str) -> (tempfile::TempDir, PathBuf) {
+fn unpack_server(name: &str) -> (tempfile::TempDir, PathBuf) {
     let temp = tempfile::tempdir().expect("directory");
     archives::unpack(name, temp.path());
     let dir = temp.path().join(name);
@@ -20,7 +20,7 @@ fn inspect(path: &Path, flags: &[&str]) -> (i32, String, String) {
 }
 
 /// The entries that `inspect` finds, and what it prints on stderr.
-fn found(path: &Path, flags: &[&str]) -> (Vec<Value>, String) {
+fn find_entries(path: &Path, flags: &[&str]) -> (Vec<Value>, String) {
     let (code, out, err) = inspect(path, &[&["--json"], flags].concat());
     assert_eq!(code, 0, "{flags:?}: {err}");
     let lines = out.lines().map(|line| serde_json::from_str::<Value>(line).expect("JSON"));
@@ -33,8 +33,8 @@ fn indexes(entries: &[Value]) -> Vec<u64> {
 
 #[test]
 fn a_nomad_job_is_found_with_its_fields() {
-    let (_temp, dir) = server("nomad-bolt");
-    let (web, err) = found(&dir, &["--key", "web-0"]);
+    let (_temp, dir) = unpack_server("nomad-bolt");
+    let (web, err) = find_entries(&dir, &["--key", "web-0"]);
     assert_eq!(err, "");
     assert_eq!(web.len(), 2, "a job is registered twice: {:?}", indexes(&web));
     for entry in &web {
@@ -42,14 +42,14 @@ fn a_nomad_job_is_found_with_its_fields() {
         assert_eq!(entry["data"]["body"]["Job"]["ID"], "web-0");
         assert!(!entry.to_string().contains("b64"), "{entry}");
     }
-    let (deleted, _) = found(&dir, &["--key", "web-5"]);
+    let (deleted, _) = find_entries(&dir, &["--key", "web-5"]);
     let messages: Vec<&Value> = deleted.iter().map(|entry| &entry["data"]["message"]).collect();
     assert_eq!(messages, ["JobRegister", "JobDeregister"]);
-    let (variable, _) = found(&dir, &["--key", "app/cfg/11"]);
+    let (variable, _) = find_entries(&dir, &["--key", "app/cfg/11"]);
     assert_eq!(variable.len(), 2, "a variable is set and deleted: {variable:?}");
     // `--grep` finds text anywhere in an entry, including non-ASCII text. This match is in a
     // namespace description.
-    let (namespaces, _) = found(&dir, &["--grep", "\u{fc}n\u{ef}code"]);
+    let (namespaces, _) = find_entries(&dir, &["--grep", "\u{fc}n\u{ef}code"]);
     assert_eq!(namespaces[0]["data"]["body"]["Namespaces"][0]["Name"], "billing");
     let (_, shown, _) = inspect(&dir, &["--key", "web-0"]);
     let line = shown.lines().nth(1).expect("a line");
@@ -62,8 +62,8 @@ fn a_nomad_job_is_found_with_its_fields() {
 
 #[test]
 fn every_output_format_shows_the_same_entries() {
-    let (_temp, dir) = server("dkron-single");
-    let (jobs, err) = found(&dir, &["--key", "doomed-1"]);
+    let (_temp, dir) = unpack_server("dkron-single");
+    let (jobs, err) = find_entries(&dir, &["--key", "doomed-1"]);
     assert_eq!(err, "");
     let commands: Vec<&Value> = jobs.iter().map(|entry| &entry["data"]["command"]).collect();
     assert_eq!(commands.first(), Some(&&Value::from("SetJob")));
@@ -78,53 +78,53 @@ fn every_output_format_shows_the_same_entries() {
         inspect(&dir, &["--key", "doomed-1", "--payload", "none", "--limit", "1"]);
     assert_eq!(without.lines().count(), 2, "{without}");
     assert!(!without.contains("doomed"), "{without}");
-    let (none, err) = found(&dir, &["--grep", "nobody wrote this"]);
+    let (none, err) = find_entries(&dir, &["--grep", "nobody wrote this"]);
     assert_eq!((none.len(), err.as_str()), (0, "note: no entry matches\n"));
 }
 
 #[test]
 fn etcd_and_openbao_keys_are_found() {
     let dir = etcd::unpacked("etcd34-basic");
-    let (all, _) = found(&dir, &["--payload", "utf8"]);
+    let (all, _) = find_entries(&dir, &["--payload", "utf8"]);
     let put = all.iter().find(|entry| entry["data"]["request"] == "put").expect("a put");
     let key = put["data"]["key"].as_str().expect("a key");
-    let (writes, _) = found(&dir, &["--key", key]);
+    let (writes, _) = find_entries(&dir, &["--key", key]);
     assert!(writes.iter().any(|entry| entry["index"] == put["index"]), "{key}: {writes:?}");
     let value = put["data"]["value"].as_str().expect("a value");
-    let (with_value, _) = found(&dir, &["--grep", value]);
+    let (with_value, _) = find_entries(&dir, &["--grep", value]);
     assert!(indexes(&with_value).contains(&put["index"].as_u64().expect("an index")));
 
-    let (_temp, dir) = server("openbao-raft");
-    let (all, _) = found(&dir, &["--payload", "auto"]);
+    let (_temp, dir) = unpack_server("openbao-raft");
+    let (all, _) = find_entries(&dir, &["--payload", "auto"]);
     let operations = all.iter().filter_map(|entry| entry["data"]["operations"].as_array());
     let put = operations.flatten().find(|operation| operation["op"] == "put").expect("a put");
-    let (writes, _) = found(&dir, &["--key", put["key"].as_str().expect("a key")]);
+    let (writes, _) = find_entries(&dir, &["--key", put["key"].as_str().expect("a key")]);
     assert!(!writes.is_empty());
 }
 
 #[test]
 fn a_log_without_its_data_directory_can_only_be_searched_as_text() {
-    let (temp, dir) = server("dkron-single");
+    let (temp, dir) = unpack_server("dkron-single");
     let copy = temp.path().join("copy.db");
     std::fs::copy(dir.join("raft/raft.db"), &copy).expect("copy");
-    let (jobs, _) = found(&copy, &["--grep", "doomed-1"]);
+    let (jobs, _) = find_entries(&copy, &["--grep", "doomed-1"]);
     assert!(jobs.iter().all(|entry| entry["data"].to_string().contains("doomed-1")), "{jobs:?}");
     assert!(!jobs.is_empty());
-    let (none, err) = found(&copy, &["--key", "doomed-1"]);
+    let (none, err) = find_entries(&copy, &["--key", "doomed-1"]);
     assert_eq!(none.len(), 0);
     assert!(err.contains("Search them with --grep"), "{err}");
 }
 
 #[test]
 fn entries_are_found_by_their_time() {
-    let (_temp, dir) = server("nomad-bolt");
-    let (all, _) = found(&dir, &["--payload", "none"]);
+    let (_temp, dir) = unpack_server("nomad-bolt");
+    let (all, _) = find_entries(&dir, &["--payload", "none"]);
     let time = |entry: &Value| entry["appended_at"].as_str().map(str::to_owned);
     let middle = time(&all[30]).expect("a time");
-    let (later, err) = found(&dir, &["--since", &middle]);
+    let (later, err) = find_entries(&dir, &["--since", &middle]);
     assert_eq!(err, "note: left out 1 entry without a time\n");
     assert_eq!(indexes(&later), (31..=76).collect::<Vec<u64>>());
-    let (earlier, _) = found(&dir, &["--until", &middle]);
+    let (earlier, _) = find_entries(&dir, &["--until", &middle]);
     assert_eq!(indexes(&earlier), (2..=31).collect::<Vec<u64>>(), "entry 1 has no time");
     // A time without a zone is in UTC.
     let (_, _, err) = inspect(&dir, &["--until", "2026-11-21 08:40:20", "--payload", "none"]);
@@ -133,11 +133,11 @@ fn entries_are_found_by_their_time() {
         "{err}"
     );
     // A date without a time means the whole day.
-    let (day, _) = found(&dir, &["--since", "2026-11-21", "--until", "2026-11-21"]);
+    let (day, _) = find_entries(&dir, &["--since", "2026-11-21", "--until", "2026-11-21"]);
     assert_eq!(indexes(&day), (2..=76).collect::<Vec<u64>>());
-    let (before, _) = found(&dir, &["--until", "2026-11-20"]);
+    let (before, _) = find_entries(&dir, &["--until", "2026-11-20"]);
     assert_eq!(before.len(), 0);
-    let (old, _) = found(&dir, &["--since", "2h"]);
+    let (old, _) = find_entries(&dir, &["--since", "2h"]);
     assert_eq!(old.len(), 0, "the log is older");
     let (code, out, err) = inspect(&dir, &["--since", "1h", "--until", "2h"]);
     assert_eq!((code, out.as_str()), (2, ""), "{err}");
@@ -158,8 +158,8 @@ fn a_log_without_times_cannot_be_searched_by_time() {
 /// The new request consists of a type byte, a MessagePack map and the bytes `after`. The map
 /// contains `field` and a padding field.
 fn nomad_with_request(field: &[u8], after: &[u8]) -> (tempfile::TempDir, PathBuf) {
-    let (temp, dir) = server("nomad-bolt");
-    let (entries, _) = found(&dir, &["--index", "59", "--payload", "base64"]);
+    let (temp, dir) = unpack_server("nomad-bolt");
+    let (entries, _) = find_entries(&dir, &["--index", "59", "--payload", "base64"]);
     let original = entries[0]["data_b64"].as_str().expect("a payload").as_bytes();
     let original = data_encoding::BASE64.decode(original).expect("base64");
     let mut request = [&[5, 0x82][..], field, b"\xa3Pad\xda"].concat();
@@ -187,7 +187,7 @@ fn a_small_entry_with_nested_maps_gives_a_small_output() {
     let field = [&b"\xa1a"[..], &[0x81; LEVELS], b"\x81\xa1a\xc0", &[0xc0; LEVELS]].concat();
     let (_temp, dir) = nomad_with_request(&field, b"");
     for payload in ["readable", "auto"] {
-        let (shown, _) = found(&dir, &["--index", "59", "--payload", payload]);
+        let (shown, _) = find_entries(&dir, &["--index", "59", "--payload", payload]);
         let size = shown[0].to_string().len();
         assert!(size < 2_000, "{payload}: {size} bytes");
     }
@@ -202,18 +202,18 @@ fn tokens_are_never_shown_or_found() {
         let alone = temp.path().join("alone.db");
         std::fs::copy(dir.join("server/raft/raft.db"), &alone).expect("copy");
         for log in [&dir, &alone] {
-            let (shown, _) = found(log, &["--index", "59", "--payload", "readable"]);
+            let (shown, _) = find_entries(log, &["--index", "59", "--payload", "readable"]);
             assert_eq!(shown[0]["data"]["message"], "JobDeregister", "{shown:?}");
             assert!(!shown[0].to_string().contains("hunter2"), "{shown:?}");
-            assert_eq!(found(log, &["--grep", "hunter2"]).0.len(), 0);
+            assert_eq!(find_entries(log, &["--grep", "hunter2"]).0.len(), 0);
         }
     }
 }
 
 #[test]
 fn an_openbao_secret_is_found_by_its_path_without_its_mount() {
-    let (_temp, dir) = server("openbao-raft");
-    let (secret, _) = found(&dir, &["--key", "app/05"]);
+    let (_temp, dir) = unpack_server("openbao-raft");
+    let (secret, _) = find_entries(&dir, &["--key", "app/05"]);
     assert_eq!(indexes(&secret), [37], "{secret:?}");
-    assert!(found(&dir, &["--key", "05"]).0.is_empty());
+    assert!(find_entries(&dir, &["--key", "05"]).0.is_empty());
 }

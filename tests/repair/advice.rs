@@ -121,7 +121,8 @@ fn repair_mentions_a_snapshot_that_covers_the_holes_even_if_the_vote_is_lost() {
     let node = with_truncated_log("nomad-bolt", "server/raft/raft.db", 150_000, dir.path());
     let out = dir.path().join("new");
     let output = printed_by(4, &["repair", text(&node), "--out", text(&out)]);
-    let covers = "covers the holes only: it has everything up to 76, but no term, no vote and no later";
+    let covers =
+        "covers the holes only: it has everything up to 76, but no term, no vote and no later";
     assert!(output.contains(covers) && output.contains("term and vote are lost"), "{output}");
     assert!(output.contains("This node is the only voter"), "{output}");
     assert!(!output.contains("does not cover"), "{output}");

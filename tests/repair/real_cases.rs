@@ -76,7 +76,7 @@ impl Case {
 }
 
 /// The first index, the last index, and the number of entries of the new log.
-fn extent(result: &Value) -> (u64, u64, u64) {
+fn first_last_and_count(result: &Value) -> (u64, u64, u64) {
     let number = |name: &str| result[name].as_u64().unwrap_or_default();
     (number("first_index"), number("last_index"), number("entries"))
 }
@@ -147,7 +147,7 @@ fn with_damage_before_end_of_snapshot() -> Case {
     // The fixture already contains one of the two wrong bytes.
     let case = Case::unpack("repair-wal", "repair-wal");
     let (code, report) = case.repair();
-    assert_eq!((code, extent(&report["result"])), (3, (1, 57, 57)), "{report}");
+    assert_eq!((code, first_last_and_count(&report["result"])), (3, (1, 57, 57)), "{report}");
     fs::remove_dir_all(case.out()).expect("removed");
     let segment = case.path().join(SEGMENT);
     let mut bytes = fs::read(&segment).expect("segment");
@@ -161,7 +161,7 @@ fn repair_keeps_the_entries_that_follow_the_snapshot() {
     let case = with_damage_before_end_of_snapshot();
     let (code, report) = case.repair();
     let result = &report["result"];
-    assert_eq!((code, extent(result)), (4, (21, 57, 37)), "{report}");
+    assert_eq!((code, first_last_and_count(result)), (4, (21, 57, 37)), "{report}");
     assert_eq!(result["covered_by_snapshot"], true);
     assert_eq!(result["holes"], json!([{"first": 1, "last": 20}]));
     assert_eq!(case.run_suggested_commands(), 0, "{report}");
@@ -176,7 +176,7 @@ fn repair_finds_the_entries_after_a_lost_raft_wal_sector() {
     file.expect("segment").write_all_at(&[0; 512], 7_168).expect("written");
     let (code, report) = case.repair();
     let result = &report["result"];
-    assert_eq!((code, extent(result)), (4, (22, 57, 36)), "{report}");
+    assert_eq!((code, first_last_and_count(result)), (4, (22, 57, 36)), "{report}");
     assert_eq!(result["covered_by_snapshot"], true);
     assert_eq!(result["holes"], json!([{"first": 1, "last": 21}]));
     assert_eq!(case.run_suggested_commands(), 0, "{report}");
@@ -191,13 +191,13 @@ fn a_log_that_ends_before_its_snapshot_is_not_sound() {
     let alone = case.dir.path().join("alone");
     fs::rename(&log, &alone).expect("moved");
     let (_, report) = run_json(&["repair", text(&alone), "--out", text(&log)]);
-    assert_eq!(extent(&report["result"]), (1, 19, 19), "{report}");
+    assert_eq!(first_last_and_count(&report["result"]), (1, 19, 19), "{report}");
     let (code, report) = run_json(&["verify", text(&case.path())]);
     assert_eq!((code, &report["findings"][0]["code"]), (1, &json!(GAP_AFTER_SNAPSHOT)), "{report}");
     // The server cannot use a log that ends before the snapshot, so a second repair drops every
     // entry.
     let (code, report) = case.repair();
-    assert_eq!((code, extent(&report["result"])), (4, (0, 0, 0)), "{report}");
+    assert_eq!((code, first_last_and_count(&report["result"])), (4, (0, 0, 0)), "{report}");
     assert_eq!(case.run_suggested_commands(), 0, "{report}");
 }
 

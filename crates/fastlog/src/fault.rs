@@ -108,7 +108,9 @@ pub(super) fn apply_error(place: &Place, at: usize, error: ApplyError) -> Error 
 
 /// Fails if `error` shows that a newer version wrote a sector of the file `path`.
 pub(super) fn refuse_newer(path: &Path, error: &SectorError) -> Result<(), Error> {
-    error.newer().map_or(Ok(()), |(what, value)| Err(newer_error(path, what, value)))
+    error
+        .sign_of_newer_version()
+        .map_or(Ok(()), |(what, value)| Err(newer_error(path, what, value)))
 }
 
 /// The error for a field `what` that has a valid checksum but a value from a newer version.

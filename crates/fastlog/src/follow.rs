@@ -148,7 +148,7 @@ impl Follower {
         }
         // Most looks end here, because nothing new was written. What follows is then zeros, or old
         // frames in a reused file.
-        self.unfinished = self.next_frame(&file)?;
+        self.unfinished = self.next_frame_if_begun(&file)?;
         if self.unfinished.is_none() {
             return Ok(Followed::Nothing);
         }
@@ -170,12 +170,12 @@ impl Follower {
             }
         }
         self.bytes_before = Some(read_before(&file, self.next.place.offset)?);
-        self.unfinished = self.next_frame(&file)?;
+        self.unfinished = self.next_frame_if_begun(&file)?;
         Ok(found)
     }
 
     /// The location of the next frame, if the writer has begun it.
-    fn next_frame(&self, file: &NamedFile) -> Result<Option<Place>, IoError> {
+    fn next_frame_if_begun(&self, file: &NamedFile) -> Result<Option<Place>, IoError> {
         let Point { place, head } = self.next;
         let is_begun = file.has_frame_header(place.offset, head.next)?;
         Ok(is_begun.then(|| file.place(place.offset, FRAME_HEADER_BYTES as u64)))

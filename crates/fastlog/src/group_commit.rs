@@ -101,7 +101,7 @@ mod tests {
     /// Lets 16 writers poll for ten seconds. Each flush takes `took`. After a flush, the time
     /// `delay` passes before the polling writers get the processor back. Returns the number of
     /// flushes during which they polled.
-    fn polls(took: Duration, delay: Duration) -> u32 {
+    fn count_polls(took: Duration, delay: Duration) -> u32 {
         let (mut group_commit, mut now, mut polls) = (GroupCommit::new(Some(2)), us(5_000_000), 0);
         while now < us(15_000_000) {
             group_commit.record_flush(16, now, us(100));
@@ -122,7 +122,7 @@ mod tests {
     fn polling_pauses_if_other_work_keeps_the_processor() {
         // Delays may take 2 % of the ten seconds and of the `DELAY_PERIOD` before them. That is
         // 220 ms, or 55 delays of 4 ms.
-        assert!((50..=60).contains(&polls(us(100), us(4100))));
+        assert!((50..=60).contains(&count_polls(us(100), us(4100))));
     }
 
     #[test]
@@ -136,6 +136,6 @@ mod tests {
 
     #[test]
     fn polling_does_not_pause_after_slow_flushes() {
-        assert_eq!(polls(us(5000), us(0)), 2000);
+        assert_eq!(count_polls(us(5000), us(0)), 2000);
     }
 }

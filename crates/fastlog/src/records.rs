@@ -81,14 +81,14 @@ impl LogView {
         &self,
         visit: &mut dyn FnMut(RecordView) -> ControlFlow<()>,
     ) -> Result<(), Error> {
-        let listed = self.list(&mut |record| match visit(record) {
+        let listed = self.visit_all_records(&mut |record| match visit(record) {
             ControlFlow::Continue(()) => Ok(()),
             ControlFlow::Break(()) => Err(Error::Stopped),
         });
         if matches!(listed, Err(Error::Stopped)) { Ok(()) } else { listed }
     }
 
-    fn list(&self, visit: Visit<'_>) -> Result<(), Error> {
+    fn visit_all_records(&self, visit: Visit<'_>) -> Result<(), Error> {
         let mut latest = Latest::new();
         for number in &self.segments {
             self.visit_pieces(*number, &mut |_, piece| {

@@ -33,7 +33,7 @@ const SECTION_FRAME_BYTES: u64 = 8 << 20;
 /// Minimum distance between two frames in [`Section::known_frames`], in bytes.
 const KNOWN_FRAME_BYTES: u64 = 256 << 10;
 /// Maximum number of sections per segment that are queued for the walk.
-const SECTIONS_WAITING: usize = 48;
+const QUEUED_SECTIONS_MAX: usize = 48;
 
 pub(super) enum StepOp {
     /// Consecutive entries of a group, from one or many records.
@@ -316,7 +316,7 @@ fn read_ahead_with<T>(
     let stop = Arc::new(AtomicBool::new(false));
     let (mut sections, mut senders) = (BTreeMap::new(), Vec::new());
     for number in segments {
-        let (sender, receiver) = sync_channel(SECTIONS_WAITING);
+        let (sender, receiver) = sync_channel(QUEUED_SECTIONS_MAX);
         sections.insert(*number, receiver);
         senders.push((*number, sender));
     }

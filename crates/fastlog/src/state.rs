@@ -97,7 +97,7 @@ impl Amount {
 #[derive(Clone, Default)]
 pub(super) struct Pending {
     /// Where the group's entries begin and end; `None` if the tables have the current value.
-    ends: Option<GroupExtent>,
+    extent: Option<GroupExtent>,
     /// The hard state; `None` if the tables have the current value.
     hard: Option<Arc<HardState>>,
     /// The last operation that added, removed or replaced entries.
@@ -291,7 +291,7 @@ impl State {
         let after = before.plus(Amount::of(batch));
         let fits = before.entries == 0
             || (after.entries <= queue_max.entries && after.bytes <= queue_max.bytes);
-        fits && !self.needs_pending_term(batch)
+        fits && !self.must_wait_to_check_term(batch)
     }
 
     /// Assigns a number to the new group `id`.
@@ -391,7 +391,7 @@ impl State {
         let State { tables, groups, undo, marks, names, rules, .. } = self;
         let slot = groups.get_mut(&group).map(|(pending, _)| pending);
         let known = slot.as_deref();
-        let ends = known.and_then(|known| known.ends).unwrap_or_else(|| tables.ends(group));
+        let ends = known.and_then(|known| known.extent).unwrap_or_else(|| tables.extent(group));
         let mut changes_vote = false;
         match change {
             Change::Name(id) => {
@@ -436,7 +436,7 @@ impl State {
             None => &mut groups.entry(group).or_default().0,
         };
         undo.push((group, pending.clone()));
-        pending.ends = Some(ends);
+        pending.extent = Some(ends);
         if changes_vote {
             (checked.is_vote, pending.vote_op) = (true, op);
         }
@@ -451,7 +451,7 @@ impl State {
 
     /// Whether a batch must wait until earlier batches are visible. A compaction names the term of
     /// an entry, and that term can only be checked once the entry is visible.
-    fn needs_pending_term(&self, batch: &Batch) -> bool {
+    fn must_wait_to_check_term(&self, batch: &Batch) -> bool {
         let visible = self.marks.at(self.rules.promise.visible);
         batch.effects.as_slice().iter().any(|effect| {
             matches!(effect.change, Change::Compact { .. })

@@ -169,7 +169,7 @@ impl Tables {
         self.groups.get(&group)
     }
 
-    pub(super) fn ends(&self, group: GroupNo) -> GroupExtent {
+    pub(super) fn extent(&self, group: GroupNo) -> GroupExtent {
         self.groups.get(&group).map_or(GroupExtent::default(), |known| GroupExtent {
             exists: true,
             bounds: known.bounds,

@@ -22,7 +22,7 @@ pub(super) struct Accepted {
     /// The batch's frames, as they are written to the file.
     pub(super) bytes: Arc<Vec<u8>>,
     /// Where each frame but the first begins, as offsets into `bytes`.
-    pub(super) later_starts: Vec<usize>,
+    pub(super) later_frame_offsets: Vec<usize>,
     /// The end of the log after this batch.
     pub(super) end: Point,
     /// The operation number; 0 for a base (the copy of all group state that a purge writes) and for
@@ -69,14 +69,14 @@ impl Tail {
         let end = FramePlace { offset: place.offset.saturating_add(len), ..place };
         self.end = Point { place: end, head: ChainHead { next, previous } };
         let (bytes, later_starts) = payload.into_parts();
-        let bytes = share(bytes, flushed.map(|flushed| flushed.bytes));
-        Accepted { place, bytes, later_starts, end: self.end, op, ack }
+        let bytes = into_arc(bytes, flushed.map(|flushed| flushed.bytes));
+        Accepted { place, bytes, later_frame_offsets: later_starts, end: self.end, op, ack }
     }
 }
 
 /// Wraps `bytes` in an `Arc`. `old` holds the bytes of an earlier batch. If no reader still shares
 /// `old`, its `Arc` is reused for `bytes`, and its old buffer is kept for this thread's next batch.
-fn share(bytes: Vec<u8>, old: Option<Arc<Vec<u8>>>) -> Arc<Vec<u8>> {
+fn into_arc(bytes: Vec<u8>, old: Option<Arc<Vec<u8>>>) -> Arc<Vec<u8>> {
     if let Some(mut shared) = old
         && let Some(unused) = Arc::get_mut(&mut shared)
     {
@@ -90,8 +90,8 @@ impl Accepted {
     /// Applies the records of all frames to `tables`.
     pub(super) fn apply(&self, tables: &mut Tables) -> Result<(), ApplyError> {
         let mut start = 0;
-        for frame in 0..=self.later_starts.len() {
-            let end = self.later_starts.get(frame).copied().unwrap_or(self.bytes.len());
+        for frame in 0..=self.later_frame_offsets.len() {
+            let end = self.later_frame_offsets.get(frame).copied().unwrap_or(self.bytes.len());
             let records = self.bytes.get(start + FRAME_HEADER_BYTES..end).unwrap_or_default();
             let offset = self.place.offset.saturating_add(start as u64);
             let place = FramePlace { offset, ..self.place };

@@ -347,7 +347,7 @@ fn a_follower_and_a_view_without_the_anchor_notice_a_newer_version() {
     log.close().expect("closed");
     let view = || LogView::open(Arc::new(fs.clone()), Path::new("/log"));
     let mut follower = view().expect("opens").follower().expect("a segment");
-    spares::fill_to(&fs, &sim_log(&fs, &options()).expect("opens"), group, 1, 2);
+    spares::fill_to_segment(&fs, &sim_log(&fs, &options()).expect("opens"), group, 1, 2);
     make_newer(&fs, "/log/00000002.seg", 0, 12);
     let looked = follower.look(&mut |_, _| std::ops::ControlFlow::Continue(()));
     assert!(matches!(looked, Err(Error::Unsupported { .. })), "{looked:?}");

@@ -42,7 +42,7 @@ pub struct ClusterLossCounter {
 
 impl ClusterLossCounter {
     /// Starts counting for clusters of `nodes` nodes.
-    pub fn of(nodes: u32) -> ClusterLossCounter {
+    pub fn new(nodes: u32) -> ClusterLossCounter {
         let counts = ClusterResult { nodes, ..ClusterResult::default() };
         ClusterLossCounter { counts, lost: Histogram::default() }
     }
@@ -119,7 +119,7 @@ mod tests {
     fn entries_that_two_of_three_nodes_keep_are_not_lost() {
         let losses = losses_of_three_entries();
         let cut_power = |kept_in_images: &[Option<OpNumber>]| {
-            let mut clusters = ClusterLossCounter::of(3);
+            let mut clusters = ClusterLossCounter::new(3);
             clusters.cut_power(&losses, kept_in_images, Seed(1));
             clusters.result()
         };

@@ -87,8 +87,9 @@ pub fn describe_case(options: &Options, config: RunConfig, case: &Case) -> Vec<S
         let ms = time.as_micros() as f64 / 1000.0;
         lines.push(format!("acknowledged: through operation {acknowledged}, at {ms:.1} ms"));
     }
-    let image =
-        case.image.and_then(|_| image_of(&point.disk, case, options.tries_of(case.fault)).ok());
+    let image = case
+        .image
+        .and_then(|_| image_of(&point.disk, case, options.sampling_for_fault(case.fault)).ok());
     lines.push(match image {
         Some((_, decisions)) => {
             let (dropped, kept): (Vec<&Decision>, _) =

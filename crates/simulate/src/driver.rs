@@ -113,7 +113,7 @@ impl Run {
             // ones.
             self.failed_operations += self.recorder.notes().history.take_back_unanswered();
             let notes = self.recorder.notes();
-            let next = Continuation::after(&notes.history, notes.history.accepted());
+            let next = Continuation::appending(&notes.history, notes.history.accepted());
             drop(notes);
             // The log may refuse everything after a failed sync. Then it promises nothing new, and
             // there is nothing to check.

@@ -23,14 +23,14 @@ use raftlog_vfs::sim::{Choice, Disk, Image, ImageNo, ImageSampling, Profile, See
 #[derive(Clone, Debug, Default)]
 pub struct Budget {
     /// How many images of each point are tried, and which.
-    pub tries: ImageSampling,
+    pub sampling: ImageSampling,
     /// How many points are tried, spread evenly; `None` means all.
     pub points: Option<usize>,
     /// Stop after the point at which this many distinct images have been tried; `None` means no
     /// limit.
     pub images: Option<u64>,
     /// Stop once all of these checks have failed. An empty list never stops the run.
-    pub until: Vec<Check>,
+    pub stop_when_failed: Vec<Check>,
     /// The number of nodes in a simulated cluster, all of which lose power together. If this is
     /// `None`, no cluster is simulated.
     pub cluster: Option<u32>,
@@ -75,7 +75,7 @@ pub fn complete_image(disk: &Disk) -> Image {
 }
 
 /// Reseeds `sampling` for point `number`, so that each point gets its own random sample.
-pub fn tries_at(sampling: ImageSampling, seed: Seed, number: usize) -> ImageSampling {
+pub fn sampling_at_point(sampling: ImageSampling, seed: Seed, number: usize) -> ImageSampling {
     ImageSampling { seed: seed.part(number as u64), ..sampling }
 }
 
@@ -86,7 +86,7 @@ pub struct Explorer<'a> {
     budget: Budget,
     /// A cache of the results of [`Trial::try_image`]. The key is (promised operations, accepted
     /// operations, image digest).
-    known: HashMap<(OpNumber, OpNumber, u128), Option<OpNumber>>,
+    cached_results: HashMap<(OpNumber, OpNumber, u128), Option<OpNumber>>,
     tally: Tally,
     trial: Box<dyn Trial + 'a>,
 }
@@ -99,13 +99,13 @@ impl<'a> Explorer<'a> {
         trial: Box<dyn Trial + 'a>,
     ) -> Explorer<'a> {
         let mut tally = Tally::default();
-        tally.clusters = budget.cluster.map(ClusterLossCounter::of);
+        tally.clusters = budget.cluster.map(ClusterLossCounter::new);
         tally.counts.points_covered = record.points_covered;
         for failed_check in &record.failed_checks {
             tally.add_failure(failed_check.clone(), &record.end_case(seed), None);
         }
         tally.finish_image(None);
-        Explorer { record, seed, budget, known: HashMap::new(), tally, trial }
+        Explorer { record, seed, budget, cached_results: HashMap::new(), tally, trial }
     }
 
     pub fn run(mut self, watch: &mut Watch<'_>) -> Tally {
@@ -121,7 +121,7 @@ impl<'a> Explorer<'a> {
             let (images, share) = (counts.images_distinct + counts.nested, 1000 * done / count);
             let flow = watch(images - images_reported, share - share_reported);
             (images_reported, share_reported) = (images, share);
-            let until = &self.budget.until;
+            let until = &self.budget.stop_when_failed;
             let all_failed = !until.is_empty()
                 && until.iter().all(|check| self.tally.violations.contains_key(check));
             let is_spent = self.budget.images.is_some_and(|max| counts.images_distinct >= max);
@@ -138,7 +138,8 @@ impl<'a> Explorer<'a> {
         let point = &record.points[number];
         let (promises, losses) =
             (&point.power_cut_promises, record.history.losses(&point.power_cut_promises));
-        let mut images = point.disk.images(tries_at(self.budget.tries, self.seed, number));
+        let mut images =
+            point.disk.images(sampling_at_point(self.budget.sampling, self.seed, number));
         tally.counts.points_enumerated += 1;
         tally.counts.points_exhaustive += u64::from(images.is_exhaustive());
         let mut choice = Choice::default();
@@ -148,7 +149,7 @@ impl<'a> Explorer<'a> {
             tally.counts.images += 1;
             let image_digest = images.digest(&choice);
             let key = (promises.promised(), promises.accepted, image_digest);
-            let kept = *self.known.entry(key).or_insert_with(|| {
+            let kept = *self.cached_results.entry(key).or_insert_with(|| {
                 let case = record.case(self.seed, number, Some(no));
                 tally.counts.images_distinct += 1;
                 let build = || images.build(&choice);

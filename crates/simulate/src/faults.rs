@@ -31,7 +31,7 @@ use raftlog_vfs::sim::{
     SimFs, TracedCall,
 };
 
-pub use damage::{FileDamage, list_damage, steps_with_blocks};
+pub use damage::{FileDamage, list_damage, steps_with_sync_slot_payloads};
 
 /// Number of steps in a run with a failing call. Each fault needs its own run, so runs are short.
 const STEPS: usize = 16;
@@ -272,8 +272,8 @@ pub fn try_failing_calls(
         let record = record_run(options, config, &steps);
         // If no call failed, the run ended before it reached the call that was meant to fail.
         let Some(failure) = record.failure else { continue };
-        let tries = options.tries_of(config.fault);
-        let budget = Budget { tries, points: Some(POINTS), ..Budget::default() };
+        let tries = options.sampling_for_fault(config.fault);
+        let budget = Budget { sampling: tries, points: Some(POINTS), ..Budget::default() };
         let tally = explore(options, &record, budget, &mut |_, _| options.stop.flow());
         let effect = match (tally.violations.is_empty(), failure.is_reported) {
             (false, _) => Effect::Silent,
@@ -320,7 +320,7 @@ pub fn try_faults_after_run(
     let image = (kind != FaultKind::ReadEio).then_some(ImageNo(0));
     let case = Case { image, ..record.end_case(options.seed) };
     let Some(end) = record.points.last() else { return tried };
-    let tries = options.tries_of(config.fault);
+    let tries = options.sampling_for_fault(config.fault);
     let Ok((disk, _)) = image_of(&end.disk, &case, tries) else { return tried };
     let damages = list_damage(kind, &disk, &record);
     for fault in (0..).map(|number| DeviceFault { kind, number }) {

@@ -17,7 +17,7 @@ use crate::case::Case;
 use crate::check::Check;
 use crate::describe::{call_name, calls_before, decisions_text};
 use crate::engine::{self, read_file};
-use crate::explore::{complete_image, tries_at};
+use crate::explore::{complete_image, sampling_at_point};
 use crate::mode::Mode;
 use crate::options::Options;
 use crate::oracle::{Action, FailedCheck};
@@ -143,7 +143,7 @@ pub struct JobMoment {
 
 /// Runs `run`, and records the moment before each file system call that changes the disk and that
 /// `is_wanted` accepts. Returns these moments and the result of `run`.
-pub(crate) fn moments<T>(
+pub(crate) fn record_moments<T>(
     fs: &SimFs,
     is_wanted: fn(&Operation) -> bool,
     run: impl FnOnce(&SimFs) -> T,
@@ -172,7 +172,7 @@ pub fn moments_of_job<E>(
     fs: &SimFs,
     run: &dyn Fn(&SimFs) -> Result<(), E>,
 ) -> Result<Vec<JobMoment>, E> {
-    let (mut moments, result) = moments(fs, |_| true, run);
+    let (mut moments, result) = record_moments(fs, |_| true, run);
     result?;
     moments.push(JobMoment { disk: fs.disk(), before: "the end".to_owned() });
     Ok(moments)
@@ -339,7 +339,7 @@ pub(crate) fn cut_power(
             return (counts, vec![finding(options, job, message, None)]);
         }
     };
-    let tries = |number| tries_at(options.reduced_sampling(), options.seed, number);
+    let tries = |number| sampling_at_point(options.reduced_sampling(), options.seed, number);
     let cuts = cut_power_at_every_moment(&moments, &job.paths(), &tries, watch);
     let broken = cuts.broken.map(|(point, image, problem)| {
         let (seed, image) = (options.seed, Some(image));

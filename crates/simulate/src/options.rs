@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::engine;
-use crate::faults::{DeviceFault, FaultKind, steps_with_blocks};
+use crate::faults::{DeviceFault, FaultKind, steps_with_sync_slot_payloads};
 use crate::jobs::TargetJob;
 use crate::latency::DiskModel;
 use crate::mode::Mode;
@@ -214,7 +214,7 @@ impl Options {
     pub(crate) fn steps_of(&self, config: RunConfig) -> Vec<Step> {
         let kind = config.fault.map(|fault| fault.kind);
         let mut steps = match kind {
-            Some(FaultKind::Block) => steps_with_blocks(),
+            Some(FaultKind::Block) => steps_with_sync_slot_payloads(),
             _ => self.plan(),
         };
         // These faults damage a closed log, so the run closes it at the end.
@@ -225,7 +225,7 @@ impl Options {
     }
 
     /// How many images of a moment are tried, and which.
-    pub(crate) fn tries(&self) -> ImageSampling {
+    pub(crate) fn sampling(&self) -> ImageSampling {
         ImageSampling {
             torn: self.torn,
             // In a torn image, a page is a mixture of two versions. Only such images can show a
@@ -242,11 +242,11 @@ impl Options {
     /// jobs, which need many runs.
     pub(crate) fn reduced_sampling(&self) -> ImageSampling {
         let samples = self.images.div_ceil(6).max(2);
-        ImageSampling { samples, exhaustive_max: samples * 8, ..self.tries() }
+        ImageSampling { samples, exhaustive_max: samples * 8, ..self.sampling() }
     }
 
     /// The image sampling for a run, which is reduced if the run has a `fault`.
-    pub(crate) fn tries_of(&self, fault: Option<DeviceFault>) -> ImageSampling {
-        if fault.is_some() { self.reduced_sampling() } else { self.tries() }
+    pub(crate) fn sampling_for_fault(&self, fault: Option<DeviceFault>) -> ImageSampling {
+        if fault.is_some() { self.reduced_sampling() } else { self.sampling() }
     }
 }

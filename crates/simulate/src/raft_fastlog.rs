@@ -408,8 +408,8 @@ impl Trial for LoaderTrial<'_> {
 
     fn try_killed(&mut self, tally: &mut Tally, case: &Case, point: &Point) {
         let failed_checks = match read(point.disk.clone()) {
-            Ok(read) => read.judge(self.history, &point.kill).1,
-            Err(failed_check) => with_consequences(failed_check, &point.kill),
+            Ok(read) => read.judge(self.history, &point.kill_promises).1,
+            Err(failed_check) => with_consequences(failed_check, &point.kill_promises),
         };
         tally.add_failures(failed_checks, case, point);
     }

@@ -59,7 +59,7 @@ pub struct Point {
     /// What must survive a power cut.
     pub power_cut_promises: Promises,
     /// What must survive a process kill.
-    pub kill: Promises,
+    pub kill_promises: Promises,
     /// What was about to happen: `before sync_data(00000001.seg)`.
     pub before: String,
 }
@@ -78,7 +78,7 @@ impl Point {
     /// What must survive the crash that `case` describes. A case with a disk image is a power cut,
     /// and a case without one is a process kill.
     pub fn must_survive(&self, case: &Case) -> &Promises {
-        if case.image.is_some() { &self.power_cut_promises } else { &self.kill }
+        if case.image.is_some() { &self.power_cut_promises } else { &self.kill_promises }
     }
 }
 
@@ -91,7 +91,7 @@ impl Record {
             // Normally all writes survive a process kill. After a failed sync the operating system
             // has already lost pages, so only the power-cut promises hold.
             for point in self.points.iter_mut().skip(first_point) {
-                point.kill = point.power_cut_promises;
+                point.kill_promises = point.power_cut_promises;
             }
         }
         self.failure = Some(Failure { fault, is_reported, first_point });
@@ -138,7 +138,7 @@ pub struct Notes {
 impl Notes {
     fn add_point(&mut self, disk: Disk, now: Duration, before: String) {
         let (power, kill) = self.history.promises(now);
-        self.points.push(Point { disk, power_cut_promises: power, kill, before });
+        self.points.push(Point { disk, power_cut_promises: power, kill_promises: kill, before });
     }
 }
 

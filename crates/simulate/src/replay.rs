@@ -10,7 +10,7 @@ use serde::Serialize;
 use crate::case::Case;
 use crate::describe::{calls_before, decisions_text, file_name};
 use crate::engine::{self, recover, with_consequences};
-use crate::explore::tries_at;
+use crate::explore::sampling_at_point;
 use crate::faults::{DeviceFault, Effect, FaultKind, TriedFault, list_damage, try_after_run};
 use crate::options::{Engine, Options};
 use crate::oracle::{FailedCheck, OpNumber, Promises};
@@ -19,8 +19,8 @@ use crate::raft_fastlog;
 use crate::recording::{Record, RunConfig, record_run};
 use crate::tally::{Tally, findings_of};
 use crate::trial::{
-    AFTER_APPENDING, AFTER_REPLACING, Continuation, during_recovery, moments_of_recovery,
-    second_tries,
+    AFTER_APPENDING, AFTER_REPLACING, Continuation, moments_of_recovery, second_crash_sampling,
+    with_recovery_crash_check,
 };
 use crate::workload::Step;
 use raftlog_fastlog::{FastLog, Options as LogOptions};
@@ -206,7 +206,7 @@ pub fn judge_case(
     let moments = record.points.len();
     let point = record.points.get(case.point);
     let point = point.ok_or_else(|| no_such_case(format!("the run has {moments} moments")))?;
-    let (disk, decisions) = image_of(&point.disk, case, options.tries_of(case.fault))?;
+    let (disk, decisions) = image_of(&point.disk, case, options.sampling_for_fault(case.fault))?;
     let promises = point.must_survive(case);
     let verdict = match options.engine {
         Engine::Fastlog => judge_fastlog(record, case, promises, disk)?,
@@ -223,7 +223,7 @@ pub fn image_of(
     tries: ImageSampling,
 ) -> Result<(Disk, Vec<Decision>), Error> {
     match case.image {
-        Some(no) => build_image(disk, tries_at(tries, case.seed, case.point), no),
+        Some(no) => build_image(disk, sampling_at_point(tries, case.seed, case.point), no),
         None => Ok((disk.clone(), Vec::new())),
     }
 }
@@ -285,7 +285,7 @@ fn judge_fastlog(
     let Some((moment, no)) = case.then.first().copied() else {
         return Ok(judge_recovery(record, promises, disk));
     };
-    let tries = second_tries(case.seed, moment);
+    let tries = second_crash_sampling(case.seed, moment);
     // `moment` says when the second crash happens. The reserved values `AFTER_APPENDING` and
     // `AFTER_REPLACING` mean that recovery finished and the log was written to again. Any other
     // value identifies a moment during recovery.
@@ -296,7 +296,7 @@ fn judge_fastlog(
         let (image, _) = build_image(&crash.disk, tries, no)?;
         let verdict = judge_recovery(record, promises, image);
         return Ok(Verdict {
-            failed_checks: during_recovery(verdict.failed_checks, crash),
+            failed_checks: with_recovery_crash_check(verdict.failed_checks, crash),
             ..verdict
         });
     }

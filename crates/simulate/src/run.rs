@@ -219,7 +219,7 @@ impl Work<'_> {
         let options = self.options;
         let record = record_run(options, config, &self.steps);
         let budget = Budget {
-            tries: options.tries(),
+            sampling: options.sampling(),
             points: options.points,
             cluster: options.cluster,
             ..Budget::default()

@@ -136,10 +136,10 @@ fn try_seed(
     };
     let record = record_run(&options, config, &steps);
     let budget = Budget {
-        tries: options.tries(),
+        sampling: options.sampling(),
         points: None,
         images: Some(images),
-        until: until.to_vec(),
+        stop_when_failed: until.to_vec(),
         cluster: Some(3),
     };
     explore(&options, &record, budget, &mut go_on)

@@ -18,7 +18,7 @@ const GROUPS_MAX: usize = 8;
 /// How many of the newest entries to read from each group of a store.
 const ENTRIES_MAX: u64 = 100_000;
 /// Number of payload sizes in a shape. Together they approximate a store's size distribution.
-const SIZES: usize = 16;
+const PAYLOAD_SIZES_MAX: usize = 16;
 /// Payload sizes taken from a store are capped at this value, because a run reads thousands of disk
 /// images in full.
 const STORE_PAYLOAD_MAX_BYTES: u64 = 16 << 10;
@@ -76,7 +76,7 @@ impl Shape {
 
     /// Whether the workload drives `group` as a Raft node would, rather than with arbitrary
     /// operations. True for the second half of the groups. A sole group is driven in both ways.
-    pub(crate) fn is_node(&self, group: &GroupId) -> bool {
+    pub(crate) fn is_driven_like_raft_node(&self, group: &GroupId) -> bool {
         let at = self.groups.iter().position(|id| id == group).unwrap_or_default();
         self.has_one_group() || at >= self.groups.len().div_ceil(2)
     }
@@ -207,7 +207,7 @@ fn parse_shape(text: &str) -> Option<Shape> {
         |groups: &Vec<GroupId>| groups.iter().collect::<BTreeSet<_>>().len() == groups.len();
     Some(Shape {
         groups: parse_list(groups, GROUPS_MAX, group).filter(are_distinct)?,
-        payload_bytes: parse_list(sizes, SIZES, size)?,
+        payload_bytes: parse_list(sizes, PAYLOAD_SIZES_MAX, size)?,
         segment_bytes: segment.parse().ok().filter(|size| SEGMENT_BYTES.contains(size))?,
         first_term: term.parse().ok().filter(|term| *term <= TERM_MAX)?,
         keys: parse_list(keys, KEYS_MAX, bytes)?,
@@ -243,7 +243,7 @@ pub fn shape_of(store: &dyn LogSource, steps: usize) -> Result<Shape, StoreError
         let is_other = |key: &&Vec<u8>| key != &TERM_KEY && !VOTE_KEYS.contains(&key.as_slice());
         keys.extend(state.stable.keys().filter(is_other).take(KEYS_MAX).cloned());
         let Some(bounds) = state.bounds else { continue };
-        for piece in store.heads(id, newest(bounds))? {
+        for piece in store.heads(id, newest_indexes(bounds))? {
             let head = piece?.head;
             last_term = last_term.max(head.term.0);
             sizes.add(head.payload_len_bytes.min(STORE_PAYLOAD_MAX_BYTES));
@@ -278,7 +278,7 @@ pub fn busiest_second(store: &dyn LogSource) -> Result<Option<u64>, StoreError> 
     }
     for id in store.groups()?.iter().take(GROUPS_MAX) {
         let Some(bounds) = store.state(id)?.bounds else { continue };
-        for located in store.entries(id, newest(bounds))? {
+        for located in store.entries(id, newest_indexes(bounds))? {
             if let Some(time) = located?.entry.extra.appended_at.instant() {
                 *seconds.entry(time.unix_seconds).or_default() += 1;
             }
@@ -287,16 +287,18 @@ pub fn busiest_second(store: &dyn LogSource) -> Result<Option<u64>, StoreError> 
     Ok(seconds.into_values().max())
 }
 
-fn newest(bounds: IndexRange) -> IndexRange {
+fn newest_indexes(bounds: IndexRange) -> IndexRange {
     let first = bounds.last().0.saturating_sub(ENTRIES_MAX - 1).max(bounds.first().0);
     IndexRange::new(LogIndex(first), bounds.last()).unwrap_or(bounds)
 }
 
-/// Up to [`SIZES`] sizes in ascending order, with about the same distribution as `counts`.
+/// Up to [`PAYLOAD_SIZES_MAX`] sizes in ascending order, with about the same distribution as
+/// `counts`.
 fn representative_sizes(counts: &Histogram) -> Vec<usize> {
-    // The quantile in the middle of each of `SIZES` equal parts of the distribution.
-    let middles = (0..SIZES as u64).map(|part| 2 * part + 1);
-    let sizes = middles.filter_map(|middle| counts.quantile_at(middle, 2 * SIZES as u64));
+    // The quantile in the middle of each of `PAYLOAD_SIZES_MAX` equal parts of the distribution.
+    let middles = (0..PAYLOAD_SIZES_MAX as u64).map(|part| 2 * part + 1);
+    let sizes =
+        middles.filter_map(|middle| counts.quantile_at(middle, 2 * PAYLOAD_SIZES_MAX as u64));
     sizes.filter_map(|size| usize::try_from(size).ok()).collect()
 }
 
@@ -310,7 +312,7 @@ mod tests {
             representative_sizes(&Histogram(counts.iter().copied().collect()))
         };
         assert_eq!(sizes(&[]), Vec::<usize>::new());
-        assert_eq!(sizes(&[(7, 3)]), vec![7; SIZES]);
+        assert_eq!(sizes(&[(7, 3)]), vec![7; PAYLOAD_SIZES_MAX]);
         let mixed = sizes(&[(10, 90), (5000, 10)]);
         let small = mixed.iter().filter(|size| **size == 10).count();
         assert!((13..=15).contains(&small) && mixed.is_sorted(), "{mixed:?}");

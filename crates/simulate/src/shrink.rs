@@ -5,7 +5,7 @@
 use crate::case::Case;
 use crate::check::Check;
 use crate::describe::{describe_case, is_dropped};
-use crate::explore::{Budget, explore, tries_at};
+use crate::explore::{Budget, explore, sampling_at_point};
 use crate::faults::DeviceFault;
 use crate::options::{Engine, Options};
 use crate::recording::{RunConfig, record_run};
@@ -57,7 +57,7 @@ pub fn shrink(options: &Options, config: RunConfig, check: Check) -> Option<Viol
     }
     let mut search =
         Search { options, config, check, workloads_left: WORKLOADS_MAX, calls: 0, best: None };
-    search.calls = search.calls_of(options);
+    search.calls = search.count_disk_calls(options);
     // Leave out half of the steps, then each quarter, and so on down to single steps.
     let step_count = options.plan().len();
     let mut part_len = step_count.div_ceil(2);
@@ -107,7 +107,7 @@ impl Search<'_> {
         }
         self.workloads_left -= 1;
         let options = Options { shape, ..self.options.clone() };
-        let calls = self.calls_of(&options);
+        let calls = self.count_disk_calls(&options);
         // A fault identifies the failing disk call by number. If the steps that were left out come
         // before that call, its number is now lower. If they come after it, the number is
         // unchanged. So both numbers are tried.
@@ -131,7 +131,7 @@ impl Search<'_> {
 
     /// Counts the calls that change the disk when the workload runs without any fault. The count is
     /// only needed to renumber a device fault, so this returns 0 if the case has no such fault.
-    fn calls_of(&self, options: &Options) -> u64 {
+    fn count_disk_calls(&self, options: &Options) -> u64 {
         if self.config.fault.is_none() {
             return 0;
         }
@@ -149,10 +149,10 @@ impl Search<'_> {
             return None;
         }
         let budget = Budget {
-            tries: options.tries_of(config.fault),
+            sampling: options.sampling_for_fault(config.fault),
             points: options.points.filter(|_| config.fault.is_none()),
             images: Some(IMAGES_MAX),
-            until: vec![self.check],
+            stop_when_failed: vec![self.check],
             cluster: None,
         };
         let mut tally = explore(options, &record, budget, &mut |_, _| options.stop.flow());
@@ -171,7 +171,11 @@ impl Search<'_> {
         let options = Options { shape: self.shape(), ..self.options.clone() };
         let record = record_run(&options, self.config, &options.plan());
         let Some(point) = record.points.get(small.case.point) else { return small };
-        let tries = tries_at(options.tries_of(self.config.fault), options.seed, small.case.point);
+        let tries = sampling_at_point(
+            options.sampling_for_fault(self.config.fault),
+            options.seed,
+            small.case.point,
+        );
         let (mut images, mut choice) = (point.disk.images(tries), Choice::default());
         let image_count = images.len();
         let mut count_losses = |image| {

@@ -9,7 +9,7 @@ use crate::case::Case;
 use crate::check::Check;
 use crate::engine::{self, RecoveredLog, judge, recover, recover_on, with_consequences};
 use crate::explore::{Trial, complete_image};
-use crate::jobs::{JobMoment, moments};
+use crate::jobs::{JobMoment, record_moments};
 use crate::oracle::{Action, Actions, FailedCheck, History, OpNumber, Promises};
 use crate::recording::{Point, Record};
 use crate::tally::Tally;
@@ -86,7 +86,11 @@ impl<'a> FastlogTrial<'a> {
                         judge(disk, self.options, self.history, &point.power_cut_promises)
                 {
                     let case = Case { then: vec![(number, no)], ..case.clone() };
-                    tally.add_failures(during_recovery(failed_checks, moment), &case, point);
+                    tally.add_failures(
+                        with_recovery_crash_check(failed_checks, moment),
+                        &case,
+                        point,
+                    );
                 }
             }
         }
@@ -187,8 +191,9 @@ impl Trial for FastlogTrial<'_> {
 
     fn try_killed(&mut self, tally: &mut Tally, case: &Case, point: &Point) {
         // One of the power-cut images usually has the same content, so try the cache first.
-        if self.known_result(complete_image(&point.disk).digest, &point.kill).is_none() {
-            let judged = judge(point.disk.clone(), self.options, self.history, &point.kill);
+        if self.known_result(complete_image(&point.disk).digest, &point.kill_promises).is_none() {
+            let judged =
+                judge(point.disk.clone(), self.options, self.history, &point.kill_promises);
             tally.add_failures(judged.err().unwrap_or_default(), case, point);
         }
     }
@@ -198,12 +203,12 @@ impl Trial for FastlogTrial<'_> {
 pub fn moments_of_recovery(disk: Disk, options: &Options) -> Vec<JobMoment> {
     // The result is not checked here, because the same image is also recovered and judged without
     // recording moments.
-    moments(&SimFs::on(disk), Operation::is_sync, |fs| recover_on(fs.clone(), options)).0
+    record_moments(&SimFs::on(disk), Operation::is_sync, |fs| recover_on(fs.clone(), options)).0
 }
 
 /// Adds check S13 to the checks that failed after a crash at this moment of a recovery. S13
 /// requires that such a crash loses nothing, so S13 fails whenever another check does.
-pub fn during_recovery(
+pub fn with_recovery_crash_check(
     mut failed_checks: Vec<FailedCheck>,
     moment: &JobMoment,
 ) -> Vec<FailedCheck> {
@@ -217,11 +222,14 @@ pub fn during_recovery(
 
 /// A few distinct images of a second crash, at moment `number`.
 fn second_images(disk: &Disk, seed: Seed, number: usize) -> Vec<Image> {
-    disk.images(second_tries(seed, number)).distinct().take(SECOND_IMAGES as usize).collect()
+    disk.images(second_crash_sampling(seed, number))
+        .distinct()
+        .take(SECOND_IMAGES as usize)
+        .collect()
 }
 
 /// Which images to try for a second crash at moment `number`.
-pub fn second_tries(seed: Seed, number: usize) -> ImageSampling {
+pub fn second_crash_sampling(seed: Seed, number: usize) -> ImageSampling {
     let (samples, exhaustive_max) = (SECOND_IMAGES * 2, SECOND_IMAGES * 2);
     let seed = seed.part(u64::MAX - number as u64);
     ImageSampling { samples, exhaustive_max, seed, ..ImageSampling::default() }
@@ -239,12 +247,12 @@ impl Continuation {
     pub fn of(history: &History, kept: OpNumber, moment: usize) -> Option<Continuation> {
         match moment {
             AFTER_REPLACING => Continuation::replacing(history, kept),
-            _ => Some(Continuation::after(history, kept)),
+            _ => Some(Continuation::appending(history, kept)),
         }
     }
 
     /// One more entry in each group, after the first `kept` operations.
-    pub fn after(history: &History, kept: OpNumber) -> Continuation {
+    pub fn appending(history: &History, kept: OpNumber) -> Continuation {
         let mut model = history.model_after(kept);
         let mut operations = Vec::new();
         if model.groups().len() == 0 {

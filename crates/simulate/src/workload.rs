@@ -187,7 +187,8 @@ impl Planner {
         for _ in 0..count {
             let at = self.dice.index(self.model.groups().len());
             let Some(id) = self.model.groups().nth(at).cloned() else { break };
-            let planned = if self.shape.is_node(&id) && !self.shape.has_one_group() {
+            let planned = if self.shape.is_driven_like_raft_node(&id) && !self.shape.has_one_group()
+            {
                 self.proposal(&id)
             } else {
                 self.change(&id)
@@ -201,19 +202,19 @@ impl Planner {
 
     /// A random group that behaves like a Raft node; `None` if no such group exists yet.
     fn node(&mut self) -> Option<GroupId> {
-        let is_node = |id: &&GroupId| self.shape.is_node(id);
+        let is_node = |id: &&GroupId| self.shape.is_driven_like_raft_node(id);
         let nodes: Vec<GroupId> = self.model.groups().filter(is_node).cloned().collect();
         nodes.get(self.dice.index(nodes.len())).cloned()
     }
 
-    fn held(&self, id: &GroupId) -> GroupContents {
+    fn contents_of(&self, id: &GroupId) -> GroupContents {
         self.model.group(id).cloned().unwrap_or_default()
     }
 
     /// Acts like a leader between two [`Step::Ready`]s: appends entries, or compacts committed
     /// ones.
     fn proposal(&mut self, id: &GroupId) -> Vec<Action> {
-        let group = self.held(id);
+        let group = self.contents_of(id);
         let Some(term) = group.state.hard.term else {
             let term = Some(Term(self.shape.first_term));
             return vec![Action::Hard(HardState { term, ..HardState::default() })];
@@ -236,7 +237,7 @@ impl Planner {
 
     /// The operation of a [`Step::Ready`]. Raft libraries store its parts in this order.
     fn ready(&mut self, id: &GroupId) -> Actions {
-        let group = self.held(id);
+        let group = self.contents_of(id);
         let mut hard = group.state.hard.clone();
         let mut next = group.next();
         let last_term = group.entries.last().map(|entry| entry.term);
@@ -278,7 +279,7 @@ impl Planner {
 
     /// A random change of any kind that a log allows.
     fn change(&mut self, id: &GroupId) -> Vec<Action> {
-        let group = self.held(id);
+        let group = self.contents_of(id);
         let next = group.next();
         let Some(term) = group.state.hard.term else { return vec![self.next_hard_state(&group)] };
         let first = group.entries.first().map_or(next.0, |entry| entry.index.0);
@@ -434,7 +435,7 @@ mod tests {
                 }
                 for actions in step.operations() {
                     model.apply(actions);
-                    for id in shape.groups.iter().filter(|id| shape.is_node(id)) {
+                    for id in shape.groups.iter().filter(|id| shape.is_driven_like_raft_node(id)) {
                         let Some(group) = model.group(id) else { continue };
                         let hard = &group.state.hard;
                         let commit = hard.commit.unwrap_or_default();

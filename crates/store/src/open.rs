@@ -90,7 +90,7 @@ pub fn open_watched(
     watch: &mut OpeningWatch<'_>,
 ) -> Result<Opened, StoreError> {
     let with_archive = false;
-    open_as(fs, clock, path, (options, with_archive), watch)
+    detect_and_open(fs, clock, path, (options, with_archive), watch)
 }
 
 /// Like [`open_watched`], but reads a FastLog and its archived segments as one log, unless
@@ -106,10 +106,10 @@ pub fn open_with_archive(
     watch: &mut OpeningWatch<'_>,
 ) -> Result<Opened, StoreError> {
     let with_archive = !options.alone;
-    open_as(fs, clock, path, (options, with_archive), watch)
+    detect_and_open(fs, clock, path, (options, with_archive), watch)
 }
 
-fn open_as(
+fn detect_and_open(
     fs: &Arc<dyn Fs>,
     clock: &dyn Clock,
     path: &Path,

@@ -60,7 +60,7 @@ impl Target {
             }
             Err(error) => return Err(io_error("access", parent)(error)),
         }
-        target.refuse_content()?;
+        target.refuse_unless_empty()?;
         let partial = target.partial();
         if !replace_partial && target.exists(&partial)? {
             return Err(StoreError::Refused {
@@ -172,7 +172,7 @@ impl Target {
     }
 
     /// Refuses to overwrite anything other than an empty file or directory.
-    fn refuse_content(&self) -> Result<(), StoreError> {
+    fn refuse_unless_empty(&self) -> Result<(), StoreError> {
         let found = match self.fs.symlink_metadata(&self.path) {
             Ok(found) => found,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -218,7 +218,7 @@ impl Target {
             Ok(found) if found.kind == FileKind::File && found.size_bytes == 0 => {
                 self.fs.remove(&self.path)
             }
-            Ok(_) => return self.refuse_content(),
+            Ok(_) => return self.refuse_unless_empty(),
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
             Err(error) => Err(error),
         };

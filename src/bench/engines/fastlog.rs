@@ -26,7 +26,7 @@ pub(super) struct Log {
 }
 
 /// Writes of at least this size run at different speeds in new and reused segments.
-const REUSE_FROM_BYTES: u64 = 64 << 10;
+const REUSE_MATTERS_FROM_BYTES: u64 = 64 << 10;
 
 /// The log caches entries in memory if the cell reads entries, as a node that reads its log would.
 /// For all other cells, it keeps only its index in memory. The setting does not affect writes.
@@ -81,7 +81,8 @@ impl Log {
             groups: groups.map_err(failed)?,
             log,
             acks_from_memory: mode.strategy == Strategy::MemFirst,
-            needs_reused_segments: level == Durability::High && bytes_per_write >= REUSE_FROM_BYTES,
+            needs_reused_segments: level == Durability::High
+                && bytes_per_write >= REUSE_MATTERS_FROM_BYTES,
         })
     }
 

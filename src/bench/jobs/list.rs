@@ -38,9 +38,9 @@ pub(super) struct PeerTarget {
     /// The name of the other program's job.
     pub(super) job: &'static str,
     /// Target speedup for entries of 1 KiB or more.
-    pub(super) large: f64,
+    pub(super) speedup_for_large_entries: f64,
     /// Target speedup for smaller entries.
-    pub(super) small: f64,
+    pub(super) speedup_for_small_entries: f64,
 }
 
 const VERIFY: &str = "verify LOG";
@@ -134,7 +134,14 @@ impl Job {
 
     /// Sets the target speedups over another program's `job`, for large and for small entries.
     const fn faster_than(self, job: &'static str, large: f64, small: f64) -> Job {
-        Job { peer: Some(PeerTarget { job, large, small }), ..self }
+        Job {
+            peer: Some(PeerTarget {
+                job,
+                speedup_for_large_entries: large,
+                speedup_for_small_entries: small,
+            }),
+            ..self
+        }
     }
 
     /// The path that the job writes, if it writes anything.

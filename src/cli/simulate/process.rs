@@ -83,9 +83,9 @@ fn ensure_empty(session: &Session, dir: &Path) -> Result<()> {
             Err(Failure::new(Kind::Refused, message).hint("name a new directory"))
         }
         Err(error) if error.kind() == ErrorKind::NotFound => {
-            session.fs.create_dir(dir).map_err(session.failed("create", dir))
+            session.fs.create_dir(dir).map_err(session.io_failure("create", dir))
         }
-        Err(error) => Err(session.failed("list", dir)(error)),
+        Err(error) => Err(session.io_failure("list", dir)(error)),
     }
 }
 

@@ -74,12 +74,12 @@ pub(super) fn left_out(nodes: &[Option<Node>], given: &[Given<'_>]) -> Vec<Optio
 /// first.
 fn rank(node: &Node, at: usize) -> impl Ord + use<> {
     let is_sound = node.logs.iter().all(|log| node.obstacle(&log.group).is_none());
-    (last_state(node), is_sound, Reverse(at))
+    (term_and_log_end(node), is_sound, Reverse(at))
 }
 
 /// A node's current term, and the term and index at which its log ends. If there are two copies of
 /// a node, the result is higher for the more recent copy.
-fn last_state(node: &Node) -> (Option<Term>, Option<(Term, LogIndex)>) {
+fn term_and_log_end(node: &Node) -> (Option<Term>, Option<(Term, LogIndex)>) {
     node.logs.iter().map(|log| (log.state.hard.term, log.recency())).max().unwrap_or_default()
 }
 

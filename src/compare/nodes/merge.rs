@@ -95,7 +95,7 @@ impl<'n> Lane<'n> {
     }
 
     /// The term of the committed entry at `index`, if the snapshot ends there.
-    pub(super) fn committed_term(&self, index: LogIndex) -> Option<Term> {
+    pub(super) fn snapshot_term_at(&self, index: LogIndex) -> Option<Term> {
         let snapshot = self.log?.state.snapshot_id()?;
         (snapshot.index == index).then_some(snapshot.term)
     }
@@ -247,7 +247,7 @@ impl<'n> LogMerge<'n> {
         // index with the same term.
         let is_proven = common_count > 1
             || self.lanes.iter().any(|lane| {
-                let committed = lane.committed_term(index);
+                let committed = lane.snapshot_term_at(index);
                 committed.is_some() && committed == common_term
             });
         let is_covering =
@@ -262,7 +262,7 @@ impl<'n> LogMerge<'n> {
                 continue;
             };
             lane.last = Some(entry.id());
-            lane.continues_snapshot |= lane.committed_term(index) == Some(entry.term);
+            lane.continues_snapshot |= lane.snapshot_term_at(index) == Some(entry.term);
             if entry_count > 1 {
                 lane.compared_from.get_or_insert(index);
             }
@@ -298,7 +298,7 @@ impl<'n> LogMerge<'n> {
         index: LogIndex,
         row: &'r [Option<Entry>],
     ) -> Option<&'r Entry> {
-        let committed = self.committed_term(index);
+        let committed = self.snapshot_term_at(index);
         let may_count = |entry: &&Entry| committed.is_none_or(|term| entry.term == term);
         let (fields, dialect) = (self.fields, self.dialect);
         let is_same = |one: &Entry, other: &Entry| is_same_entry(one, other, &fields, dialect);
@@ -327,8 +327,8 @@ impl<'n> LogMerge<'n> {
     }
 
     /// The term of the committed entry at `index`, if a snapshot ends there.
-    fn committed_term(&self, index: LogIndex) -> Option<Term> {
-        let snapshot_term = self.lanes.iter().find_map(|lane| lane.committed_term(index));
+    fn snapshot_term_at(&self, index: LogIndex) -> Option<Term> {
+        let snapshot_term = self.lanes.iter().find_map(|lane| lane.snapshot_term_at(index));
         snapshot_term.filter(|_| self.fields.terms)
     }
 
@@ -354,8 +354,8 @@ impl<'n> LogMerge<'n> {
                 self.add_conflict(index, kind, [(a, entry_a.term), (b, entry_b.term)]);
             }
         }
-        let Some(committed) = self.committed_term(index) else { return };
-        let has_snapshot = |lane: &Lane<'_>| lane.committed_term(index).is_some();
+        let Some(committed) = self.snapshot_term_at(index) else { return };
+        let has_snapshot = |lane: &Lane<'_>| lane.snapshot_term_at(index).is_some();
         let Some(holder) = self.lanes.iter().position(has_snapshot) else { return };
         let term = |entry: &Option<Entry>| entry.as_ref().map(|entry| entry.term);
         let other = row.iter().map(term).enumerate().find_map(|(node, term)| {

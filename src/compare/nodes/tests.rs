@@ -44,7 +44,7 @@ fn cluster(stores: &[&MemoryStore]) -> Cluster {
 
 /// For each node: the last index up to which it agrees, the first index at which it differs, and
 /// whether it may lead.
-fn nodes(cluster: &Cluster) -> Vec<(Option<u64>, Option<u64>, Option<bool>)> {
+fn node_summaries(cluster: &Cluster) -> Vec<(Option<u64>, Option<u64>, Option<bool>)> {
     let number = |index: Option<LogIndex>| index.map(|index| index.0);
     let row =
         |node: &NodeView| (number(node.agrees_through), number(node.differs_from), node.may_lead);
@@ -69,7 +69,7 @@ fn conflict(cluster: &Cluster) -> Option<(u64, ConflictKind, String)> {
 fn equal_logs_agree_and_each_node_may_lead() {
     let node = log(&[(1..=9, 1), (10..=20, 3)]);
     let found = cluster(&[&node, &node, &node]);
-    assert_eq!(nodes(&found), [(Some(20), None, Some(true)); 3]);
+    assert_eq!(node_summaries(&found), [(Some(20), None, Some(true)); 3]);
     assert_eq!(last_agreed_indexes(&found), [Some(20), Some(20), None]);
     assert_eq!(found.majority_through, Some(LogIndex(20)));
     assert_eq!(found.conflict, None);
@@ -82,7 +82,7 @@ fn a_node_that_is_behind_agrees_but_may_not_lead() {
     let (short, long) = (log(&[(1..=18, 2)]), log(&[(1..=22, 2)]));
     let found = cluster(&[&short, &long, &long]);
     let complete = (Some(22), None, Some(true));
-    assert_eq!(nodes(&found), [(Some(18), None, Some(false)), complete, complete]);
+    assert_eq!(node_summaries(&found), [(Some(18), None, Some(false)), complete, complete]);
     assert_eq!(last_agreed_indexes(&found), [Some(18), Some(22), None]);
     assert_eq!(found.conflict, None);
     // If only one of three nodes has the newest entries, the other two can still be elected.
@@ -98,7 +98,7 @@ fn an_old_leaders_uncommitted_tail_is_reported_as_diverged() {
     let new = log(&[(1..=15, 1), (16..=22, 3)]);
     let found = cluster(&[&old, &new, &new]);
     let complete = (Some(22), None, Some(true));
-    assert_eq!(nodes(&found), [(Some(15), Some(16), Some(false)), complete, complete]);
+    assert_eq!(node_summaries(&found), [(Some(15), Some(16), Some(false)), complete, complete]);
     assert_eq!(found.nodes[0].differs_term, Some(Term(2)));
     assert_eq!(last_agreed_indexes(&found), [Some(15), Some(22), None]);
     let expected = (16, ConflictKind::Diverged, "n1:2 n2:3".to_owned());
@@ -111,7 +111,7 @@ fn the_higher_term_wins_a_tie_between_two_diverged_logs() {
     let behind = log(&[(1..=15, 1)]);
     let found = cluster(&[&a, &b, &behind]);
     assert_eq!(
-        nodes(&found),
+        node_summaries(&found),
         [
             (Some(15), Some(16), Some(true)),
             (Some(16), None, Some(true)),
@@ -157,7 +157,7 @@ fn a_compacted_log_counts_as_having_the_compacted_entries() {
     let compacted = with_snapshot(log(&[(11..=20, 1)]), 10, 1);
     let found = cluster(&[&whole, &compacted, &with_snapshot(log(&[]), 20, 1)]);
     assert_eq!(last_agreed_indexes(&found), [Some(20), Some(20), Some(20)]);
-    assert!(nodes(&found).iter().all(|node| *node == (Some(20), None, Some(true))));
+    assert!(node_summaries(&found).iter().all(|node| *node == (Some(20), None, Some(true))));
     // Both nodes have only a snapshot.
     let (a, b) = (with_snapshot(log(&[]), 9, 1), with_snapshot(log(&[]), 7, 1));
     let found = cluster(&[&a, &b]);
@@ -170,13 +170,13 @@ fn logs_that_begin_at_index_0_are_compared_like_those_that_begin_at_index_1() {
     let (whole, compacted) = (log(&[(0..=20, 1)]), with_snapshot(log(&[(11..=20, 1)]), 10, 1));
     let found = cluster(&[&whole, &compacted]);
     assert_eq!(last_agreed_indexes(&found), [Some(20), Some(20), Some(10)]);
-    assert_eq!(nodes(&found), [(Some(20), None, Some(true)); 2]);
+    assert_eq!(node_summaries(&found), [(Some(20), None, Some(true)); 2]);
     // A log that holds only entry 0 is not empty, and this entry can be committed.
     let mut one = log(&[(0..=0, 0)]);
     let found = cluster(&[&one, &one, &log(&[])]);
     assert_eq!(last_agreed_indexes(&found), [None, Some(0), None]);
     let with_entry_0 = (Some(0), None, Some(true));
-    assert_eq!(nodes(&found), [with_entry_0, with_entry_0, (None, None, Some(false))]);
+    assert_eq!(node_summaries(&found), [with_entry_0, with_entry_0, (None, None, Some(false))]);
     one.unnamed_state().hard.commit = Some(LogIndex(0));
     assert_eq!(last_agreed_indexes(&cluster(&[&one, &one])), [Some(0); 3]);
     // In a log that begins at 1, the commit index 0 means that nothing is committed.

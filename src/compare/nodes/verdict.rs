@@ -156,7 +156,7 @@ fn are_both_committed(
         let has_other = |other: &Lane<'_>| {
             let has_common_entry = other.first_difference.is_none_or(|id| index < id.index);
             has_common_entry
-                && (other.has_committed(index) || other.committed_term(index).is_some())
+                && (other.has_committed(index) || other.snapshot_term_at(index).is_some())
         };
         lane.has_committed(index) && lanes.iter().any(has_other)
     });

@@ -73,7 +73,7 @@ const NAME: Shape = &[(1, "name", Kind::Text)];
 const NONE: Shape = &[];
 
 /// The field numbers and names of the requests that can hold a password.
-const SECRETS: &[(u64, &str)] =
+const PASSWORD_REQUESTS: &[(u64, &str)] =
     &[(1012, "authenticate"), (1100, "auth_user_add"), (1103, "auth_user_change_password")];
 
 /// All other requests by their number, with their name and the fields that are shown.
@@ -150,7 +150,8 @@ pub(in crate::decode) fn request(payload: &[u8], values: Values) -> Option<Value
 pub(in crate::decode) fn request_type(payload: &[u8]) -> Option<RequestType> {
     for field in fields(payload) {
         let (number, field) = field.ok()?;
-        let secret = SECRETS.iter().find(|(secret, _)| *secret == number).map(|(_, name)| *name);
+        let secret =
+            PASSWORD_REQUESTS.iter().find(|(secret, _)| *secret == number).map(|(_, name)| *name);
         let known = REQUESTS.iter().find(|(known, ..)| *known == number).map(|(_, name, _)| *name);
         match field {
             Field::Bytes(method) if number == WRAPPED_V2 => {
@@ -203,7 +204,7 @@ fn decode_request(payload: &[u8], values: Values) -> Result<Map<String, Value>, 
     let name = if number == WRAPPED_V2 {
         decoded.insert("v2".to_owned(), decode_v2(message, values)?.into());
         "v2"
-    } else if let Some((_, name)) = SECRETS.iter().find(|(secret, _)| *secret == number) {
+    } else if let Some((_, name)) = PASSWORD_REQUESTS.iter().find(|(secret, _)| *secret == number) {
         if let Ok(Some(user)) = user_in(message) {
             decoded.insert("name".to_owned(), user.into());
         }

@@ -156,7 +156,7 @@ proptest! {
                 return Ok(());
             }
             Err(Error::Refused { outcome, .. } | Error::Unfit { outcome, .. }) => {
-                prop_assert!(test.other_files().is_empty());
+                prop_assert!(test.files_except_source().is_empty());
                 losses(&outcome)
             }
             Err(other) => panic!("neither written nor refused: {other:?}"),

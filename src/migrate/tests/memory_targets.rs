@@ -175,7 +175,7 @@ impl TestMigration {
     }
 
     /// The names of all files except the source.
-    pub(super) fn other_files(&self) -> Vec<String> {
+    pub(super) fn files_except_source(&self) -> Vec<String> {
         let names = fs::read_dir(self.dir.path()).expect("listed");
         let name = |found: fs::DirEntry| found.file_name().into_string().expect("UTF-8");
         let mut names: Vec<String> = names.map(|found| name(found.expect("listed"))).collect();

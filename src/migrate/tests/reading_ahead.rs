@@ -34,7 +34,7 @@ fn a_source_that_fails_in_the_middle_leaves_nothing_behind() {
         Err(Error::Store(StoreError::Io(error))) => assert_eq!(error.action, "read"),
         other => panic!("not stopped: {other:?}"),
     }
-    assert_eq!(test.other_files(), [""; 0]);
+    assert_eq!(test.files_except_source(), [""; 0]);
 }
 
 #[test]
@@ -56,7 +56,7 @@ fn all_damage_in_a_long_log_is_reported() {
         }
         other => panic!("not stopped: {other:?}"),
     }
-    assert_eq!(test.other_files(), [""; 0]);
+    assert_eq!(test.files_except_source(), [""; 0]);
 }
 
 #[test]
@@ -70,7 +70,7 @@ fn a_target_failure_during_read_ahead_ends_the_migration() {
             }
             other => panic!("not stopped: {other:?}"),
         }
-        assert_eq!(test.other_files(), [""; 0], "after {batches} batches");
+        assert_eq!(test.files_except_source(), [""; 0], "after {batches} batches");
         test.targets.batches.lock().expect("no thread panicked").clear();
     }
 }
@@ -99,7 +99,7 @@ fn cancelling_takes_effect_at_once() {
         // Progress is reported after every 4,096 entries.
         let result = test.run_observed(&long_log(), &mut CancelAfter(phase, 2 * 4_096));
         assert!(matches!(result, Err(Error::Cancelled)), "{phase:?}: {result:?}");
-        assert_eq!(test.other_files(), [""; 0], "{phase:?}");
+        assert_eq!(test.files_except_source(), [""; 0], "{phase:?}");
     }
 }
 
@@ -111,5 +111,5 @@ fn a_difference_in_the_middle_of_a_long_log_is_found() {
         Err(Error::Mismatch { difference, .. }) => assert_eq!(difference, "term of entry 15000"),
         other => panic!("not noticed: {other:?}"),
     }
-    assert_eq!(test.other_files(), ["target.failed"]);
+    assert_eq!(test.files_except_source(), ["target.failed"]);
 }

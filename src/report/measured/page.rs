@@ -30,13 +30,13 @@ pub fn html(result: &BenchResult, command: &str) -> String {
         "<h2>Method</h2>\n<p>{}</p>\n<p>{}</p>\n\
          <p>Made by</p>\n<pre>{}</pre>\n",
         escaped(workloads::LEGEND),
-        escaped(ASSUMED),
+        escaped(METHOD_TEXT),
         escaped(command)
     ));
     page("raftlog bench", &body)
 }
 
-const ASSUMED: &str = "Every figure is the median of all rounds, followed by the minimum and \
+const METHOD_TEXT: &str = "Every figure is the median of all rounds, followed by the minimum and \
                        maximum. Each measurement ran in a new process and a new directory. The \
                        engines and jobs being compared took turns within each round, and ratios \
                        were computed per round. Some engines acknowledge a write while it is \

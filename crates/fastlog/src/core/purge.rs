@@ -42,7 +42,8 @@ impl Core {
         state.pauses += 1;
         let (state, flushed) = self.flush_with(state, &mut guard, 0);
         drop(state);
-        let purged = flushed.and_then(|()| self.purge_with(&mut guard, unarchived));
+        let purged =
+            flushed.and_then(|()| self.write_base_and_remove_segments(&mut guard, unarchived));
         drop(archive);
         let mut state = self.state();
         state.oldest_file =
@@ -102,7 +103,7 @@ impl Core {
     }
 
     /// Removes the segments before `unarchived` that no group needs.
-    fn purge_with(
+    fn write_base_and_remove_segments(
         &self,
         guard: &mut WriterGuard<'_>,
         unarchived: SegmentNo,

@@ -185,11 +185,11 @@ fn take_op(record_type: u8, mut body: PayloadReader<'_>) -> Result<Option<Op<'_>
     let reader = &mut body;
     let op = match record_type {
         TRUNCATION => Op::Truncation(LogIndex(reader.varint("first index removed")?)),
-        COMPACTION => Op::Compaction(take_id(reader)?),
+        COMPACTION => Op::Compaction(take_log_id(reader)?),
         SNAPSHOT_MARKER => Op::SnapshotMarker(take_snapshot(reader)?),
         SNAPSHOT_NOTE => Op::SnapshotNote(take_snapshot(reader)?),
         HARD_STATE => Op::HardState(take_hard_state(reader)?),
-        STABLE_PUT => take_stable(reader)?,
+        STABLE_PUT => take_stable_put(reader)?,
         STABLE_DELETE => Op::StableDelete { key: reader.string(TEXT_MAX, "stable key")? },
         GROUP => take_group(reader)?,
         GROUP_REMOVAL => Op::GroupRemoval,
@@ -222,13 +222,13 @@ fn take_entries<'a>(reader: &mut PayloadReader<'a>) -> Result<EntriesRecord<'a>,
     }
 }
 
-fn take_id(reader: &mut PayloadReader<'_>) -> Result<LogId, Malformed> {
+fn take_log_id(reader: &mut PayloadReader<'_>) -> Result<LogId, Malformed> {
     let index = LogIndex(reader.varint("index")?);
     Ok(LogId { index, term: Term(reader.varint("term")?) })
 }
 
 fn take_snapshot<'a>(reader: &mut PayloadReader<'a>) -> Result<SnapshotFields<'a>, Malformed> {
-    let last = take_id(reader)?;
+    let last = take_log_id(reader)?;
     let has_id = reader.flags(1, "snapshot flags")? != 0;
     let id = reader.text(TEXT_MAX, "snapshot id")?;
     let note = reader.string(ENTRY_CONTENT_MAX, "snapshot note")?;
@@ -260,7 +260,7 @@ fn take_hard_state(reader: &mut PayloadReader<'_>) -> Result<HardState, Malforme
     Ok(HardState { term, vote, commit })
 }
 
-fn take_stable<'a>(reader: &mut PayloadReader<'a>) -> Result<Op<'a>, Malformed> {
+fn take_stable_put<'a>(reader: &mut PayloadReader<'a>) -> Result<Op<'a>, Malformed> {
     let newer = reader.malformed_or_newer("integer form");
     let integer = match reader.u8("integer form")? {
         0 => None,

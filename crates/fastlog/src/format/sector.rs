@@ -65,7 +65,7 @@ const FLUSH: &str = "flush policy";
 
 impl SectorError {
     /// The field and its value, if they show that a newer version wrote the sector.
-    pub(crate) fn newer(&self) -> Option<(&'static str, u64)> {
+    pub(crate) fn sign_of_newer_version(&self) -> Option<(&'static str, u64)> {
         match *self {
             SectorError::Version(version) => Some(("format version", version.into())),
             SectorError::Field { what: what @ (FLAGS | LEVEL | STRATEGY | FLUSH), value } => {

@@ -113,7 +113,7 @@ fn a_segment_that_is_full_at_level_minus_1_is_synced_by_the_next_sync() {
 #[test]
 fn a_full_segment_that_became_durable_during_a_rotation_is_closed_later() {
     let (fs, log, group) = fresh(&mode(Durability::Low, Strategy::DiskFirst, Flush::Immediate));
-    spares::fill_to(&fs, &log, group, 1, 2);
+    spares::fill_to_segment(&fs, &log, group, 1, 2);
     let state = log.core.state();
     let writer = state.writer.as_ref().expect("idle");
     let (syncs, file) = (&writer.syncs, &writer.active.as_ref().expect("a segment").file);

@@ -6,7 +6,7 @@ use std::ops::ControlFlow;
 use std::sync::Mutex;
 use std::sync::mpsc::channel;
 
-use super::spares::{all_entries, fill_to};
+use super::spares::{all_entries, fill_to_segment};
 use super::*;
 use crate::{Archive, ArchiveDir, PurgedSegment};
 use raftlog_model::IoError;
@@ -31,7 +31,7 @@ fn disks_during(fs: &SimFs, work: impl FnOnce()) -> Vec<Disk> {
 fn a_purge_at_level_0_syncs_everything_that_it_depends_on() {
     let options = Options { level: Some(Durability::Mid), spares: false, ..options() };
     let (fs, log, group) = fresh(&options);
-    let next = fill_to(&fs, &log, group, 1, 4);
+    let next = fill_to_segment(&fs, &log, group, 1, 4);
     // Segment 2 still has entries above this index.
     log.write(compacted(group, next - 14, 1)).expect("written");
     let kept = all_entries(&log, group);
@@ -74,7 +74,7 @@ fn a_segment_is_durable_before_the_archive_gets_it() {
     }
     let options = Options { level: Some(Durability::Low), spares: false, ..options() };
     let (fs, log, group) = fresh(&options);
-    let next = fill_to(&fs, &log, group, 1, 3);
+    let next = fill_to_segment(&fs, &log, group, 1, 3);
     log.write(compacted(group, next - 1, 1)).expect("written");
     *log.core.archive.lock().expect("no panic") = Some(Arc::new(DurabilityCheck(fs)));
     assert_eq!(log.purge().expect("purged").segments, 2);
@@ -86,7 +86,7 @@ fn a_segment_that_could_not_be_removed_is_removed_by_the_next_purge() {
     let mut failures = 0;
     for call in 0..20 {
         let (fs, log, group) = fresh(&options);
-        let next = fill_to(&fs, &log, group, 1, 5);
+        let next = fill_to_segment(&fs, &log, group, 1, 5);
         log.write(compacted(group, next - 1, 1)).expect("written");
         let at = CallNo(fs.calls().0 + call);
         fs.set_faults(FaultPlan::new().at(at, Fault::Fails(DiskRefusal::Eio)));
@@ -108,7 +108,7 @@ fn a_segment_that_could_not_be_removed_is_removed_by_the_next_purge() {
 #[test]
 fn a_purge_does_not_look_like_damage_to_a_live_view() {
     let (fs, log, group) = fresh(&options());
-    let next = fill_to(&fs, &log, group, 1, 5);
+    let next = fill_to_segment(&fs, &log, group, 1, 5);
     log.write(compacted(group, next - 1, 1)).expect("written");
     let mut purged = 0;
     let watch = &mut |_: u64, _: u64| {
@@ -125,7 +125,7 @@ fn a_purge_does_not_look_like_damage_to_a_live_view() {
 #[test]
 fn a_live_view_that_was_stopped_is_not_read_again_after_a_purge() {
     let (fs, log, group) = fresh(&options());
-    let next = fill_to(&fs, &log, group, 1, 5);
+    let next = fill_to_segment(&fs, &log, group, 1, 5);
     log.write(compacted(group, next - 1, 1)).expect("written");
     let mut calls = 0;
     let watch = &mut |_: u64, _: u64| {

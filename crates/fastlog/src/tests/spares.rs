@@ -35,11 +35,17 @@ fn open_view(fs: &SimFs) -> LogView {
 
 /// Appends 1000-byte entries, starting at `index`, until the log reaches segment `number`. Returns
 /// the next index.
-pub(super) fn fill_to(fs: &SimFs, log: &FastLog, group: GroupNo, index: u64, number: u64) -> u64 {
+pub(super) fn fill_to_segment(
+    fs: &SimFs,
+    log: &FastLog,
+    group: GroupNo,
+    index: u64,
+    number: u64,
+) -> u64 {
     fill_to_with_entries_of(1000, fs, log, group, index, number)
 }
 
-/// Like [`fill_to`], but with entries of `len` bytes.
+/// Like [`fill_to_segment`], but with entries of `len` bytes.
 fn fill_to_with_entries_of(
     len: usize,
     fs: &SimFs,
@@ -83,7 +89,7 @@ fn the_next_segment_is_preallocated_and_used_without_a_directory_sync() {
     assert_eq!(spare.size().expect("known"), 4096, "only the first piece");
     create_spare(&fs, &log, 2);
     fs.start_trace();
-    fill_to(&fs, &log, group, 2, 2);
+    fill_to_segment(&fs, &log, group, 2, 2);
     let calls = fs.take_trace();
     let changes_directory = calls.iter().any(|call| {
         matches!(call.operation, Operation::Open(OpenMode::CreateNew) | Operation::SyncDir)
@@ -224,7 +230,7 @@ fn purged_segments_are_recycled_and_their_old_frames_are_ignored() {
         let (fs, mut log, group) = fresh(&options);
         let (mut next, mut reused) = (1, 0);
         for number in 2..20 {
-            next = fill_to(&fs, &log, group, next, number);
+            next = fill_to_segment(&fs, &log, group, next, number);
             reused += usize::from(is_recycled(&fs, number));
             log.step().expect("stepped");
             log.write(compacted(group, next - 1, 1)).expect("compacted");
@@ -256,11 +262,11 @@ fn purged_segments_are_recycled_and_their_old_frames_are_ignored() {
 #[test]
 fn an_incomplete_frame_in_a_recycled_segment_is_cut_off() {
     let (fs, log, group) = fresh(&options());
-    let next = fill_to(&fs, &log, group, 1, 2);
+    let next = fill_to_segment(&fs, &log, group, 1, 2);
     create_spare(&fs, &log, 3);
     log.write(compacted(group, next - 1, 1)).expect("compacted");
     log.purge().expect("purged");
-    let next = fill_to(&fs, &log, group, next, 4);
+    let next = fill_to_segment(&fs, &log, group, next, 4);
     assert!(is_recycled(&fs, 4), "the file of segment 1 is recycled");
     for index in next..next + 2 {
         log.write(append_batch(group, &[entry(index, 1, 100)])).expect("written");
@@ -295,7 +301,7 @@ fn a_log_keeps_working_if_creating_a_spare_fails() {
         fs.set_faults(FaultPlan::new().at(at, Fault::Fails(refusal)));
         log.step().expect("stepped");
         fs.set_faults(FaultPlan::new());
-        let next = fill_to(&fs, &log, group, 2, 3);
+        let next = fill_to_segment(&fs, &log, group, 2, 3);
         drop(log);
         let log = sim_log(&fs, &options()).expect("opens");
         assert_eq!(all_entries(&log, group).len() as u64, next - 1, "{refusal:?} at call {call}");
@@ -305,14 +311,14 @@ fn a_log_keeps_working_if_creating_a_spare_fails() {
 #[test]
 fn a_reader_gets_an_error_when_its_segment_was_purged_and_recycled() {
     let (fs, log, group) = fresh(&options());
-    let next = fill_to(&fs, &log, group, 1, 3);
+    let next = fill_to_segment(&fs, &log, group, 1, 3);
     // The reader has read the file of segment 1, but not that of segment 2.
     let mut reader = log.entries(group, IndexRange::ALL);
     assert_eq!(reader.next().expect("one").expect("reads").entry, entry(1, 1, 1000));
     log.step().expect("stepped");
     log.write(compacted(group, next - 1, 1)).expect("compacted");
     log.purge().expect("purged");
-    fill_to(&fs, &log, group, next, 5);
+    fill_to_segment(&fs, &log, group, next, 5);
     let mut gone = 0;
     for found in reader {
         match found {

@@ -107,7 +107,7 @@ impl<'a> Cursor<'a> {
                 self.position += len_bytes;
                 Ok(taken)
             }
-            None => Err(self.short(what, len_bytes as u64)),
+            None => Err(self.too_short_error(what, len_bytes as u64)),
         }
     }
 
@@ -150,7 +150,7 @@ impl<'a> Cursor<'a> {
         if len > limit {
             Err(too_large)
         } else if len > self.remaining() {
-            Err(self.short(what, value))
+            Err(self.too_short_error(what, value))
         } else {
             Ok(len)
         }
@@ -187,7 +187,7 @@ impl<'a> Cursor<'a> {
                 self.position += N;
                 Ok(*array)
             }
-            None => Err(self.short(what, N as u64)),
+            None => Err(self.too_short_error(what, N as u64)),
         }
     }
 
@@ -223,13 +223,15 @@ impl<'a> Cursor<'a> {
                 self.position += len_bytes;
                 Ok(value)
             }
-            varint::Decoded::Unfinished => Err(self.short(what, self.remaining() as u64 + 1)),
+            varint::Decoded::Unfinished => {
+                Err(self.too_short_error(what, self.remaining() as u64 + 1))
+            }
             varint::Decoded::TooLong => Err(BytesError::VarintTooLong { what, offset_bytes }),
         }
     }
 
     #[cold]
-    fn short(&self, what: &'static str, needed_bytes: u64) -> BytesError {
+    fn too_short_error(&self, what: &'static str, needed_bytes: u64) -> BytesError {
         BytesError::Short {
             what,
             offset_bytes: self.offset_bytes(),

@@ -127,7 +127,7 @@ fn sync_slots() -> impl Iterator<Item = Vec<u8>> {
 }
 
 /// The steps of a run in which each entry holds one of the [`sync_slots`].
-pub fn steps_with_blocks() -> Vec<Step> {
+pub fn steps_with_sync_slot_payloads() -> Vec<Step> {
     let id = GroupId::named("copies");
     let submit = |action| Step::Submit(vec![vec![(id.clone(), action)]]);
     let mut steps = vec![submit(Action::Create)];

@@ -98,7 +98,8 @@ pub fn diagnose(history: &History, promises: &Promises, found: &State) -> Vec<Fa
                 }
                 matches.push((id, first..=last));
             }
-            None => Group { id, history, promises, past }.diagnose(found_group, &mut failed_checks),
+            None => GroupHistory { id, history, promises, past }
+                .diagnose(found_group, &mut failed_checks),
         }
     }
     if failed_checks.is_empty() {
@@ -177,7 +178,7 @@ fn inconsistent_groups(
 }
 
 /// A group and all its past states. The recovered state of the group is compared with these states.
-struct Group<'a> {
+struct GroupHistory<'a> {
     id: &'a GroupId,
     history: &'a History,
     promises: &'a Promises,
@@ -185,7 +186,7 @@ struct Group<'a> {
     past: Vec<Option<&'a GroupContents>>,
 }
 
-impl Group<'_> {
+impl GroupHistory<'_> {
     fn failed_check(&self, check: Check, message: impl Into<String>) -> FailedCheck {
         FailedCheck::new(check, message).of(self.id)
     }
@@ -264,7 +265,7 @@ impl Group<'_> {
                 }
             }
         }
-        newest = newest.max(self.state_since(found));
+        newest = newest.max(self.first_count_with_state(found));
         let ghost = lifetimes.iter().find(|(_, lifetime)| *lifetime.end() < newest);
         let Some((entry, lifetime)) = ghost else { return };
         let (check, by) = match self.removing_action(*lifetime.end(), entry) {
@@ -278,7 +279,7 @@ impl Group<'_> {
 
     /// The lowest operation count at which the group's state equalled the recovered state, or 0 if
     /// it never did. Entries are ignored in this comparison.
-    fn state_since(&self, found: &GroupContents) -> usize {
+    fn first_count_with_state(&self, found: &GroupContents) -> usize {
         let is_same = |held: &GroupContents| {
             let bounds = found.state.bounds;
             raftlog_model::LogState { bounds, ..held.state.clone() } == found.state

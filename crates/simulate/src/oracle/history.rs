@@ -253,14 +253,14 @@ impl History {
 
     /// What must survive a power cut at `now`, and what must survive a process kill.
     pub fn promises(&self, now: Duration) -> (Promises, Promises) {
-        let power = self.standing_for(self.mode_promise.power, now);
-        let mut kill = self.standing_for(self.mode_promise.kill, now);
+        let power = self.promises_allowing(self.mode_promise.power, now);
+        let mut kill = self.promises_allowing(self.mode_promise.kill, now);
         kill.by_bound = kill.by_bound.max(power.by_bound);
         (power, kill)
     }
 
     /// What must survive a crash at `now`, given the losses that `may_lose` allows.
-    fn standing_for(&self, may_lose: MayLose, now: Duration) -> Promises {
+    fn promises_allowing(&self, may_lose: MayLose, now: Duration) -> Promises {
         // Finds the last acknowledged operation that `is_wanted` accepts, and returns the number of
         // operations up to and including it. `is_wanted` receives an operation and the time since
         // that operation was acknowledged.
@@ -281,7 +281,8 @@ impl History {
                     let safe_age = limit.bound(flush, flush);
                     through_last(&|_, age| age > safe_age)
                 });
-                let by_entries = entries.map(|entries_max| self.safe_by_count(entries_max));
+                let by_entries =
+                    entries.map(|entries_max| self.promised_by_entry_limit(entries_max));
                 (OpNumber(0), by_age.max(by_entries).unwrap_or_default())
             }
         };
@@ -300,7 +301,7 @@ impl History {
     }
 
     /// The operations that must survive if at most `entries_max` acknowledged entries may be lost.
-    fn safe_by_count(&self, entries_max: u32) -> OpNumber {
+    fn promised_by_entry_limit(&self, entries_max: u32) -> OpNumber {
         // Count entries backwards from the newest operation.
         let mut entries = 0;
         let is_safe = |op: &Op| {
@@ -371,7 +372,10 @@ impl History {
 
     /// Maps each entry in the log after `ops` operations, by group and index, to the position of
     /// the operation that appended it.
-    fn writers(&self, ops: OpNumber) -> BTreeMap<&GroupId, BTreeMap<LogIndex, usize>> {
+    fn appending_op_positions(
+        &self,
+        ops: OpNumber,
+    ) -> BTreeMap<&GroupId, BTreeMap<LogIndex, usize>> {
         let mut writers: BTreeMap<&GroupId, BTreeMap<LogIndex, usize>> = BTreeMap::new();
         for (position, op) in self.ops.iter().enumerate().take(ops.0) {
             for (id, action) in &op.actions {
@@ -391,7 +395,7 @@ impl History {
     pub fn losses(&self, promises: &Promises) -> Vec<Loss> {
         // For each operation, the group of each of its entries that is still in the log.
         let mut groups_of_entries = vec![Vec::new(); self.ops.len()];
-        for (group, entries) in self.writers(promises.acknowledged) {
+        for (group, entries) in self.appending_op_positions(promises.acknowledged) {
             entries.into_values().for_each(|writer| groups_of_entries[writer].push(group));
         }
         // Accumulate the losses from the newest operation backwards.
@@ -438,7 +442,7 @@ impl History {
     /// used when a recovered log fails a check.
     pub fn intact_prefix(&self, promises: &Promises, found: &State) -> OpNumber {
         let expected = self.state_after(promises.acknowledged);
-        let writers = self.writers(promises.acknowledged);
+        let writers = self.appending_op_positions(promises.acknowledged);
         // An action is missing if its effect is visible in `expected`, but not in `found`.
         let is_missing = |position: usize, (id, action): &(GroupId, Action)| {
             let (Some(found), Some(expected)) = (found.get(id), expected.get(id)) else {

@@ -136,7 +136,7 @@ mod tests {
     use super::*;
     use raftlog_fastlog::policy::{Ack, Flush, Loss, Promise, Strategy};
 
-    fn waits(ack: Ack) -> AckStage {
+    fn ack_stage(ack: Ack) -> AckStage {
         match ack {
             Ack::Accepted => AckStage::Accepted,
             Ack::Written => AckStage::Written,
@@ -183,8 +183,8 @@ mod tests {
                 };
                 let promise = Promise::of(mode.durability, strategy, flush, queue);
                 let engine = ModePromise {
-                    ack: waits(promise.ack),
-                    vote: waits(promise.vote_ack),
+                    ack: ack_stage(promise.ack),
+                    vote: ack_stage(promise.vote_ack),
                     kill: may_lose(promise.process_kill),
                     power: may_lose(promise.power_cut),
                 };

@@ -57,7 +57,7 @@ fn run(
 
 /// Cuts the power at every point of a run, and checks that the log keeps its promises.
 fn explore(record: &Record, mode: Mode, seed: u64, tries: ImageSampling) -> Tally {
-    let budget = Budget { tries, ..Budget::default() };
+    let budget = Budget { sampling: tries, ..Budget::default() };
     let trial = Box::new(FastlogTrial::new(record, Seed(seed)));
     let explorer = Explorer::new(record, Seed(seed), budget, trial);
     let tally = explorer.run(&mut |_, _| ControlFlow::Continue(()));
@@ -147,7 +147,9 @@ fn writes_of_a_killed_process_are_made_durable_before_the_log_continues() {
                 }
             }
             let recovered = recover(point.disk.clone(), &options).expect("opens");
-            let kept = recovered.judge(&record.history, &point.kill).expect("a kill loses nothing");
+            let kept = recovered
+                .judge(&record.history, &point.kill_promises)
+                .expect("a kill loses nothing");
             let next = Continuation::of(&record.history, kept, AFTER_APPENDING).expect("possible");
             let written = next.run(recovered).expect("can be written");
             for image in written.images(tries).distinct() {

@@ -266,7 +266,7 @@ fn find_unreached(
     if let Some((commit, logs)) = previous_log {
         let (runs, begin) = runs_of_log(&commit.pages, logs)?;
         let terms_may_fall = false;
-        let older = recovered.add_from_commit(runs, Some(begin), terms_may_fall);
+        let older = recovered.add_from_previous_commit(runs, Some(begin), terms_may_fall);
         salvaged.from_commit_before = count_entries(&older);
         unreached.extend(older);
     }

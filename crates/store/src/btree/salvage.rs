@@ -133,7 +133,7 @@ impl Recovered {
     ) -> Vec<LeafRun<Leaf>> {
         let fits = |run: LeafRun<Leaf>| {
             run.filter(|index| {
-                self.known.may_be_missing(index) && self.known.allows(index, run.term)
+                self.known.may_be_missing(index) && self.known.can_have_term_at(index, run.term)
             })
         };
         let added: Vec<LeafRun<Leaf>> = found.runs.into_values().flat_map(fits).collect();
@@ -148,7 +148,7 @@ impl Recovered {
     /// Terms never decrease in a Raft log, so an entry whose term does not fit the terms around it
     /// was replaced, and is left out. `terms_may_fall` disables this check, for programs whose logs
     /// break the rule.
-    pub fn add_from_commit<Leaf: Copy>(
+    pub fn add_from_previous_commit<Leaf: Copy>(
         &mut self,
         runs: Vec<LeafRun<Leaf>>,
         begin: Option<LogIndex>,
@@ -158,7 +158,9 @@ impl Recovered {
         let mut added = Vec::new();
         for run in runs {
             let is_ascending = run.term >= highest;
-            let fits = |index| terms_may_fall || is_ascending && self.known.allows(index, run.term);
+            let fits = |index| {
+                terms_may_fall || is_ascending && self.known.can_have_term_at(index, run.term)
+            };
             let fitting = run.filter(|index| fits(index) && self.known.may_be_missing(index));
             if !fitting.is_empty() {
                 highest = run.term;
@@ -194,7 +196,8 @@ impl Recovered {
         for run in found.runs.into_values().flat_map(missing) {
             let last = last_of_term.get(&run.term);
             let fits = |index| {
-                last.is_some_and(|last| index <= *last) && self.known.allows(index, run.term)
+                last.is_some_and(|last| index <= *last)
+                    && self.known.can_have_term_at(index, run.term)
             };
             let is_likely = has_no_entry && run.term >= highest;
             let fitting = run.filter(|index| is_likely || fits(index));

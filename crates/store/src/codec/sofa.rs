@@ -19,7 +19,7 @@ const HEADER_BYTES: usize = 6;
 const POINTER_MAGIC: [u8; 2] = [0x57, 0x8a];
 const POINTER_BYTES: usize = 16;
 /// Name of the message in `raft_meta`.
-const META: &[u8] = b"jraft.StablePBMeta";
+const META_MESSAGE_NAME: &[u8] = b"jraft.StablePBMeta";
 
 /// Lookup table for CRC-64/ECMA-182 (most significant bit first, initial value 0).
 static CRC64: LazyLock<[u64; 256]> = LazyLock::new(|| {
@@ -35,7 +35,7 @@ fn crc64(bytes: &[u8]) -> u64 {
 }
 
 /// Reads an entry and verifies its checksum.
-pub(super) fn entry(value: &[u8]) -> Result<ParsedEntry, FaultKind> {
+pub(super) fn parse_entry(value: &[u8]) -> Result<ParsedEntry, FaultKind> {
     let expected = "a SOFAJRaft entry";
     if value.len() == POINTER_BYTES && value.starts_with(&POINTER_MAGIC) {
         return Err(FaultKind::field(
@@ -109,7 +109,7 @@ pub fn raft_meta(bytes: &[u8]) -> Result<HardState, FaultKind> {
     let mut cursor = Cursor::new(bytes, 0);
     let len = cursor.u32_be("length of a name")?;
     let name = cursor.take_counted("name of a message", len.into(), bytes.len())?;
-    if name != META {
+    if name != META_MESSAGE_NAME {
         let found = name.escape_ascii().to_string();
         return Err(FaultKind::field("message in raft_meta", "jraft.StablePBMeta", found));
     }
@@ -151,14 +151,16 @@ mod tests {
     fn an_entry_is_read_with_the_position_of_its_data() {
         let value =
             [&[0xbb, 0xd2, 1, 0, 0, 0][..], &[8, 2, 16, 3, 24, 9, 0x32, 2, b'h', b'i']].concat();
-        let found = entry(&value).unwrap();
+        let found = parse_entry(&value).unwrap();
         assert_eq!((found.index, found.term, found.kind), (9, 3, EntryKind::Command));
         assert_eq!((found.payload, found.end), (Some(14..16), value.len()));
-        assert!(entry(&value[..value.len() - 1]).is_err() && entry(&value[1..]).is_err());
+        assert!(
+            parse_entry(&value[..value.len() - 1]).is_err() && parse_entry(&value[1..]).is_err()
+        );
         let with_wrong_checksum = [&value[..], &[0x38, 7]].concat();
-        assert!(matches!(entry(&with_wrong_checksum), Err(FaultKind::Checksum { .. })));
+        assert!(matches!(parse_entry(&with_wrong_checksum), Err(FaultKind::Checksum { .. })));
         let pointer = [&POINTER_MAGIC[..], &[0; 14]].concat();
-        assert!(format!("{:?}", entry(&pointer)).contains("log/segments"));
+        assert!(format!("{:?}", parse_entry(&pointer)).contains("log/segments"));
     }
 
     #[test]
@@ -166,7 +168,7 @@ mod tests {
         let file = |vote: &[u8]| {
             let message = [&[8, 2, 18, vote.len() as u8][..], vote].concat();
             let len = |bytes: &[u8]| (bytes.len() as u32).to_be_bytes();
-            [&len(META)[..], META, &len(&message), &message].concat()
+            [&len(META_MESSAGE_NAME)[..], META_MESSAGE_NAME, &len(&message), &message].concat()
         };
         let found = raft_meta(&file(b"127.0.0.1:7848")).unwrap();
         let voted = Some(Candidate::Bytes(SharedBytes::from(&b"127.0.0.1:7848"[..])));

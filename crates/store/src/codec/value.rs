@@ -175,7 +175,7 @@ impl ValueCodec {
             ValueCodec::Nodedb => projects::nodedb(value),
             ValueCodec::Sorock => projects::sorock(value),
             ValueCodec::Blixard => projects::blixard(value),
-            ValueCodec::Sofa => sofa::entry(value),
+            ValueCodec::Sofa => sofa::parse_entry(value),
             ValueCodec::DEngine => projects::d_engine(value),
             ValueCodec::RaftLog | ValueCodec::Raw => Ok(ParsedEntry {
                 index: key.0,

@@ -142,8 +142,9 @@ fn choose_log(
     {
         return Err(error);
     }
-    let (copies, candidates): (Vec<_>, Vec<_>) =
-        candidates.into_iter().partition(|one| in_place.iter().any(|log| log.has_copy(one)));
+    let (copies, candidates): (Vec<_>, Vec<_>) = candidates
+        .into_iter()
+        .partition(|one| in_place.iter().any(|log| log.has_unused_copy_in_data_dir(one)));
     let found_usual_name = candidates.iter().any(Candidate::has_usual_name);
     let (mut logs, mut other_logs): (Vec<_>, Vec<_>) =
         candidates.into_iter().partition(|one| !found_usual_name || one.has_usual_name());

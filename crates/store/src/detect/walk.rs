@@ -50,7 +50,7 @@ impl Candidate {
 
     /// Whether `other` is in the data directory of this log, but at a path where no server looks,
     /// such as `raft.bak/raft.db` or `old/raft/raft.db`.
-    pub(super) fn has_copy(&self, other: &Candidate) -> bool {
+    pub(super) fn has_unused_copy_in_data_dir(&self, other: &Candidate) -> bool {
         self.data_dir()
             .is_some_and(|root| other.path.starts_with(&root) && other.data_dir() != Some(root))
     }

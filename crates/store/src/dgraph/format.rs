@@ -164,10 +164,10 @@ impl Meta {
         let head = window.at(0, 24)?;
         let number = |at| number_at(head, at).unwrap_or_default();
         let (raft_id, group_id, checkpoint) = (number(0), number(8), number(16));
-        let hard = match message(window, HARD_STATE_AT, HARD_STATE_BYTES_MAX)? {
+        let hard = match read_message(window, HARD_STATE_AT, HARD_STATE_BYTES_MAX)? {
             Ok(bytes) if bytes.is_empty() => None,
             Ok(bytes) => {
-                let hard = hard_numbers(&bytes);
+                let hard = parse_hard_state(&bytes);
                 if hard.is_none() {
                     let len = LENGTH_BYTES + bytes.len() as u64;
                     invalid.push(InvalidValue {
@@ -187,7 +187,7 @@ impl Meta {
         let index_and_term = window.at(SNAPSHOT_INDEX_AT, 16)?;
         let number = |at| number_at(index_and_term, at).unwrap_or_default();
         let stored = (number(0), number(8));
-        let snapshot = match message(window, SNAPSHOT_AT, SNAPSHOT_BYTES_MAX)? {
+        let snapshot = match read_message(window, SNAPSHOT_AT, SNAPSHOT_BYTES_MAX)? {
             Ok(bytes) => snapshot_message(&bytes).unwrap_or_default(),
             Err(len) => {
                 invalid.push(too_long("Snapshot", SNAPSHOT_AT, len));
@@ -228,7 +228,11 @@ fn too_long(what: &'static str, at: u64, len: u64) -> InvalidValue {
 
 /// Reads the message whose length prefix is at the offset `at`. If the length exceeds `max` or runs
 /// past the end of the file, it is returned as the inner error.
-fn message(window: &mut Window<'_>, at: u64, max: u64) -> Result<Result<Vec<u8>, u64>, StoreError> {
+fn read_message(
+    window: &mut Window<'_>,
+    at: u64,
+    max: u64,
+) -> Result<Result<Vec<u8>, u64>, StoreError> {
     let Some(len) = length_at(window, at)? else { return Ok(Ok(Vec::new())) };
     let bytes_after = window.source().size_bytes.saturating_sub(at + LENGTH_BYTES);
     if len > max.min(bytes_after) {
@@ -249,7 +253,7 @@ pub fn length_at(window: &mut Window<'_>, at: u64) -> Result<Option<u64>, StoreE
 }
 
 /// Parses a HardState. Dgraph always writes all three numbers, in this order.
-fn hard_numbers(bytes: &[u8]) -> Option<RawHardState> {
+fn parse_hard_state(bytes: &[u8]) -> Option<RawHardState> {
     let mut numbers = [0; 3];
     let mut found = fields(bytes);
     for (at, number) in (1..).zip(&mut numbers) {

@@ -378,7 +378,7 @@ impl EntryChecker<'_> {
         }
         let state = match is_misplaced {
             _ if slot.kind > KIND_MAX => EntryState::UnknownKind,
-            true if len == 0 && self.has_bytes_left(slot.at, number)? => {
+            true if len == 0 && self.has_leftover_contents(slot.at, number)? => {
                 EntryState::ZeroLengthPrefix
             }
             true => EntryState::Misplaced,
@@ -447,7 +447,7 @@ impl EntryChecker<'_> {
     }
 
     /// Whether contents remain after the zeroed length prefix at offset `at`.
-    fn has_bytes_left(&mut self, at: u64, number: usize) -> Result<bool, StoreError> {
+    fn has_leftover_contents(&mut self, at: u64, number: usize) -> Result<bool, StoreError> {
         let start = at.saturating_add(LENGTH_BYTES);
         let end = self.expected_end(number).unwrap_or_default().min(self.file.source.size_bytes);
         let len = usize::try_from(end.saturating_sub(start)).unwrap_or(usize::MAX);

@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::etcd_wal::format::{
-    CHECKSUM, ENTRY, EntryParts, METADATA, Marker, SNAPSHOT, STATE, SegmentName,
+    CHECKSUM, ENTRY, EntryParts, METADATA, SNAPSHOT, STATE, SegmentName, SnapshotRecord,
 };
 use crate::etcd_wal::frames::{Frame, Frames, Stop};
 use crate::etcd_wal::log::missing_entries_fault;
@@ -71,7 +71,7 @@ pub struct EtcdWalFollower {
     /// Index of the newest snapshot marker that was read.
     snapshot_index: u64,
     /// Unreadable bytes where the next record should be.
-    unread: Option<Unread>,
+    unread: Option<UnreadableBytes>,
     /// Number of consecutive looks in which the next segment did not continue the log.
     unrelated_looks: u32,
 }
@@ -80,7 +80,7 @@ pub struct EtcdWalFollower {
 type Version = (u64, i128);
 
 /// Bytes that are not a record, or not a complete one yet.
-struct Unread {
+struct UnreadableBytes {
     place: Place,
     /// How many looks found these bytes.
     looks: u32,
@@ -230,7 +230,7 @@ impl EtcdWalFollower {
             (&known.place.file, known.place.offset_bytes) == (&place.file, place.offset_bytes)
         });
         let looks = known.map_or(1, |known| known.looks.saturating_add(1));
-        self.unread = Some(Unread { place, looks, version });
+        self.unread = Some(UnreadableBytes { place, looks, version });
         looks
     }
 
@@ -262,7 +262,7 @@ impl EtcdWalFollower {
         let parts = match frame.kind {
             ENTRY => EntryParts::read(data).ok().filter(is_entry),
             SNAPSHOT => {
-                let marker = Marker::read(data).unwrap_or_default();
+                let marker = SnapshotRecord::read(data).unwrap_or_default();
                 self.snapshot_index = self.snapshot_index.max(marker.index);
                 return Ok(Continue(()));
             }

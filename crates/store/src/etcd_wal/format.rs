@@ -60,9 +60,9 @@ const PADDING_MASK: u64 = 7;
 
 // Protobuf tags: the field number, with the wire type in the low three bits (0 for a varint, 2 for
 // bytes).
-pub const FIELD_1_NUMBER: u8 = 1 << 3;
-pub const FIELD_2_NUMBER: u8 = 2 << 3;
-const FIELD_3_NUMBER: u8 = 3 << 3;
+pub const FIELD_1_VARINT: u8 = 1 << 3;
+pub const FIELD_2_VARINT: u8 = 2 << 3;
+const FIELD_3_VARINT: u8 = 3 << 3;
 const FIELD_3_BYTES: u8 = 3 << 3 | 2;
 const FIELD_4_BYTES: u8 = 4 << 3 | 2;
 
@@ -113,19 +113,19 @@ pub fn find_segment_name(name: &str) -> Option<String> {
 
 /// The lengths in the length word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Length {
+pub struct FrameLength {
     pub record_bytes: u64,
     /// Length of the padding after the record, 0 to 7.
     pub padding_bytes: u64,
 }
 
-impl Length {
+impl FrameLength {
     /// Decodes a length word. Like etcd, it ignores unused bits.
     #[inline]
-    pub fn of(word: u64) -> Length {
+    pub fn of(word: u64) -> FrameLength {
         let padded = word & PADDED != 0;
         let padding_bytes = if padded { (word >> PADDING_SHIFT) & PADDING_MASK } else { 0 };
-        Length { record_bytes: word & LENGTH_MASK, padding_bytes }
+        FrameLength { record_bytes: word & LENGTH_MASK, padding_bytes }
     }
 
     /// Length of the whole frame.
@@ -182,7 +182,7 @@ impl Record {
     /// the other forms.
     #[inline(always)]
     pub fn read_canonical(bytes: &[u8]) -> Option<Record> {
-        let [FIELD_1_NUMBER, kind @ 0..=0x7f, FIELD_2_NUMBER, rest @ ..] = bytes else {
+        let [FIELD_1_VARINT, kind @ 0..=0x7f, FIELD_2_VARINT, rest @ ..] = bytes else {
             return None;
         };
         let (crc, rest) = split_varint(rest)?;
@@ -197,7 +197,7 @@ impl Record {
     /// The length of a record that begins with `head`, computed from its own fields. `None` if the
     /// fields do not have the form that etcd writes, or if the record has no data.
     pub fn computed_length(head: &[u8]) -> Option<u64> {
-        let [FIELD_1_NUMBER, 1..=5, FIELD_2_NUMBER, rest @ ..] = head else { return None };
+        let [FIELD_1_VARINT, 1..=5, FIELD_2_VARINT, rest @ ..] = head else { return None };
         let [FIELD_3_BYTES, rest @ ..] = split_varint(rest)?.1 else { return None };
         let (data_bytes, rest) = split_varint(rest)?;
         ((head.len() - rest.len()) as u64).checked_add(data_bytes)
@@ -260,12 +260,12 @@ impl EntryParts {
     #[inline(always)]
     fn read_canonical(bytes: &[u8]) -> Option<EntryParts> {
         let (code, rest) = match bytes {
-            [FIELD_1_NUMBER, code @ 0..=0x7f, rest @ ..] => (u64::from(*code), rest),
+            [FIELD_1_VARINT, code @ 0..=0x7f, rest @ ..] => (u64::from(*code), rest),
             rest => (0, rest),
         };
-        let [FIELD_2_NUMBER, rest @ ..] = rest else { return None };
+        let [FIELD_2_VARINT, rest @ ..] = rest else { return None };
         let (term, rest) = split_varint(rest)?;
-        let [FIELD_3_NUMBER, rest @ ..] = rest else { return None };
+        let [FIELD_3_VARINT, rest @ ..] = rest else { return None };
         let (index, rest) = split_varint(rest)?;
         Some(EntryParts { code, term, index, payload: last_field(bytes, rest, FIELD_4_BYTES)? })
     }
@@ -321,7 +321,7 @@ impl Metadata {
     /// # Errors
     /// When `bytes` is not a valid metadata message.
     pub fn read(bytes: &[u8]) -> Result<Metadata, InvalidMessage> {
-        let [node, cluster, _] = numbers(bytes, 3)?;
+        let [node, cluster, _] = first_three_integers(bytes, 3)?;
         Ok(Metadata { node, cluster })
     }
 }
@@ -339,14 +339,14 @@ impl State {
     /// Parses the data of a state record. Fails if the message has a field 4, because it is then
     /// really an entry whose record type was changed.
     pub fn read(bytes: &[u8]) -> Result<State, InvalidMessage> {
-        let [term, vote, commit] = numbers(bytes, 4)?;
+        let [term, vote, commit] = first_three_integers(bytes, 4)?;
         Ok(State { term, vote, commit })
     }
 }
 
 /// Records that a snapshot was made. The snapshot itself is stored in another file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Marker<'b> {
+pub struct SnapshotRecord<'b> {
     /// Last index that the snapshot covers.
     pub index: u64,
     pub term: u64,
@@ -354,10 +354,10 @@ pub struct Marker<'b> {
     pub members: &'b [u8],
 }
 
-impl Marker<'_> {
+impl SnapshotRecord<'_> {
     /// Parses the data of a snapshot record.
-    pub fn read(bytes: &[u8]) -> Result<Marker<'_>, InvalidMessage> {
-        let mut marker = Marker::default();
+    pub fn read(bytes: &[u8]) -> Result<SnapshotRecord<'_>, InvalidMessage> {
+        let mut marker = SnapshotRecord::default();
         for field in fields(bytes) {
             match field? {
                 (1, Field::Number(index)) => marker.index = index,
@@ -373,7 +373,7 @@ impl Marker<'_> {
 
 /// The values of fields 1 to 3 of a message, which must be integers. Any other field is an error if
 /// its number is at most `last_known`, and is ignored otherwise.
-fn numbers(bytes: &[u8], last_known: u64) -> Result<[u64; 3], InvalidMessage> {
+fn first_three_integers(bytes: &[u8], last_known: u64) -> Result<[u64; 3], InvalidMessage> {
     let [mut one, mut two, mut three] = [0; 3];
     for field in fields(bytes) {
         match field? {
@@ -413,7 +413,7 @@ pub fn is_segment(head: &[u8]) -> bool {
     const METADATA_AT: usize = 16;
     let is_record = |frame: &[u8], kind: u64, sizes: Range<usize>| {
         let Some(word) = u64_at(frame, 0) else { return false };
-        let length = Length::of(word);
+        let length = FrameLength::of(word);
         let len = usize::try_from(length.record_bytes).unwrap_or(usize::MAX);
         let bytes = frame.get(8..).and_then(|rest| rest.get(..len));
         let record = bytes.and_then(|bytes| Record::read(bytes).ok());
@@ -447,15 +447,15 @@ mod tests {
 
     #[test]
     fn length_words_are_decoded_as_etcd_does() {
-        let padded = Length::of(0x8400_0000_0000_0004);
-        assert_eq!(padded, Length { record_bytes: 4, padding_bytes: 4 });
+        let padded = FrameLength::of(0x8400_0000_0000_0004);
+        assert_eq!(padded, FrameLength { record_bytes: 4, padding_bytes: 4 });
         assert_eq!((padded.frame_bytes(), padded.is_canonical(0x8400_0000_0000_0004)), (16, true));
         // Without bit 63, bits 56 to 58 have no meaning.
-        assert_eq!(Length::of(0x0700_0000_0000_0010).padding_bytes, 0);
-        assert!(Length::of(0x10).is_canonical(0x10));
-        assert!(Length::of(0x11).is_canonical(0x11), "etcd 2 never padded");
-        assert!(!Length::of(0x8300_0000_0000_0004).is_canonical(0x8300_0000_0000_0004));
-        assert!(!Length::of(0).is_canonical(0));
+        assert_eq!(FrameLength::of(0x0700_0000_0000_0010).padding_bytes, 0);
+        assert!(FrameLength::of(0x10).is_canonical(0x10));
+        assert!(FrameLength::of(0x11).is_canonical(0x11), "etcd 2 never padded");
+        assert!(!FrameLength::of(0x8300_0000_0000_0004).is_canonical(0x8300_0000_0000_0004));
+        assert!(!FrameLength::of(0).is_canonical(0));
     }
 
     #[test]

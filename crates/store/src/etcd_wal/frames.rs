@@ -10,7 +10,7 @@ use std::ops::Range;
 
 use crate::StoreError;
 use crate::etcd_wal::format::{
-    ENTRY, EntryParts, Length, Malformed, RECORD_BYTES_MAX, Record, WORD_BYTES,
+    ENTRY, EntryParts, FrameLength, Malformed, RECORD_BYTES_MAX, Record, WORD_BYTES,
 };
 use crate::etcd_wal::replay::EntryFacts;
 use crate::etcd_wal::segments::Segment;
@@ -27,7 +27,7 @@ const WORD_LEN: usize = 8;
 pub struct Frame {
     /// Offset in the file.
     pub at: u64,
-    pub length: Length,
+    pub length: FrameLength,
     /// The type of the record.
     pub kind: u64,
     /// The checksum of the data of all records up to and including this one.
@@ -70,7 +70,7 @@ pub enum Stop {
     /// The length word specifies a record larger than [`RECORD_BYTES_MAX`].
     TooLarge { record_bytes: u64 },
     /// The record is not a valid message.
-    NoRecord { length: Length, why: Malformed },
+    NoRecord { length: FrameLength, why: Malformed },
 }
 
 /// Reads the frames of a segment.
@@ -114,7 +114,7 @@ impl<'s> Frames<'s> {
     #[inline]
     fn loaded_frame(&self) -> Option<Frame> {
         let bytes = self.window.loaded_from(self.at);
-        let length = Length::of(u64_at(bytes, 0)?);
+        let length = FrameLength::of(u64_at(bytes, 0)?);
         let end = usize::try_from(WORD_BYTES + length.record_bytes).ok()?;
         let record = Record::read_canonical(bytes.get(WORD_LEN..end)?)?;
         let remaining = self.source().size_bytes.saturating_sub(self.at);
@@ -124,7 +124,7 @@ impl<'s> Frames<'s> {
 
     /// Builds the frame at the current offset from its length and its parsed record.
     #[inline]
-    fn frame(&self, length: Length, Record { kind, crc, data }: Record) -> Frame {
+    fn frame(&self, length: FrameLength, Record { kind, crc, data }: Record) -> Frame {
         let record_at = self.at + WORD_BYTES;
         let data = record_at + data.start as u64..record_at + data.end as u64;
         Frame { at: self.at, length, kind, crc, data }
@@ -141,7 +141,7 @@ impl<'s> Frames<'s> {
         if word == 0 {
             return Ok(Err(Stop::Zero));
         }
-        let length = Length::of(word);
+        let length = FrameLength::of(word);
         if length.frame_bytes() > remaining {
             return Ok(Err(Stop::PastEnd { needed_bytes: length.frame_bytes() }));
         }

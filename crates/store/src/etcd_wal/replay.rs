@@ -17,7 +17,7 @@ use std::ops::ControlFlow::{self, Continue};
 use std::path::Path;
 
 use crate::etcd_wal::format::{
-    CHECKSUM, ENTRY, EntryParts, METADATA, Marker, Metadata, SNAPSHOT, STATE, State,
+    CHECKSUM, ENTRY, EntryParts, METADATA, Metadata, SNAPSHOT, STATE, SnapshotRecord, State,
 };
 use crate::etcd_wal::frames::{Frame, Frames, Stop};
 use crate::etcd_wal::segments::Segment;
@@ -488,13 +488,14 @@ impl Replayer {
             }
             METADATA => return self.process_metadata(data),
             SNAPSHOT => {
-                let marker = Marker::read(data).map_err(|_| no_message("snapshot marker"))?;
+                let marker =
+                    SnapshotRecord::read(data).map_err(|_| no_message("snapshot marker"))?;
                 self.replay.counts.markers += 1;
                 let reached = &mut self.reached.entry_or_snapshot;
                 *reached = (*reached).max(Some(marker.index));
                 let is_kept = marker.members.len() < MEMBERS_BYTES_MAX;
                 let members = SharedBytes::from(if is_kept { marker.members } else { &[] });
-                let Marker { index, term, .. } = marker;
+                let SnapshotRecord { index, term, .. } = marker;
                 self.keep_marker(LocatedMarker { index, term, members, position });
             }
             other => {

@@ -82,8 +82,12 @@ impl EtcdWalSalvage {
         }
         let fs = mended.fs();
         let mut reader = Reader { fs, dir, watch, salvaged: Salvaged::default() };
-        let Damage { first: first_damage, end, end_may_be_lost, mut reached } =
-            reader.find_damage(&whole);
+        let Damage {
+            first: first_damage,
+            end,
+            end_may_be_lost,
+            highest_index_reached: mut reached,
+        } = reader.find_damage(&whole);
         drop(whole);
         let after_snapshot = match first_damage {
             Some(_) => reader.part_after_snapshot(end)?,
@@ -96,14 +100,14 @@ impl EtcdWalSalvage {
         let left_out = uncopied.into_iter().chain(foreign).collect();
         // `damaged` is the damage at which the copy ends, if any.
         let (first_segment, damaged, sound) = match after_snapshot {
-            Some(part) => (part.first_segment, part.damaged, Some(part.store)),
+            Some(part) => (part.first_segment, part.next_damage, Some(part.store)),
             None => {
                 let cut = first_damage.map_or(end, |position| position.min(end));
                 reader.drop_segments(cut)?;
                 (0, first_damage, reader.part(0, cut)?)
             }
         };
-        let sound = reader.without_unfinished(sound, first_segment)?;
+        let sound = reader.without_unfinished_write(sound, first_segment)?;
         let last = sound.as_ref().map_or(LogIndex(0), EtcdWalStore::last);
         let database = reader.database(sound.as_ref())?;
         let applied = database.as_ref().and_then(|database| database.applied);
@@ -115,7 +119,7 @@ impl EtcdWalSalvage {
             _ => None,
         };
         let set_aside = match &sound {
-            Some(sound) => reader.snapshots_beyond(sound, applied)?,
+            Some(sound) => reader.too_new_snapshots(sound, applied)?,
             None => Vec::new(),
         };
         let mut salvaged = reader.salvaged;
@@ -185,7 +189,7 @@ struct Damage {
     /// Whether records may be missing at the end, even if no record is damaged.
     end_may_be_lost: bool,
     /// The highest index that the log has certainly reached.
-    reached: u64,
+    highest_index_reached: u64,
 }
 
 /// The sound part of the log after a snapshot. A node can start from the snapshot and this part.
@@ -195,7 +199,7 @@ struct AfterSnapshot {
     /// Position of the first copied segment in the list of segments.
     first_segment: usize,
     /// The next damage, where the copied part ends.
-    damaged: Option<FilePosition>,
+    next_damage: Option<FilePosition>,
     store: EtcdWalStore,
 }
 
@@ -275,7 +279,7 @@ impl Reader<'_, '_> {
             let names = whole.log().segments.iter().map(|one| one.name.index.saturating_sub(1));
             reached = reached.max(whole.last().0).max(names.max().unwrap_or_default());
         }
-        Damage { first, end, end_may_be_lost, reached }
+        Damage { first, end, end_may_be_lost, highest_index_reached: reached }
     }
 
     /// The log from the segment at position `first_segment` to `cut`; `None` if no segment is left.
@@ -336,7 +340,7 @@ impl Reader<'_, '_> {
         drop(store);
         for (start, first_segment) in first_segments {
             if let Some(part) = self.part_after(first_segment, start, end)? {
-                self.drop_segments(part.damaged.unwrap_or(end))?;
+                self.drop_segments(part.next_damage.unwrap_or(end))?;
                 return Ok(Some(part));
             }
         }
@@ -364,7 +368,7 @@ impl Reader<'_, '_> {
         }
         let Some(store) = self.part(first_segment, end)? else { return Ok(None) };
         if store.is_complete_after(start) {
-            return Ok(Some(AfterSnapshot { start, first_segment, damaged: None, store }));
+            return Ok(Some(AfterSnapshot { start, first_segment, next_damage: None, store }));
         }
         let damaged = store.first_damage();
         drop(store);
@@ -373,14 +377,14 @@ impl Reader<'_, '_> {
         let store = self.part(first_segment, cut)?;
         let store =
             store.filter(|store| store.is_complete_after(start) && store.bounds().is_some());
-        Ok(store.map(|store| AfterSnapshot { start, first_segment, damaged: Some(cut), store }))
+        Ok(store.map(|store| AfterSnapshot { start, first_segment, next_damage: Some(cut), store }))
     }
 
     /// Drops the newest entries if their term is above that of the last state record. The write of
     /// such entries should have ended with a state record that saves their term, so either that
     /// write was interrupted, or its end is damaged. `sound` begins with the segment at position
     /// `first_segment`.
-    fn without_unfinished(
+    fn without_unfinished_write(
         &mut self,
         sound: Option<EtcdWalStore>,
         first_segment: usize,
@@ -427,7 +431,7 @@ impl Reader<'_, '_> {
     /// that the key-value store has applied. If the log contains the entry that follows `applied`,
     /// every snapshot past `applied` is too new. Otherwise, only the snapshots past the end of the
     /// log are.
-    fn snapshots_beyond(
+    fn too_new_snapshots(
         &self,
         log: &EtcdWalStore,
         applied: Option<u64>,

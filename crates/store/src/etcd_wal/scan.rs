@@ -8,7 +8,7 @@
 use std::ops::ControlFlow;
 
 use crate::etcd_wal::format::{
-    CHECKSUM, ENTRY, EntryParts, METADATA, Marker, SNAPSHOT, STATE, State,
+    CHECKSUM, ENTRY, EntryParts, METADATA, SNAPSHOT, STATE, SnapshotRecord, State,
 };
 use crate::etcd_wal::frames::{EntryFrames, Frame, Frames};
 use crate::etcd_wal::log::Log;
@@ -114,7 +114,7 @@ fn describe(
             }
             Err(_) => return mark_unreadable(record, "state"),
         },
-        SNAPSHOT => match Marker::read(data) {
+        SNAPSHOT => match SnapshotRecord::read(data) {
             Ok(marker) => {
                 record.range = indexes(marker.index, marker.index);
                 record.says.term = Some(Term(marker.term));

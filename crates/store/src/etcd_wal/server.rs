@@ -9,7 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::etcd_wal::db::{self, Database};
-use crate::etcd_wal::format::{ENTRY, FIELD_1_NUMBER, FIELD_2_NUMBER};
+use crate::etcd_wal::format::{ENTRY, FIELD_1_VARINT, FIELD_2_VARINT};
 use crate::etcd_wal::frames::{Frame, Frames, Stop};
 use crate::etcd_wal::log::Log;
 use crate::etcd_wal::segments::Segment;
@@ -106,9 +106,9 @@ fn is_from_before_3_7(segment: &Segment) -> Result<bool, StoreError> {
     let mut frames = Frames::new(&segment.source, 0);
     while let Ok(frame) = frames.step()? {
         match (frame.kind, frames.bytes(&frame.data)?) {
-            (ENTRY, [FIELD_1_NUMBER, 0, ..]) => return Ok(true),
+            (ENTRY, [FIELD_1_VARINT, 0, ..]) => return Ok(true),
             // This entry begins with the term, so its type was omitted.
-            (ENTRY, [FIELD_2_NUMBER, ..]) => return Ok(false),
+            (ENTRY, [FIELD_2_VARINT, ..]) => return Ok(false),
             _ => {}
         }
     }

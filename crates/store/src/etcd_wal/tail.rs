@@ -12,8 +12,8 @@
 use std::ops::ControlFlow;
 
 use crate::etcd_wal::format::{
-    CHECKSUM, ENTRY, EntryParts, Length, METADATA, Malformed, Marker, Metadata, RECORD_BYTES_MAX,
-    Record, SNAPSHOT, STATE, State, WORD_BYTES,
+    CHECKSUM, ENTRY, EntryParts, FrameLength, METADATA, Malformed, Metadata, RECORD_BYTES_MAX,
+    Record, SNAPSHOT, STATE, SnapshotRecord, State, WORD_BYTES,
 };
 use crate::etcd_wal::frames::{Frame, Frames, Stop};
 use crate::window::{Source, Window};
@@ -242,7 +242,7 @@ fn record_with_wrong_length(
     }
     let mut window = Window::new(source);
     let stored =
-        u64_at(window.at(at, ALIGNMENT)?, 0).map_or(0, |word| Length::of(word).record_bytes);
+        u64_at(window.at(at, ALIGNMENT)?, 0).map_or(0, |word| FrameLength::of(word).record_bytes);
     let record_bytes = Record::computed_length(window.at(begin, HEAD_BYTES)?);
     let left = source.size_bytes.saturating_sub(begin).min(RECORD_BYTES_MAX);
     // If the computed length equals the stored one, the length word is right, and the record was
@@ -298,7 +298,7 @@ fn search(
         let searched = words.len() * step;
         let words = words.filter_map(|word| u64_at(word, 0));
         let lengths = (at..).step_by(step).zip(words).filter(|(begin, word)| {
-            let length = Length::of(*word);
+            let length = FrameLength::of(*word);
             let left = source.size_bytes.saturating_sub(*begin);
             *word != 0 && length.frame_bytes() <= left && length.is_canonical(*word)
         });
@@ -375,7 +375,7 @@ fn is_plausible(kind: u64, data: &[u8]) -> bool {
         ENTRY => EntryParts::read(data).is_ok_and(|entry| entry.index > 0),
         METADATA => Metadata::read(data).is_ok(),
         STATE => State::read(data).is_ok(),
-        SNAPSHOT => Marker::read(data).is_ok(),
+        SNAPSHOT => SnapshotRecord::read(data).is_ok(),
         CHECKSUM => data.is_empty(),
         _ => false,
     }

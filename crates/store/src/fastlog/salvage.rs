@@ -65,14 +65,14 @@ fn begins_in(region: &Place, place: &Place) -> bool {
 }
 
 /// The first of `frames` that ends after `at`. `frames` must be in log order.
-fn first_after(frames: &[Place], at: Position) -> Option<&Place> {
+fn first_frame_ending_after(frames: &[Place], at: Position) -> Option<&Place> {
     let next = frames.partition_point(|frame| (position_of(frame).0, end_of(frame)) <= at);
     frames.get(next)
 }
 
 /// Whether a fault means that records are lost: a segment is missing, bytes before sound records
 /// are damaged (R115), or a record cannot be decoded (R122).
-fn is_loss(fault: &Fault) -> bool {
+fn means_lost_records(fault: &Fault) -> bool {
     // The fault code does not identify a missing segment, because a damaged segment header has the
     // same code. Nor does the `FaultKind` alone, because a missing anchor has the same kind. So
     // check both that the kind is `Missing` and that the file is a segment.
@@ -123,7 +123,8 @@ impl FastLogSalvage {
         }
         // If a lost region contains no damaged frame, its frames are missing altogether.
         let all = faults.iter().chain(store.opening_faults());
-        let regions = all.filter(|fault| is_loss(fault)).filter_map(|fault| fault.place.as_ref());
+        let regions =
+            all.filter(|fault| means_lost_records(fault)).filter_map(|fault| fault.place.as_ref());
         let missing = regions.filter(|region| !lost.iter().any(|frame| begins_in(region, frame)));
         let mut losses: Vec<Position> = missing.chain(&lost).map(position_of).collect();
         let (states, lost_segments) = find_state_records(&store, &faults)?;
@@ -149,7 +150,7 @@ impl FastLogSalvage {
         }
         // Damage affects the whole log, so report it once, with the first group. R114 is an
         // interrupted write at the end.
-        let is_in_frames = |fault: &Fault| is_loss(fault) || fault.code == Code::R114;
+        let is_in_frames = |fault: &Fault| means_lost_records(fault) || fault.code == Code::R114;
         let (in_frames, others): (Vec<Fault>, Vec<Fault>) =
             faults.into_iter().partition(is_in_frames);
         if let Some((_, first)) = groups.values_mut().next() {
@@ -163,7 +164,7 @@ impl FastLogSalvage {
 
 /// The damaged frames in log order, excluding a torn write at the end.
 fn lost_frames(store: &FastLogStore) -> Result<Vec<Place>, StoreError> {
-    let regions = store.opening_faults().iter().filter(|fault| is_loss(fault));
+    let regions = store.opening_faults().iter().filter(|fault| means_lost_records(fault));
     let regions: Vec<&Place> = regions.filter_map(|fault| fault.place.as_ref()).collect();
     let mut frames = Vec::new();
     if regions.is_empty() {
@@ -315,7 +316,7 @@ fn damaged_batches(
 ) -> Result<Vec<Place>, StoreError> {
     let mut batches = Vec::new();
     // A missing segment (R116) has no frames.
-    let has_frames = |fault: &&Fault| is_loss(fault) && fault.code != Code::R116;
+    let has_frames = |fault: &&Fault| means_lost_records(fault) && fault.code != Code::R116;
     let losses = store.opening_faults().iter().filter(has_frames);
     let regions = losses.filter_map(|fault| fault.place.as_ref());
     for region in regions.filter(|region| region.len_bytes > 0) {
@@ -329,7 +330,7 @@ fn damaged_batches(
                 at = at.saturating_add(frame.len_bytes() as u64);
                 continue;
             }
-            let damaged = first_after(lost, (position_of(region).0, at));
+            let damaged = first_frame_ending_after(lost, (position_of(region).0, at));
             let Some(damaged) = damaged.filter(|frame| frame.file == region.file) else { break };
             at = end_of(damaged);
         }
@@ -442,7 +443,8 @@ fn select_entries(
                 salvaged.open_begin = begins_late && is_lost_between(Position::default(), at);
             }
         }
-        let is_corrected = first_after(unproven, at).is_some_and(|frame| position_of(frame) <= at);
+        let is_corrected =
+            first_frame_ending_after(unproven, at).is_some_and(|frame| position_of(frame) <= at);
         corrected.extend(is_corrected.then_some(index));
         match runs.last_mut().filter(|run| run.last().next() == Some(index)) {
             Some(run) => *run = IndexRange::new(run.first(), index).unwrap_or(*run),

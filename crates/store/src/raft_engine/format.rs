@@ -27,7 +27,7 @@ use raftlog_model::bytes::{split_varint, varint_len_bytes};
 
 pub const MAGIC: &[u8] = b"RAFT-LOG-FILE-HEADER-9986AB3E47F320B394C8E84916EB0ED5";
 /// The field name that faults use for the version in the file header.
-pub const VERSION: &str = "version of the file";
+pub const VERSION_FIELD_NAME: &str = "version of the file";
 /// Length of a batch header.
 pub const HEAD_BYTES: u64 = 16;
 pub const CRC_BYTES: u64 = 4;
@@ -118,7 +118,9 @@ impl Header {
         match (number(0), number(8)) {
             (Some(1), _) => Ok(Header { version: 1, alignment: 0 }),
             (Some(2), Some(alignment)) => Ok(Header { version: 2, alignment }),
-            (Some(version), _) if version != 2 => invalid(VERSION, "1 or 2", version.to_string()),
+            (Some(version), _) if version != 2 => {
+                invalid(VERSION_FIELD_NAME, "1 or 2", version.to_string())
+            }
             _ => invalid("header of the file", "version and alignment", "cut off".to_owned()),
         }
     }
@@ -179,7 +181,7 @@ pub enum Item<'b> {
     /// decompressed block.
     Entries(EntryRanges<'b>),
     /// Removes the group: kind 2, operation 1.
-    Forget,
+    RemoveGroup,
     /// Removes the entries below an index: kind 2, operation 2, the index.
     Compact(u64),
     /// Sets a key: kind 3, operation 1, the key and the value, both length-prefixed.
@@ -258,7 +260,7 @@ impl<'b> Items<'b> {
         let (group, rest) = split_varint(self.rest)?;
         let (item, rest) = match rest {
             [1, rest @ ..] => self.entries(rest)?,
-            [2, 1, rest @ ..] => (Item::Forget, rest),
+            [2, 1, rest @ ..] => (Item::RemoveGroup, rest),
             [2, 2, rest @ ..] => {
                 let (index, rest) = split_varint(rest)?;
                 (Item::Compact(index), rest)
@@ -324,7 +326,7 @@ fn split_sized(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
 }
 
 /// Whether a key is one of raft-engine's internal keys.
-pub fn is_own_key(key: &[u8]) -> bool {
+pub fn is_internal_key(key: &[u8]) -> bool {
     key.len() > OWN_KEY_PREFIX.len() && key.starts_with(OWN_KEY_PREFIX)
 }
 
@@ -406,7 +408,7 @@ mod tests {
         assert_eq!(
             rest,
             [
-                (2, Item::Forget),
+                (2, Item::RemoveGroup),
                 (4, Item::Compact(20)),
                 (4, Item::Put(b"R", &[7, 8])),
                 (4, Item::Delete(b"x")),

@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::ops::ControlFlow;
 
 use crate::raft_engine::batches::{Batch, Batches, LogFile, Step};
-use crate::raft_engine::format::{EntryRanges, Item, Queue, SetPart, is_own_key};
+use crate::raft_engine::format::{EntryRanges, Item, Queue, SetPart, is_internal_key};
 use crate::raft_engine::slots::{Slot, Slots};
 use crate::raft_engine::states::{LOCAL_STATE, LocalState};
 use crate::raft_engine::tail;
@@ -331,14 +331,14 @@ impl Replayer<'_> {
                     let region = regions.entry(group).or_default();
                     append_entries(region, self.replay.losses, ranges, (file, batch));
                 }
-                Item::Put(key, _) | Item::Delete(key) if is_own_key(key) => {
+                Item::Put(key, _) | Item::Delete(key) if is_internal_key(key) => {
                     self.replay.is_greptimedb |= key.starts_with(GREPTIMEDB_KEY);
                 }
                 Item::Put(key, value) => {
                     let keys = &mut regions.entry(group).or_default().keys;
                     keys.insert(key.to_vec(), SharedBytes::from(value));
                 }
-                Item::Forget | Item::Compact(_) | Item::Delete(_) => {
+                Item::RemoveGroup | Item::Compact(_) | Item::Delete(_) => {
                     remove(&mut self.rewritten, group, item);
                     if queue == Queue::Append {
                         remove(&mut self.appended, group, item);
@@ -379,7 +379,7 @@ fn append_entries(
 /// Applies an item that removes a region, entries or a key from one queue.
 fn remove(regions: &mut Regions, group: u64, item: Item<'_>) {
     match (item, regions.get_mut(&group)) {
-        (Item::Forget, _) => {
+        (Item::RemoveGroup, _) => {
             regions.remove(&group);
         }
         (Item::Compact(index), Some(region)) => region.slots.compact(index),

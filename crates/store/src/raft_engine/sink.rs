@@ -65,14 +65,14 @@ struct Group {
 /// The region number that identifies a group in raft-engine; `None` if the group's name is not a
 /// plain decimal number. The unnamed group becomes region 1, and the key [`RAFTLOG_STATE`] marks it
 /// as unnamed.
-fn number_of(group: &GroupId) -> Option<u64> {
+fn region_number(group: &GroupId) -> Option<u64> {
     let Some(name) = group.name() else { return Some(1) };
     name.parse().ok().filter(|number: &u64| number.to_string() == name)
 }
 
 /// Why raft-engine cannot hold a group with this name; `None` if it can.
 pub fn refused_group(group: &GroupId) -> Option<String> {
-    let name = group.name().filter(|_| number_of(group).is_none())?;
+    let name = group.name().filter(|_| region_number(group).is_none())?;
     Some(format!("raft-engine group names must be numbers, but this group is called {name:?}"))
 }
 
@@ -220,7 +220,7 @@ impl LogSink for RaftEngineSink {
         if before.as_ref().is_some_and(|before| before >= group) {
             return Err(self.partial.refused("groups do not ascend".to_owned()));
         }
-        let Some(number) = number_of(group) else {
+        let Some(number) = region_number(group) else {
             return Err(self.partial.refused(refused_group(group).unwrap_or_default()));
         };
         self.has_unnamed |= *group == GroupId::Unnamed;

@@ -28,7 +28,7 @@ pub enum Content {
     /// The entry has a payload, which may be empty.
     Data,
     /// The entry has no payload, like the first entry of a new leader.
-    Nothing,
+    NoPayload,
     Unreadable,
 }
 
@@ -41,7 +41,7 @@ pub struct Slot {
     /// Position of the file in the list of files.
     pub file: u32,
     /// Offset of the entry in the batch's uncompressed block.
-    pub at: u32,
+    pub offset_in_block: u32,
     /// Length of the encoded entry.
     pub len: u32,
     /// Length of the payload.
@@ -61,7 +61,7 @@ impl Slot {
             batch_at: batch.at,
             term: 0,
             file,
-            at: number(range.start),
+            offset_in_block: number(range.start),
             len: number(range.end.saturating_sub(range.start)),
             payload_len: 0,
             code: 0,
@@ -77,7 +77,7 @@ impl Slot {
             slot.code = number(parts.code);
             slot.content = match parts.payload {
                 Some(_) => Content::Data,
-                None => Content::Nothing,
+                None => Content::NoPayload,
             };
         }
         slot
@@ -90,18 +90,18 @@ impl Slot {
 
     /// Offset of the entry in the file. Only valid if [`Slot::is_plain`].
     pub fn offset_bytes(&self) -> u64 {
-        self.batch_at.saturating_add(HEAD_BYTES).saturating_add(self.at.into())
+        self.batch_at.saturating_add(HEAD_BYTES).saturating_add(self.offset_in_block.into())
     }
 
     /// The entry's byte range in the batch's uncompressed block.
     pub fn range(&self) -> Range<usize> {
-        let at = usize::try_from(self.at).unwrap_or(usize::MAX);
+        let at = usize::try_from(self.offset_in_block).unwrap_or(usize::MAX);
         at..at.saturating_add(usize::try_from(self.len).unwrap_or(usize::MAX))
     }
 
     pub fn kind(&self) -> EntryKind {
         match (self.code, self.content) {
-            (0, Content::Nothing) => EntryKind::Noop,
+            (0, Content::NoPayload) => EntryKind::Noop,
             (0, _) => EntryKind::Command,
             (1, _) => EntryKind::ConfChange,
             (2, _) => EntryKind::ConfChangeV2,
@@ -109,46 +109,46 @@ impl Slot {
         }
     }
 
-    fn numbers(&self) -> Numbers {
+    fn numbers(&self) -> SlotNumbers {
         let overhead = self.len.wrapping_sub(self.payload_len);
         let flags = match self.content {
             Content::Data => 0,
-            Content::Nothing => 2,
+            Content::NoPayload => 2,
             Content::Unreadable => 4,
         } | u64::from(self.is_compressed);
         let [at, len, overhead, file, code] =
-            [self.at, self.len, overhead, self.file, self.code].map(u64::from);
-        Numbers([self.batch_at, at, len, overhead, self.term, file, code, flags])
+            [self.offset_in_block, self.len, overhead, self.file, self.code].map(u64::from);
+        SlotNumbers([self.batch_at, at, len, overhead, self.term, file, code, flags])
     }
 }
 
 /// The fields of a [`Slot`] as numbers. The payload length is replaced by the overhead (entry
 /// length minus payload length), which is the same for most entries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Numbers([u64; 8]);
+struct SlotNumbers([u64; 8]);
 
-impl Numbers {
+impl SlotNumbers {
     /// Moves forward by `entries` entries, assuming that all have the same size and are in the same
     /// batch.
     fn advance(&mut self, entries: u64) {
-        let Numbers([_, at, len, ..]) = self;
+        let SlotNumbers([_, at, len, ..]) = self;
         *at = at.wrapping_add(len.wrapping_mul(entries));
     }
 
     fn slot(self) -> Slot {
-        let Numbers([batch_at, at, len, overhead, term, file, code, flags]) = self;
+        let SlotNumbers([batch_at, at, len, overhead, term, file, code, flags]) = self;
         let number = |value: u64| u32::try_from(value).unwrap_or(u32::MAX);
         Slot {
             batch_at,
             term,
             file: number(file),
-            at: number(at),
+            offset_in_block: number(at),
             len: number(len),
             payload_len: number(len).wrapping_sub(number(overhead)),
             code: number(code),
             content: match flags >> 1 {
                 0 => Content::Data,
-                1 => Content::Nothing,
+                1 => Content::NoPayload,
                 _ => Content::Unreadable,
             },
             is_compressed: flags & 1 == 1,
@@ -156,7 +156,7 @@ impl Numbers {
     }
 }
 
-/// Slots of entries with consecutive indexes. [`Numbers::advance`] predicts each slot from the
+/// Slots of entries with consecutive indexes. [`SlotNumbers::advance`] predicts each slot from the
 /// previous one. A slot is stored as a one-byte mask of the numbers that differ from the
 /// prediction, followed by the differences as zigzag varints.
 #[derive(Clone, Debug)]
@@ -171,7 +171,7 @@ struct Chunk {
 impl Chunk {
     /// Returns a decoder that starts `skipped` slots after `first`.
     fn decoder(&self, skipped: u64) -> Decoder<'_> {
-        let mut decoder = Decoder { rest: &self.bytes, last: Numbers::default() };
+        let mut decoder = Decoder { rest: &self.bytes, last: SlotNumbers::default() };
         for _ in 0..self.removed.saturating_add(skipped) {
             decoder.next();
         }
@@ -185,7 +185,7 @@ struct Decoder<'s> {
     /// The bytes of the slots that have not been decoded yet.
     rest: &'s [u8],
     /// The slot that was decoded last.
-    last: Numbers,
+    last: SlotNumbers,
 }
 
 impl Iterator for Decoder<'_> {
@@ -217,7 +217,7 @@ pub struct Slots {
     /// The index after the last entry.
     end: u64,
     /// The slot of the last entry.
-    last: Numbers,
+    last: SlotNumbers,
     /// Whether an unreadable entry was ever added.
     has_unreadable: bool,
 }
@@ -239,16 +239,16 @@ impl Slots {
     }
 
     /// The entries in `range` with their indexes, in ascending order.
-    pub fn within(&self, range: IndexRange) -> Within<'_> {
+    pub fn within(&self, range: IndexRange) -> SlotIter<'_> {
         let Some(own) = self.bounds().and_then(|own| own.intersection(range)) else {
-            return Within::default();
+            return SlotIter::default();
         };
         let first = own.first().0;
         let count = self.chunks.partition_point(|chunk| chunk.first <= first);
         let mut chunks = self.chunks.range(count.saturating_sub(1)..);
         let decoder = chunks.next().map(|chunk| chunk.decoder(first - chunk.first));
         let decoder = decoder.unwrap_or_default();
-        Within { chunks, decoder, index: first, left: own.count() }
+        SlotIter { chunks, decoder, index: first, left: own.count() }
     }
 
     pub fn unreadable(&self) -> impl Iterator<Item = (u64, Slot)> {
@@ -285,7 +285,7 @@ impl Slots {
             self.shrink();
             let bytes = Vec::with_capacity(CHUNK_BYTES);
             self.chunks.push_back(Chunk { first: self.end, removed: 0, bytes });
-            self.last = Numbers::default();
+            self.last = SlotNumbers::default();
         }
         let Some(Chunk { bytes, .. }) = self.chunks.back_mut() else { return };
         self.last.advance(1);
@@ -340,7 +340,7 @@ impl Slots {
 
 /// The slots of a range of entries, with their indexes.
 #[derive(Clone, Debug, Default)]
-pub struct Within<'s> {
+pub struct SlotIter<'s> {
     chunks: vec_deque::Iter<'s, Chunk>,
     decoder: Decoder<'s>,
     /// Index of the next entry.
@@ -349,7 +349,7 @@ pub struct Within<'s> {
     left: u64,
 }
 
-impl<'s> Within<'s> {
+impl<'s> SlotIter<'s> {
     /// Groups adjacent entries in a batch into runs if they differ only in offset. Yields each
     /// run's index range and first slot. An unreadable entry is a run of its own.
     pub fn runs(mut self) -> impl Iterator<Item = (IndexRange, Slot)> + use<'s> {
@@ -379,7 +379,7 @@ impl<'s> Within<'s> {
     }
 }
 
-impl Iterator for Within<'_> {
+impl Iterator for SlotIter<'_> {
     type Item = (u64, Slot);
 
     #[inline]
@@ -419,9 +419,19 @@ mod tests {
         let lengths = (prop_oneof![Just(20), any::<u32>()], 0..=20u32, 0..4u32, 0..6u8);
         (places, lengths).prop_map(
             |((batch_at, term, file, at), (len, payload_len, code, flags))| {
-                let content = [Content::Data, Content::Nothing, Content::Unreadable];
+                let content = [Content::Data, Content::NoPayload, Content::Unreadable];
                 let (content, is_compressed) = (content[usize::from(flags) / 2], flags % 2 == 1);
-                Slot { batch_at, term, file, at, len, payload_len, code, content, is_compressed }
+                Slot {
+                    batch_at,
+                    term,
+                    file,
+                    offset_in_block: at,
+                    len,
+                    payload_len,
+                    code,
+                    content,
+                    is_compressed,
+                }
             },
         )
     }
@@ -482,9 +492,9 @@ mod tests {
                 prop_assert_eq!(slots.bounds().map(|own| (own.first(), own.last())), ends);
                 prop_assert_eq!(slots.within(IndexRange::ALL).collect::<Vec<_>>(), plain.clone());
                 let runs = slots.within(IndexRange::ALL).runs().flat_map(|(range, slot)| {
-                    let at = move |index| slot.at.wrapping_add(slot.len.wrapping_mul(index));
+                    let at = move |index| slot.offset_in_block.wrapping_add(slot.len.wrapping_mul(index));
                     (0..range.count())
-                        .map(move |n| (range.first().0 + n, Slot { at: at(n as u32), ..slot }))
+                        .map(move |n| (range.first().0 + n, Slot { offset_in_block: at(n as u32), ..slot }))
                 });
                 prop_assert_eq!(runs.collect::<Vec<_>>(), plain.clone());
                 for index in [0, 63, 64, 100, 301] {
@@ -504,7 +514,7 @@ mod tests {
             batch_at: 69,
             term: 5,
             file: 0,
-            at: 0,
+            offset_in_block: 0,
             len: 1_000,
             payload_len: 980,
             code: 0,
@@ -514,7 +524,7 @@ mod tests {
         let mut slots = Slots::default();
         slots.make_room(1);
         for number in 0..64 {
-            slots.push(&Slot { at: number * 1_000, ..first });
+            slots.push(&Slot { offset_in_block: number * 1_000, ..first });
         }
         assert_eq!(slots.chunks.len(), 1);
         // The first entry takes a few more bytes.

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use crate::files::open_all;
 use crate::raft_engine::batches::{Batches, LogFile, Step};
 use crate::raft_engine::entries::{Log, Reader, unreadable};
-use crate::raft_engine::format::{FileName, Item, Queue, VERSION};
+use crate::raft_engine::format::{FileName, Item, Queue, VERSION_FIELD_NAME};
 use crate::raft_engine::replay::{AfterDamage, Region, replay};
 use crate::raft_engine::slots::Content;
 use crate::raft_engine::startup_checks::{
@@ -49,7 +49,7 @@ pub struct RaftEngineStore {
     /// The cluster id and store id, if known.
     ident: Option<(u64, u64)>,
     /// TiKV's apply state and members, by region number.
-    applied: BTreeMap<u64, RegionMetadata>,
+    region_metadata: BTreeMap<u64, RegionMetadata>,
     faults: Vec<Fault>,
     all_files: Vec<StoreFile>,
     /// Keeps the server out while the store is read.
@@ -129,7 +129,7 @@ impl RaftEngineStore {
             RaftEngineStore::open_after_damage(fs, dir, AfterDamage::Stop, lock, watch)?;
         let database = store.applied_states(fs, db)?;
         store.faults.extend(database.faults);
-        store.applied = database.regions;
+        store.region_metadata = database.regions;
         store.ident = store.ident.or(database.ident);
         Ok(store)
     }
@@ -242,7 +242,7 @@ impl RaftEngineStore {
             ident: ident.and_then(|ident| store_ident(ident)),
             log,
             groups,
-            applied: BTreeMap::new(),
+            region_metadata: BTreeMap::new(),
             faults,
             all_files,
             _lock: lock,
@@ -306,8 +306,8 @@ impl RaftEngineStore {
         })
     }
 
-    fn applied_of(&self, group: &GroupId) -> Option<&RegionMetadata> {
-        self.groups.get(group).and_then(|number| self.applied.get(number))
+    fn metadata_of(&self, group: &GroupId) -> Option<&RegionMetadata> {
+        self.groups.get(group).and_then(|number| self.region_metadata.get(number))
     }
 }
 
@@ -361,7 +361,9 @@ pub(crate) fn missing_log(dir: &Path) -> Fault {
 fn newer_version(files: &[LogFile]) -> Option<&str> {
     fn newer(file: &LogFile) -> Option<&str> {
         match &file.header {
-            Err(FaultKind::Field { what: VERSION, found, .. }) if found != "0" => Some(found),
+            Err(FaultKind::Field { what: VERSION_FIELD_NAME, found, .. }) if found != "0" => {
+                Some(found)
+            }
             _ => None,
         }
     }
@@ -424,7 +426,7 @@ impl LogSource for RaftEngineStore {
         let region = self.region(group)?;
         let mut state = state_of(&region.keys, last_index(region).unwrap_or_default());
         if state.snapshot.is_none() && !region.keys.contains_key(RAFTLOG_STATE) {
-            let apply = self.applied_of(group).and_then(|applied| applied.apply.as_ref());
+            let apply = self.metadata_of(group).and_then(|applied| applied.apply.as_ref());
             state.snapshot = apply.and_then(snapshot_of);
         }
         Ok(LogState {
@@ -473,7 +475,7 @@ impl RecordScan for RaftEngineStore {
                             let kept = region.and_then(|region| region.keys.get(key));
                             ("key", None, 0, kept.is_some_and(|kept| **kept == *value))
                         }
-                        Item::Forget => ("forget", None, 0, true),
+                        Item::RemoveGroup => ("forget", None, 0, true),
                         Item::Compact(index) => {
                             let below = index.checked_sub(1).map(LogIndex);
                             let range = below.and_then(|last| IndexRange::new(LogIndex(0), last));
@@ -520,17 +522,17 @@ impl Store for RaftEngineStore {
     }
 
     fn applied_in(&self, group: &GroupId) -> Option<LogIndex> {
-        let apply = self.applied_of(group)?.apply?;
+        let apply = self.metadata_of(group)?.apply?;
         Some(LogIndex(apply.applied))
     }
 
     fn members_in(&self, group: &GroupId) -> Vec<Server> {
-        let applied = self.applied_of(group);
+        let applied = self.metadata_of(group);
         applied.map_or(Vec::new(), |applied| applied.region.members.clone())
     }
 
     fn joint_voters_in(&self, group: &GroupId) -> Option<[Vec<String>; 2]> {
-        self.applied_of(group)?.region.joint.clone()
+        self.metadata_of(group)?.region.joint.clone()
     }
 
     fn opening_faults(&self) -> &[Fault] {

@@ -37,7 +37,7 @@ const OWN_KEY_PREFIX: &[u8] = &[1];
 const OWN_KEYS_END: &[u8] = &[2];
 /// TiKV creates a region as if an entry with this index and this term had been compacted. The first
 /// real entry has the next index.
-const INITIAL: u64 = 5;
+const INITIAL_INDEX_AND_TERM: u64 = 5;
 
 /// How far TiKV has applied a region's log, and the members of the region.
 #[derive(Clone, Debug, Default)]
@@ -179,19 +179,20 @@ pub fn startup_fault(
     look_up: &Lookup<'_>,
 ) -> Result<Option<Fault>, StoreError> {
     let RegionState { is_removed, is_installing, members, .. } = &metadata.region;
-    let begin = LogId { index: LogIndex(INITIAL), term: Term(INITIAL) };
+    let begin =
+        LogId { index: LogIndex(INITIAL_INDEX_AND_TERM), term: Term(INITIAL_INDEX_AND_TERM) };
     let none = LogId { index: LogIndex(0), term: Term(0) };
     let apply = match metadata.apply {
         Some(apply) if !is_removed => apply,
         // The region was just created.
         None if !is_removed && !members.is_empty() => {
-            ApplyState { applied: INITIAL, truncated: begin, commit: none }
+            ApplyState { applied: INITIAL_INDEX_AND_TERM, truncated: begin, commit: none }
         }
         _ => return Ok(None),
     };
     let hard =
         HardState { term: Some(begin.term), commit: Some(begin.index), ..HardState::default() };
-    let mut local = local.unwrap_or(LocalState { hard, last: INITIAL });
+    let mut local = local.unwrap_or(LocalState { hard, last: INITIAL_INDEX_AND_TERM });
     if let Some(installed) = metadata.installed.as_ref().filter(|_| *is_installing)
         && installed.last > local.last
     {
@@ -255,7 +256,7 @@ fn failed_check(
         (apply.applied, "the last entry that it applied", "apply index "),
     ] {
         // TiKV knows the terms of these indexes without the log.
-        let is_known = [0, INITIAL, apply.truncated.index.0].contains(&index);
+        let is_known = [0, INITIAL_INDEX_AND_TERM, apply.truncated.index.0].contains(&index);
         if is_known || index > local.last {
             continue;
         }

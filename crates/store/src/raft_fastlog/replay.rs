@@ -81,7 +81,7 @@ pub struct Replay {
     /// Size of all keys and values in `stable`.
     stable_bytes: u64,
     /// Groups consecutive entries into the runs ("pieces") that `without_ghosts` stores.
-    entries: Builder,
+    piece_builder: Builder,
 }
 
 /// Reads all records of a file. `progress` is called with the number of bytes read so far and can
@@ -128,8 +128,12 @@ impl Replay {
                     self.counts.entries += 1;
                     self.counts.framing_bytes += NUMBER_BYTES;
                     let position = FilePosition { file: 0, offset_bytes: entry.offset_bytes };
-                    let piece =
-                        self.entries.add(entry.index, position, records.entries_left() + 1, ());
+                    let piece = self.piece_builder.add(
+                        entry.index,
+                        position,
+                        records.entries_left() + 1,
+                        (),
+                    );
                     self.add_piece(piece);
                 }
                 Ok(item) => {
@@ -143,7 +147,7 @@ impl Replay {
                 Err(stop) => break stop,
             }
         };
-        let piece = self.entries.end();
+        let piece = self.piece_builder.end();
         self.add_piece(piece);
         let is_in_entries = records.record_at() < records.at();
         let entries = entry_count
@@ -175,7 +179,7 @@ impl Replay {
             Item::DeleteRange { first, last } => {
                 self.counts.deletions += 1;
                 self.counts.framing_bytes += DELETE_RANGE_BYTES;
-                let piece = self.entries.end();
+                let piece = self.piece_builder.end();
                 self.add_piece(piece);
                 self.delete(first, last);
             }

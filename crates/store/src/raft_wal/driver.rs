@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::detect::{Content, SEGMENTS_PROBED, content};
 use crate::driver::{Driver, FileStart, Opening};
-use crate::raft_wal::format::BEGINNING;
+use crate::raft_wal::format::MAGIC_AND_VERSION;
 use crate::raft_wal::{META_FILE, PROFILE, RaftWalSalvage, RaftWalSink, RaftWalStore};
 use crate::salvage::Salvage;
 use crate::target::Target;
@@ -43,7 +43,7 @@ impl Driver for RaftWalDriver {
 
     fn recognise_file(&self, file: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
         let evidence = || "header of a raft-wal segment".to_owned();
-        let is_segment = file.head.starts_with(&BEGINNING);
+        let is_segment = file.head.starts_with(&MAGIC_AND_VERSION);
         Ok(is_segment.then(|| Content::Part(Format::RaftWal, evidence())))
     }
 

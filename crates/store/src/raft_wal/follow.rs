@@ -83,7 +83,7 @@ impl RaftWalFollower {
         let path = dir.join(META_FILE);
         let opened = fs.open(&path, OpenMode::Read).ok();
         let identity = fs.metadata(&path).ok().map(|found| found.identity);
-        let mut infos = store.meta.state.segments.clone().unwrap_or_default();
+        let mut infos = store.meta.segment_list.segments.clone().unwrap_or_default();
         infos.sort_by_key(|info| info.base_index);
         let next = last.max.map_or(last.index_of(batch.ordinal), |max| max.saturating_add(1));
         Some(RaftWalFollower {
@@ -122,7 +122,7 @@ impl RaftWalFollower {
             if let Some(fault) = read.list_fault {
                 return Err(fault.into());
             }
-            let mut infos = read.state.segments.unwrap_or_default();
+            let mut infos = read.segment_list.segments.unwrap_or_default();
             infos.sort_by_key(|info| info.base_index);
             let newest = self.infos.iter().map(|info| info.id).max();
             let new_segments = infos.iter().filter(|info| Some(info.id) > newest);

@@ -37,7 +37,7 @@ pub const PAYLOAD_BYTES_MAX: u64 = 64 << 20;
 /// Size at which raft-wal begins a new segment by default.
 pub const SEGMENT_BYTES_USUAL: u64 = 64 << 20;
 /// The first bytes of every segment: magic number, zeros, version.
-pub const BEGINNING: [u8; 8] = [0x0d, 0x6b, 0xeb, 0x58, 0, 0, 0, 0];
+pub const MAGIC_AND_VERSION: [u8; 8] = [0x0d, 0x6b, 0xeb, 0x58, 0, 0, 0, 0];
 /// Suffix of segment file names. raft-wal assumes that every file with this suffix is a segment.
 pub const SUFFIX: &str = ".wal";
 
@@ -81,13 +81,13 @@ pub struct Header {
 impl Header {
     /// Parses a header; `None` if the magic number or the version is wrong.
     pub fn read(bytes: &[u8]) -> Option<Header> {
-        bytes.strip_prefix(&BEGINNING)?;
+        bytes.strip_prefix(&MAGIC_AND_VERSION)?;
         let name = SegmentName { base: u64_at(bytes, 8)?, id: u64_at(bytes, 16)? };
         Some(Header { name, codec: u64_at(bytes, 24)? })
     }
 
     pub fn write(&self, out: &mut Vec<u8>) {
-        out.extend_from_slice(&BEGINNING);
+        out.extend_from_slice(&MAGIC_AND_VERSION);
         for number in [self.name.base, self.name.id, self.codec] {
             out.extend_from_slice(&number.to_le_bytes());
         }
@@ -98,7 +98,7 @@ impl Header {
 /// version 0 and for files that are not segments.
 pub fn later_version(bytes: &[u8]) -> Option<u8> {
     let (version, rest) = bytes.first_chunk::<8>()?.split_last()?;
-    (BEGINNING.starts_with(rest) && *version != 0).then_some(*version)
+    (MAGIC_AND_VERSION.starts_with(rest) && *version != 0).then_some(*version)
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

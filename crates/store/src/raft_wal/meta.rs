@@ -94,7 +94,7 @@ pub struct MetaDb {
     /// The pages of the file and its newest valid commit; `None` if they cannot be read.
     pub pages: Option<(Pages, Metas)>,
     /// The segment list; empty if it cannot be read.
-    pub state: SegmentList,
+    pub segment_list: SegmentList,
     /// Why the list cannot be read (R119). During a repair, this also reports that the list is
     /// older than the segments (R116).
     pub list_fault: Option<Fault>,
@@ -115,7 +115,7 @@ impl MetaDb {
         MetaDb {
             path: Arc::from(path),
             pages: None,
-            state: SegmentList::default(),
+            segment_list: SegmentList::default(),
             list_fault: Some(fault),
             stable: StableMap::default(),
             is_stable_complete: false,
@@ -169,7 +169,7 @@ pub fn read_meta(fs: &dyn Fs, path: &Path) -> Result<MetaDb, StoreError> {
     Ok(MetaDb {
         path: name,
         pages: Some((pages, metas)),
-        state,
+        segment_list: state,
         list_fault,
         stable,
         is_stable_complete,
@@ -191,7 +191,7 @@ impl MetaDb {
         snapshot: Option<LogIndex>,
     ) -> Result<(), StoreError> {
         let files = segment_names(fs, dir)?;
-        let mut infos = self.state.segments.take().unwrap_or_default();
+        let mut infos = self.segment_list.segments.take().unwrap_or_default();
         let mut wrong = Vec::new();
         let listed: Vec<SegmentName> = infos.iter().map(SegmentInfo::name).collect();
         let unlisted: Vec<_> = files.iter().filter(|name| !listed.contains(name)).collect();
@@ -250,7 +250,7 @@ impl MetaDb {
             let found = format!("the segment list is damaged: it says that {wrong}");
             fault_with_message(Code::R116, found).at(place.clone())
         }));
-        self.state.segments = Some(infos);
+        self.segment_list.segments = Some(infos);
         Ok(())
     }
 }

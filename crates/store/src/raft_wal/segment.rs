@@ -8,7 +8,7 @@ use data_encoding::HEXLOWER;
 
 use crate::raft_wal::PROFILE;
 use crate::raft_wal::format::{
-    BEGINNING, CODEC, FRAME_HEAD_BYTES, FrameHeader, HEADER_BYTES, Header, OFFSET_BYTES,
+    CODEC, FRAME_HEAD_BYTES, FrameHeader, HEADER_BYTES, Header, MAGIC_AND_VERSION, OFFSET_BYTES,
     SegmentName, later_version,
 };
 use crate::raft_wal::frames::Frames;
@@ -236,7 +236,7 @@ impl Segment {
                             .to_owned(),
                     });
                 }
-                (Code::R115, HEXLOWER.encode(&BEGINNING), HEXLOWER.encode(begin))
+                (Code::R115, HEXLOWER.encode(&MAGIC_AND_VERSION), HEXLOWER.encode(begin))
             }
             Some(header) if header.name != self.name => {
                 // The checksum of the first batch also covers the header. If that checksum is

@@ -89,11 +89,11 @@ impl RaftWalStore {
         };
         meta.list_fault = lost_list_fault(fs.as_ref(), dir, &meta)?;
         if meta.list_fault.is_some() {
-            meta.state = list_by_names(fs.as_ref(), dir)?;
+            meta.segment_list = list_by_names(fs.as_ref(), dir)?;
         } else {
             meta.correct_list(fs.as_ref(), dir, snapshot)?;
             let newer = newer_segments(fs, dir, &meta)?;
-            meta.state = list_with_newer(fs.as_ref(), dir, &meta.state, &newer.names);
+            meta.segment_list = list_with_newer(fs.as_ref(), dir, &meta.segment_list, &newer.names);
             meta.list_fault = newer.fault;
         }
         RaftWalStore::open_listed(fs, dir, None, (meta, identity))
@@ -107,7 +107,7 @@ impl RaftWalStore {
         (meta, identity): (MetaDb, Option<(u64, u64)>),
     ) -> Result<RaftWalStore, StoreError> {
         let mut faults = meta.faults.clone();
-        let mut infos = meta.state.segments.clone().unwrap_or_default();
+        let mut infos = meta.segment_list.segments.clone().unwrap_or_default();
         if let Some(info) = infos.iter().find(|info| info.codec != CODEC) {
             return Err(StoreError::Unsupported {
                 path: dir.to_owned(),
@@ -118,7 +118,7 @@ impl RaftWalStore {
         }
         match &meta.list_fault {
             Some(fault) => faults.push(fault.clone()),
-            None => faults.extend(list_faults(&meta.state, meta.list_at.as_ref())),
+            None => faults.extend(list_faults(&meta.segment_list, meta.list_at.as_ref())),
         }
         infos.sort_by_key(|info| info.base_index);
         let list = dir.join(META_FILE);

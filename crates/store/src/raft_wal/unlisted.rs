@@ -35,7 +35,7 @@ pub fn lost_list_fault(
     dir: &Path,
     meta: &MetaDb,
 ) -> Result<Option<Fault>, StoreError> {
-    let lists_segments = meta.state.segments.as_ref().is_some_and(|all| !all.is_empty());
+    let lists_segments = meta.segment_list.segments.as_ref().is_some_and(|all| !all.is_empty());
     if meta.list_fault.is_none() && lists_segments {
         return Ok(None);
     }
@@ -98,10 +98,10 @@ pub fn newer_segments(
     dir: &Path,
     meta: &MetaDb,
 ) -> Result<NewerSegments, StoreError> {
-    let listed = meta.state.segments.as_deref().unwrap_or_default();
+    let listed = meta.segment_list.segments.as_deref().unwrap_or_default();
     let next_after_listed =
         listed.iter().map(|info| info.id.saturating_add(1)).max().unwrap_or_default();
-    let next = meta.state.next_segment_id.max(next_after_listed);
+    let next = meta.segment_list.next_segment_id.max(next_after_listed);
     let (mut names, mut first, mut last) = (Vec::new(), u64::MAX, 0);
     for name in segments_with_data(fs.as_ref(), dir, next)? {
         let open = OpenFiles::new(fs);

@@ -56,7 +56,7 @@ pub struct RedbDirectory {
     profile: &'static Profile,
     files: Vec<StoreFile>,
     faults: Vec<Fault>,
-    beside: UnrelatedFiles,
+    unrelated_files: UnrelatedFiles,
     _locks: Vec<Option<Box<dyn Held>>>,
 }
 
@@ -157,13 +157,20 @@ impl RedbDirectory {
         };
         let faults = members.iter().flat_map(faults_of).collect();
         let (profile, beside) = (schemas::profile_of_files(schema), UnrelatedFiles::default());
-        Ok(RedbDirectory { members, profile, files, faults, beside, _locks: locks })
+        Ok(RedbDirectory {
+            members,
+            profile,
+            files,
+            faults,
+            unrelated_files: beside,
+            _locks: locks,
+        })
     }
 
     /// Adds the files in the directory that belong to no group.
     pub fn set_beside(&mut self, beside: UnrelatedFiles) {
         self.faults.extend(beside.faults.iter().cloned());
-        self.beside = beside;
+        self.unrelated_files = beside;
     }
 
     /// The reasons why the directory was recognised as a Raft log, one per line.
@@ -370,7 +377,7 @@ impl Store for RedbDirectory {
             }
         }
         all.faults.extend(self.files.iter().filter(|file| file.size_bytes == 0).map(empty_file));
-        all.faults.extend(self.beside.faults.iter().cloned());
+        all.faults.extend(self.unrelated_files.faults.iter().cloned());
         Ok(all)
     }
 
@@ -394,7 +401,7 @@ impl Store for RedbDirectory {
             others.map(move |(table, rows)| (format!("{group}/{table}"), rows)).collect::<Vec<_>>()
         };
         let inside = self.members.iter().flat_map(named);
-        inside.chain(self.beside.tables.iter().cloned()).collect()
+        inside.chain(self.unrelated_files.tables.iter().cloned()).collect()
     }
 }
 

@@ -29,7 +29,7 @@ use crate::redb::discover::proof::{
 use crate::redb::discover::records::{find_record_tables, has_record};
 use crate::redb::layout::{KeyForm, Layout, LogTables, Names, RecordTables};
 use crate::redb::page_reader::{Pages, Visit, Walk};
-use crate::redb::schema::{AssignedTables, GroupLog, no_log};
+use crate::redb::schema::{AssignedTables, GroupLog, log_not_found_error};
 use crate::redb::schemas;
 use crate::redb::stable;
 use crate::redb::tables::{CONF_PAGE_NAME, Table};
@@ -90,7 +90,7 @@ fn find_by_contents(pages: &Pages, tables: &[Table]) -> Result<AssignedTables, S
             None => {}
         }
     }
-    let not_found = || Err(no_log(pages.path(), tables, advice(&maybe_logs)));
+    let not_found = || Err(log_not_found_error(pages.path(), tables, advice(&maybe_logs)));
     if logs.is_empty() {
         // Several projects may use the same table names. While all tables are empty, it does not
         // matter which of these projects wrote them, so take the first. But if the matching
@@ -161,7 +161,7 @@ fn advice(maybe_logs: &[(Table, ValueCodec, Doubt)]) -> Vec<String> {
     let maybe_logs = maybe_logs.iter().map(|(table, codec, doubt)| {
         let why = match doubt {
             Doubt::NoVote => "other data can look the same, and no vote or hard state confirms it",
-            Doubt::OtherTerm => {
+            Doubt::VoteDisagrees => {
                 "the table that should hold its vote or hard state has a lower term, or no term"
             }
             Doubt::DamagedPage => "its vote or hard state may be in a damaged page",
@@ -262,7 +262,7 @@ fn assign_by_pattern(
 ) -> Result<AssignedTables, StoreError> {
     let first = logs.first().and_then(|(first, _)| as_log(first, codec));
     let Some(GroupLog { key, value, .. }) = first else {
-        return Err(no_log(pages.path(), tables, advice(&[])));
+        return Err(log_not_found_error(pages.path(), tables, advice(&[])));
     };
     let log_names: BTreeSet<&str> = logs.iter().map(|(log, _)| &*log.name).collect();
     let is_log = |table: &Table| log_names.contains(&*table.name);
@@ -312,14 +312,14 @@ pub fn split_groups(
     let mut numbers = BTreeSet::new();
     if let Some((_, log)) = assigned.logs().next().filter(|(_, log)| log.key == KeyForm::Pair) {
         let walk = log.walk(pages).with_buffer(buffer.clone());
-        add_numbers(pages, &mut numbers, walk, |key| log.key.group(key))?;
+        add_group_numbers(pages, &mut numbers, walk, |key| log.key.group(key))?;
     }
     let unnamed = assigned.groups.get(&GroupId::Unnamed);
     for (records, table) in unnamed.iter().flat_map(|tables| &tables.record_tables) {
         let by_redb_2 = table.is_of_redb_2();
         let number = |key: &[u8]| records.key.split_group(key, by_redb_2).map(|(number, _)| number);
         let walk = table.walk(pages, CONF_PAGE_NAME).with_buffer(buffer.clone());
-        add_numbers(pages, &mut numbers, walk, number)?;
+        add_group_numbers(pages, &mut numbers, walk, number)?;
     }
     // A group may have a log but no record yet.
     let named = assigned.groups.keys().filter_map(|group| group.name()?.parse::<u64>().ok());
@@ -329,7 +329,7 @@ pub fn split_groups(
 }
 
 /// Adds the group numbers in the keys of a table. `number` reads the group number in a key.
-fn add_numbers(
+fn add_group_numbers(
     pages: &Pages,
     numbers: &mut BTreeSet<u64>,
     mut walk: Walk<'_>,
@@ -380,7 +380,7 @@ mod tests {
         let mut numbers: BTreeSet<u64> = (1..GROUPS_MAX as u64).collect();
         let mut add = |number| {
             let walk = tables[0].walk(&pages, CONF_PAGE_NAME);
-            add_numbers(&pages, &mut numbers, walk, |_| Some(number))
+            add_group_numbers(&pages, &mut numbers, walk, |_| Some(number))
         };
         add(0).expect("as many as the limit");
         assert!(matches!(add(u64::MAX), Err(StoreError::Unsupported { .. })));

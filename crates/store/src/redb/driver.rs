@@ -83,14 +83,14 @@ impl Driver for RedbDriver {
             let mut store = RedbDirectory::open(fs, opening.store_path(), files, given)?;
             // The whole directory is one store, so this store also reports the files that belong to
             // no group.
-            store.set_beside(take_beside(opening)?);
+            store.set_beside(take_unrelated_files(opening)?);
             opening.description.evidence.extend(store.evidence());
             return Ok(Box::new(store));
         }
         let lock = lock(opening, opening.store_path())?;
         let mut store = RedbStore::open(fs, opening.store_path(), given, lock)?;
         if is_only_group(opening.description) {
-            store.set_beside(take_beside(opening)?);
+            store.set_beside(take_unrelated_files(opening)?);
         }
         opening.description.evidence.extend_from_slice(store.evidence());
         Ok(Box::new(store))
@@ -111,13 +111,13 @@ impl Driver for RedbDriver {
         let (fs, given) = (opening.fs.as_ref(), &opening.options.redb);
         if is_directory(opening.description) {
             let files = locked_files(opening)?;
-            let beside = take_beside(opening)?;
+            let beside = take_unrelated_files(opening)?;
             return Ok(Box::new(RedbDirectorySalvage::open(fs, files, given, beside)?));
         }
         let lock = lock(opening, opening.store_path())?;
         let mut salvage = RedbSalvage::open(fs, opening.store_path(), given, lock)?;
         if is_only_group(opening.description) {
-            salvage.set_beside(take_beside(opening)?);
+            salvage.set_beside(take_unrelated_files(opening)?);
         }
         Ok(Box::new(salvage))
     }
@@ -193,7 +193,7 @@ fn is_only_group(description: &Description) -> bool {
 
 /// Removes the findings about unrelated files from the description, because the store reports them
 /// from now on.
-fn take_beside(opening: &mut Opening<'_>) -> Result<UnrelatedFiles, StoreError> {
+fn take_unrelated_files(opening: &mut Opening<'_>) -> Result<UnrelatedFiles, StoreError> {
     let faults = std::mem::take(&mut opening.description.faults);
     UnrelatedFiles::new(opening.fs.as_ref(), faults, &opening.options.redb)
 }

@@ -314,7 +314,7 @@ impl Geometry {
 pub struct Header {
     pub magic: [u8; 9],
     /// The god byte: redb's name for the flags of the file.
-    pub god: u8,
+    pub god_byte: u8,
     pub page_size: u32,
     pub geometry: Geometry,
     pub slots: [Slot; 2],
@@ -327,7 +327,7 @@ impl Header {
         let [first, second] = SLOTS_AT;
         Some(Header {
             magic: *bytes.first_chunk()?,
-            god: *bytes.get(GOD_BYTE_AT)?,
+            god_byte: *bytes.get(GOD_BYTE_AT)?,
             page_size: u32_at(bytes, PAGE_SIZE_AT)?,
             geometry: Geometry {
                 region_header_pages: u32_at(bytes, REGION_HEADER_PAGES_AT)?,
@@ -341,7 +341,7 @@ impl Header {
 
     /// Whether the god byte selects the second slot as the primary.
     pub fn primary_is_second(&self) -> bool {
-        self.god & 1 != 0
+        self.god_byte & 1 != 0
     }
 
     /// The primary slot, which the god byte names, and the other one.
@@ -352,12 +352,12 @@ impl Header {
 
     /// Whether the file was not closed (it is open, or its process died).
     pub fn recovery_required(&self) -> bool {
-        self.god & 2 != 0
+        self.god_byte & 2 != 0
     }
 
     /// Whether the primary slot was written by a two-phase commit and is final.
     pub fn is_two_phase(&self) -> bool {
-        self.god & 4 != 0
+        self.god_byte & 4 != 0
     }
 }
 

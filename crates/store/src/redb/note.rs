@@ -32,7 +32,7 @@ impl RedbNote {
     pub fn new(schema: &Schema, layout: &Layout, format: RedbFormat) -> RedbNote {
         let is_usual = schema.known && *layout == schema.layout;
         let layout = (!is_usual).then(|| layout.clone());
-        RedbNote { layout, ..RedbNote::default() }.in_format(schema, format)
+        RedbNote { layout, ..RedbNote::default() }.with_format(schema, format)
     }
 
     /// Updates the note for a log that was written with these `stable` keys. If one of the keys is
@@ -58,20 +58,20 @@ impl RedbNote {
 
     /// Returns the note with `format` as its file format. The format is recorded only if it differs
     /// from that of the schema.
-    pub fn in_format(self, schema: &Schema, format: RedbFormat) -> RedbNote {
+    pub fn with_format(self, schema: &Schema, format: RedbFormat) -> RedbNote {
         let redb_format = (format != schema.redb_format).then(|| format.number());
         RedbNote { redb_format, ..self }
     }
 
     /// Returns the note with `files` as its file names. `files` is `None` for a log in a single
     /// file.
-    pub fn in_files(self, files: Option<Names>) -> RedbNote {
+    pub fn with_files(self, files: Option<Names>) -> RedbNote {
         RedbNote { files, ..self }
     }
 
     /// Returns the note with a list of the tables in `layout` that a group lacks. `tables` are the
     /// tables that the group has.
-    pub fn of_group(self, tables: &GroupTables, layout: &Layout) -> RedbNote {
+    pub fn with_absent_tables(self, tables: &GroupTables, layout: &Layout) -> RedbNote {
         let logs = Some(&layout.logs.names).filter(|_| tables.log.is_none());
         let exists = |records: &RecordTables| {
             // Two kinds of tables need no note: those that all groups share, and single-row tables,
@@ -131,7 +131,7 @@ mod tests {
         assert_eq!((read.format(mocra), read.layout), (RedbFormat::V3, None));
         let json = schemas::named("openraft-json").unwrap();
         let note = RedbNote::new(json, &json.layout, RedbFormat::V2);
-        let note = note.in_files(Some(Names::of_pattern("group-{}.redb")));
+        let note = note.with_files(Some(Names::of_pattern("group-{}.redb")));
         let read = RedbNote::read(&note.write());
         assert_eq!(read, note);
         assert_eq!((read.format(json), read.layout), (RedbFormat::V2, Some(json.layout.clone())));

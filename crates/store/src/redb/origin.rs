@@ -106,8 +106,8 @@ pub fn note_in_redb(options: &SinkOptions, state: &LogState) -> SharedBytes {
         Some(_) => options.redb_format.unwrap_or_else(|| note.format(schema)),
         None => options.redb_format.unwrap_or_default(),
     };
-    let note = note.after_writing(schema, &state.stable).in_format(schema, format);
-    note.in_files(options.redb_files.clone()).write()
+    let note = note.after_writing(schema, &state.stable).with_format(schema, format);
+    note.with_files(options.redb_files.clone()).write()
 }
 
 /// The origin note for a target that is neither FastLog nor a redb file with the same schema. A

@@ -63,7 +63,7 @@ impl Pages {
     }
 
     /// Reads and checks a page. Returns a `Fault` (R119) if it is damaged.
-    pub fn node(&self, child: Child, shape: &Shape) -> Result<Node, StoreError> {
+    pub fn read_node(&self, child: Child, shape: &Shape) -> Result<Node, StoreError> {
         let tree = ShapedTree { pages: self, shape: *shape };
         tree.read(&child, &mut PageBuffer::default(), &|| 0)
     }

@@ -82,7 +82,7 @@ struct SalvagedGroup {
     /// The log table, and whether the newest commit uses it.
     log: Option<(GroupLog, bool)>,
     /// Entries that are unreachable from this table's root, in ascending order.
-    unreached: Vec<LeafRun>,
+    unreachable_runs: Vec<LeafRun>,
     state: LogState,
     salvaged: Salvaged,
 }
@@ -160,7 +160,9 @@ impl RedbSalvage {
             };
             let is_proven = found.assigned.logs().any(|(_, log)| {
                 let root = log.table.root();
-                root.is_some_and(|root| pages.node(root, &log.table.shape(LOG_PAGE_NAME)).is_ok())
+                root.is_some_and(|root| {
+                    pages.read_node(root, &log.table.shape(LOG_PAGE_NAME)).is_ok()
+                })
             });
             if is_proven {
                 found.faults = vec![lost(": an older table list still names the log")];
@@ -221,7 +223,10 @@ impl RedbSalvage {
         self.groups.values().any(|group| {
             let has_rows = group.newest_log().is_some_and(|log| log.table.definition.rows > 0);
             let is_damaged = group.salvaged.dropped_total > 0;
-            has_rows || is_damaged || !group.unreached.is_empty() || !group.state.stable.is_empty()
+            has_rows
+                || is_damaged
+                || !group.unreachable_runs.is_empty()
+                || !group.state.stable.is_empty()
         })
     }
 }
@@ -326,7 +331,7 @@ impl Search<'_> {
         unreached.sort_by_key(|run| run.range.first());
         let log = log.map(|log| (log, true)).or(older.map(|older| (older, false)));
         let log = log.map(|(log, is_newest)| (log.clone(), is_newest));
-        Ok(SalvagedGroup { log, unreached, state, salvaged })
+        Ok(SalvagedGroup { log, unreachable_runs: unreached, state, salvaged })
     }
 
     /// Searches for a log's missing entries in two places. The first is `older`, the log's table in
@@ -362,7 +367,7 @@ impl Search<'_> {
             }
         }
         let mut orphans = match only_log {
-            Some(log) => self.read_parts(log, recovered, salvaged)?,
+            Some(log) => self.read_surviving_subtrees(log, recovered, salvaged)?,
             None => Vec::new(),
         };
         is_bounded |= !orphans.is_empty();
@@ -371,7 +376,7 @@ impl Search<'_> {
             let (all, begin) = runs_of_log(self.pages, older)?;
             is_bounded |= begin.is_some_and(|begin| begin.0 > 0);
             let terms_may_fall = self.found.assigned.schema.terms_may_fall;
-            from_older = recovered.add_from_commit(all, begin, terms_may_fall);
+            from_older = recovered.add_from_previous_commit(all, begin, terms_may_fall);
         }
         if let Some(log) = only_log {
             let newest = old_pages::newest_entries(self.pages, log, recovered)?;
@@ -386,7 +391,7 @@ impl Search<'_> {
                 *runs = std::mem::take(runs).into_iter().filter_map(cut).collect();
             }
             salvaged.unproven += found - count_entries(&from_older) - count_entries(&orphans);
-            let is_open = !begin.is_sure && !is_bounded;
+            let is_open = !begin.is_certain && !is_bounded;
             salvaged.open_begin |= is_open && first.is_none_or(|first| begin.at < first);
         }
         salvaged.from_commit_before = count_entries(&from_older);
@@ -397,7 +402,7 @@ impl Search<'_> {
 
     /// Recovers a log whose root page is lost. Its parts (the subtrees below that page) were found
     /// by searching the file, in no particular order.
-    fn read_parts(
+    fn read_surviving_subtrees(
         &self,
         log: &GroupLog,
         recovered: &mut Recovered,
@@ -411,7 +416,7 @@ impl Search<'_> {
                 missing.into_iter().for_each(|run| newest.add(run));
             }
         }
-        let added = match self.found.are_parts_in_use {
+        let added = match self.found.are_subtrees_in_use {
             true => recovered.add_from_used_pages(newest),
             false => recovered.add_from_unused_pages(newest, salvaged),
         };
@@ -532,6 +537,6 @@ impl Salvage for RedbSalvage {
         let newest = EntryWalk::new(&self.pages, found.newest_log(), group, IndexRange::ALL);
         let log = found.log.as_ref().map(|(log, _)| log);
         let read = move |run| log.map(|log| read_run(&self.pages, log, run));
-        Ok(merged(newest, found.unreached.iter().filter_map(read).flatten()))
+        Ok(merged(newest, found.unreachable_runs.iter().filter_map(read).flatten()))
     }
 }

@@ -229,7 +229,7 @@ fn has_types(table: &Table, value: ValueForm, fits_key: impl Fn(KeyForm) -> bool
 
 /// The error for a file in which no table is a Raft log. It lists the tables that exist, and
 /// `advice` for the operator.
-pub fn no_log(path: &Path, tables: &[Table], advice: Vec<String>) -> StoreError {
+pub fn log_not_found_error(path: &Path, tables: &[Table], advice: Vec<String>) -> StoreError {
     let reason = match tables {
         [] => "a redb database with no tables",
         _ => {

@@ -148,7 +148,7 @@ impl RedbStore {
             header,
             commit,
             roles: assigned.roles(),
-            note: RedbNote::new(assigned.schema, &assigned.layout, format).in_files(names),
+            note: RedbNote::new(assigned.schema, &assigned.layout, format).with_files(names),
             faults,
             evidence: evidence(&commit, close_status, &assigned),
             files: [StoreFile { path: path.to_owned(), size_bytes }],
@@ -257,7 +257,7 @@ impl FileLayout {
         let note = RedbNote::new(self.schema, &self.layout, self.format);
         LogState {
             schema: Some(self.schema.name().to_owned()),
-            note: note.in_files(Some(names.clone())).write(),
+            note: note.with_files(Some(names.clone())).write(),
             ..LogState::default()
         }
     }
@@ -371,7 +371,7 @@ impl LogSource for RedbStore {
             stable,
             bounds: bounds(&self.pages, tables.log.as_ref())?,
             schema: Some(schema.name().to_owned()),
-            note: self.note.clone().of_group(tables, &self.assigned.layout).write(),
+            note: self.note.clone().with_absent_tables(tables, &self.assigned.layout).write(),
             ..LogState::default()
         };
         stable::interpret(&mut state, schema.codec, &self.assigned.layout.confs);

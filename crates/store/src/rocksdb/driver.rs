@@ -62,7 +62,7 @@ fn groups_in(fs: &dyn Fs, names: &[PathBuf]) -> Vec<PathBuf> {
 
 /// Whether `log` is the log directory of a SOFAJRaft group, even if it is empty or missing.
 fn is_sofa_log(fs: &dyn Fs, log: &Path) -> bool {
-    log.ends_with(LOG) && layouts::of_surroundings(fs, log).is_some()
+    log.ends_with(LOG) && layouts::detect_layout_from_surroundings(fs, log).is_some()
 }
 
 /// The expected path of a group's missing log. `dir` is the group directory. `None` if the log

@@ -239,7 +239,10 @@ pub fn path_beside(dir: &Path, name: &str) -> PathBuf {
 
 /// Recognises the layout of a missing or damaged database in `dir` by its surroundings. SOFAJRaft
 /// keeps a state file next to its database, and Nacos keeps its databases at known paths.
-pub fn of_surroundings(fs: &dyn Fs, dir: &Path) -> Option<(&'static Layout, ValueCodec)> {
+pub fn detect_layout_from_surroundings(
+    fs: &dyn Fs,
+    dir: &Path,
+) -> Option<(&'static Layout, ValueCodec)> {
     let exists = |place: &StatePlace| match place {
         StatePlace::File(name, _) => {
             is_nacos_log(dir) || fs.symlink_metadata(&path_beside(dir, name)).is_ok()

@@ -75,7 +75,7 @@ pub struct RocksDbStore {
     groups: BTreeMap<GroupId, Group>,
     faults: Vec<Fault>,
     /// TiKV's cluster id and store id, if known.
-    ident: Option<(u64, u64)>,
+    cluster_and_store_id: Option<(u64, u64)>,
     /// Keeps servers from writing while the store is open.
     _lock: Option<Box<dyn Held>>,
 }
@@ -90,7 +90,7 @@ struct Group {
     /// TiKV's `RaftLocalState` of the region: its hard state and last index.
     local: Option<LocalState>,
     /// What TiKV stores about the region outside the log.
-    applied: RegionMetadata,
+    region_metadata: RegionMetadata,
 }
 
 impl RocksDbStore {
@@ -112,8 +112,15 @@ impl RocksDbStore {
         let database = Database::open(fs, dir, &|_| Some(&[]))?;
         let faults = database.faults().to_vec();
         let groups = BTreeMap::new();
-        let mut store =
-            RocksDbStore { database, layout, codec, groups, faults, ident: None, _lock: lock };
+        let mut store = RocksDbStore {
+            database,
+            layout,
+            codec,
+            groups,
+            faults,
+            cluster_and_store_id: None,
+            _lock: lock,
+        };
         match layout.keys {
             Keys::Index => store.read_log(fs.as_ref(), dir, alone)?,
             Keys::Regions => {
@@ -143,7 +150,7 @@ impl RocksDbStore {
 
     /// TiKV's store id, if known.
     pub(super) fn store_id(&self) -> Option<u64> {
-        self.ident.map(|(_, store)| store)
+        self.cluster_and_store_id.map(|(_, store)| store)
     }
 
     /// Warns about deleting the directory of a log that SOFAJRaft cannot use. Operators are often
@@ -353,7 +360,7 @@ impl RocksDbStore {
     /// Adds TiKV's apply state to each region, and reports the regions that keep TiKV from
     /// starting.
     fn read_applied(&mut self, tikv: TikvDatabase) -> Result<(), StoreError> {
-        self.ident = tikv.ident;
+        self.cluster_and_store_id = tikv.ident;
         self.faults.extend(tikv.faults);
         let nothing = Group::default();
         for (region, applied) in tikv.regions {
@@ -380,7 +387,7 @@ impl RocksDbStore {
             self.faults.extend(refusal);
             if let Some(group) = self.groups.get_mut(&name) {
                 group.state.snapshot = applied.apply.as_ref().and_then(snapshot_of);
-                group.applied = applied;
+                group.region_metadata = applied;
             }
         }
         Ok(())
@@ -504,7 +511,7 @@ fn leftover_files_fault(database: &Database) -> Option<Fault> {
 fn layout_in(fs: &dyn Fs, dir: &Path) -> Result<(&'static Layout, ValueCodec), StoreError> {
     let sample = sample(fs, dir);
     let found = sample.as_ref().ok().and_then(layouts::detect_layout);
-    if let Some(found) = found.or_else(|| layouts::of_surroundings(fs, dir)) {
+    if let Some(found) = found.or_else(|| layouts::detect_layout_from_surroundings(fs, dir)) {
         return Ok(found);
     }
     let sample = sample?;
@@ -566,17 +573,17 @@ impl Store for RocksDbStore {
     }
 
     fn applied_in(&self, group: &GroupId) -> Option<LogIndex> {
-        let applied = &self.groups.get(group)?.applied;
+        let applied = &self.groups.get(group)?.region_metadata;
         applied.apply.map(|apply| LogIndex(apply.applied))
     }
 
     fn members_in(&self, group: &GroupId) -> Vec<Server> {
         let group = self.groups.get(group);
-        group.map_or(Vec::new(), |group| group.applied.region.members.clone())
+        group.map_or(Vec::new(), |group| group.region_metadata.region.members.clone())
     }
 
     fn joint_voters_in(&self, group: &GroupId) -> Option<[Vec<String>; 2]> {
-        self.groups.get(group)?.applied.region.joint.clone()
+        self.groups.get(group)?.region_metadata.region.joint.clone()
     }
 
     /// Opening the store has already checked the write-ahead logs, the MANIFEST and the table

@@ -89,7 +89,7 @@ impl KnownEntries {
     }
 
     /// Whether an entry of `term` can be at `index`, given that terms never decrease along the log.
-    pub(crate) fn allows(&self, index: LogIndex, term: Term) -> bool {
+    pub(crate) fn can_have_term_at(&self, index: LogIndex, term: Term) -> bool {
         let at = self.runs.partition_point(|(range, _)| range.last() < index);
         let before = at.checked_sub(1).and_then(|at| self.runs.get(at));
         let after = self.runs.get(at);

@@ -405,7 +405,7 @@ pub(super) fn snapshots(
                 servers: members(&contents.members),
                 membership_index: LogIndex(file.index),
                 size_bytes: file.size_bytes,
-                proof: Some(super::VerifyMethod::Snap(file, severity)),
+                verify_method: Some(super::VerifyMethod::Snap(file, severity)),
             }),
             Err(kind) => faults.push(fault(&file, kind, severity)),
         }

@@ -74,7 +74,7 @@ pub struct Snapshot {
     /// Size of the state. For hashicorp/raft, this is the size recorded in `meta.json`.
     pub size_bytes: u64,
     /// How to verify the snapshot; `None` if raftlog cannot.
-    proof: Option<VerifyMethod>,
+    verify_method: Option<VerifyMethod>,
 }
 
 /// How to verify a snapshot.
@@ -295,7 +295,7 @@ impl Snapshots {
                 servers: Vec::new(),
                 membership_index: LogIndex(0),
                 size_bytes: fs.metadata(&path).map_err(io_error("access", &path))?.size_bytes,
-                proof: None,
+                verify_method: None,
             });
         }
         list.sort_by_key(|one| std::cmp::Reverse((one.term, one.index)));
@@ -321,7 +321,8 @@ impl Snapshots {
             let is_known = known(LogId { index: one.index, term: one.term });
             if !is_known {
                 let what = "a snapshot without a marker in the log";
-                faults.push(ignored(&dir.join(&one.id), what).as_severity(Severity::Info));
+                faults
+                    .push(ignored_path_fault(&dir.join(&one.id), what).as_severity(Severity::Info));
             }
             is_known
         });
@@ -385,7 +386,7 @@ impl Snapshots {
         let mut suggests_fix = false;
         for snapshot in &self.list {
             let mut fault = None;
-            if let Some(proof) = &snapshot.proof {
+            if let Some(proof) = &snapshot.verify_method {
                 let before = checked.checked_bytes;
                 let mut reached = |bytes: u64| progress(before.saturating_add(bytes));
                 let result = proof.check(self.fs.as_ref(), level, &mut reached)?;
@@ -401,7 +402,7 @@ impl Snapshots {
             }
             checked.faults.extend(fault);
         }
-        let first = self.list.first().and_then(|first| first.proof.as_ref());
+        let first = self.list.first().and_then(|first| first.verify_method.as_ref());
         let is_hashicorp = matches!(first, Some(VerifyMethod::State(_)));
         // R109 is the code for damaged snapshots.
         let broken = checked.faults.iter_mut().find(|fault| fault.code == Code::R109);
@@ -470,7 +471,7 @@ impl Snapshots {
             let name = path.file_name().map(|name| name.to_string_lossy().into_owned());
             let name = name.unwrap_or_default();
             if name.ends_with(UNFINISHED_SUFFIX) {
-                self.faults.push(ignored(&path, "a snapshot that was never finished"));
+                self.faults.push(ignored_path_fault(&path, "a snapshot that was never finished"));
                 continue;
             }
             match self.read_snapshot(&path, &name)? {
@@ -499,14 +500,14 @@ impl Snapshots {
     ) -> Result<Result<Snapshot, Box<Fault>>, StoreError> {
         let file = path.join(META);
         let Some(bytes) = bytes_at(self.fs.as_ref(), &file, 0, JSON_BYTES_MAX)? else {
-            return Ok(Err(Box::new(ignored(path, "a snapshot without meta.json"))));
+            return Ok(Err(Box::new(ignored_path_fault(path, "a snapshot without meta.json"))));
         };
         let place = Place { file: Arc::from(file), offset_bytes: 0, len_bytes: bytes.len() as u64 };
         let meta = match meta::read(&bytes) {
             Ok(meta) => meta,
             Err(why) => {
                 let what = format!("a snapshot whose meta.json cannot be read: {why}");
-                let fault = ignored(path, &what).at(place);
+                let fault = ignored_path_fault(path, &what).at(place);
                 return Ok(Err(Box::new(fault)));
             }
         };
@@ -559,7 +560,7 @@ impl Snapshots {
             servers: meta.servers,
             membership_index: meta.membership_index,
             size_bytes: meta.size_bytes,
-            proof: Some(VerifyMethod::State(Box::new(state_description))),
+            verify_method: Some(VerifyMethod::State(Box::new(state_description))),
         }))
     }
 }
@@ -612,7 +613,7 @@ fn is_absent(error: &io::Error) -> bool {
 }
 
 /// The fault for a file or directory that servers ignore (R117).
-fn ignored(path: &Path, what: &str) -> Fault {
+fn ignored_path_fault(path: &Path, what: &str) -> Fault {
     let found = format!("{}: {what}; servers ignore it", path.display());
     fault_with_message(Code::R117, found).at(Place {
         file: Arc::from(path),

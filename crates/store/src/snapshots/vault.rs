@@ -54,7 +54,7 @@ pub(crate) fn snapshot(
         Ok(None) => Ok(None),
         Ok(Some(mut snapshot)) => {
             snapshot.size_bytes = size_bytes;
-            snapshot.proof = Some(VerifyMethod::Vault(path));
+            snapshot.verify_method = Some(VerifyMethod::Vault(path));
             Ok(Some(Ok(snapshot)))
         }
         Err(StoreError::Fault(fault)) => Ok(Some(Err(Box::new(unreadable(&path, &fault))))),
@@ -104,8 +104,8 @@ fn unreadable(path: &Path, fault: &Fault) -> Fault {
     fault_with_message(Code::R109, found).at(fault.place.clone().unwrap_or(place))
 }
 
-/// Describes the last applied entry as a snapshot, leaving `size_bytes` and `proof` unset. `None`
-/// if no entry was applied.
+/// Describes the last applied entry as a snapshot, leaving `size_bytes` and `verify_method` unset.
+/// `None` if no entry was applied.
 fn applied_snapshot(pages: &Pages, root: Root) -> Result<Option<Snapshot>, StoreError> {
     let (list, faults) = buckets(pages, root)?;
     let Some(config) = list.into_iter().find(|bucket| bucket.name == CONFIG) else {
@@ -132,7 +132,7 @@ fn applied_snapshot(pages: &Pages, root: Root) -> Result<Option<Snapshot>, Store
         servers,
         membership_index,
         size_bytes: 0,
-        proof: None,
+        verify_method: None,
     }))
 }
 

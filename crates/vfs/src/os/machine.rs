@@ -8,12 +8,12 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 /// The peak memory of a running process, in bytes.
 pub fn peak_memory_bytes(pid: u32) -> Option<u64> {
-    bytes_in_line(&format!("/proc/{pid}/status"), "VmHWM:")
+    read_size_from_procfs(&format!("/proc/{pid}/status"), "VmHWM:")
 }
 
 /// The machine's total memory, in bytes.
 pub fn memory_bytes() -> Option<u64> {
-    bytes_in_line("/proc/meminfo", "MemTotal:")
+    read_size_from_procfs("/proc/meminfo", "MemTotal:")
 }
 
 /// The model of the first processor.
@@ -46,7 +46,7 @@ pub fn reader_has_left(output: impl AsFd) -> bool {
 }
 
 /// The number in the line of `path` that begins with `key`, converted from KiB to bytes.
-fn bytes_in_line(path: &str, key: &str) -> Option<u64> {
+fn read_size_from_procfs(path: &str, key: &str) -> Option<u64> {
     let text = fs::read_to_string(path).ok()?;
     let line = text.lines().find(|line| line.starts_with(key))?;
     let kib: u64 = line.split_whitespace().nth(1)?.parse().ok()?;
@@ -71,6 +71,6 @@ mod tests {
         let peak = peak_memory_bytes(std::process::id()).expect("a running process");
         let memory = memory_bytes().expect("a machine");
         assert!(peak > 0 && peak < memory, "{peak} of {memory}");
-        assert_eq!(bytes_in_line("/proc/meminfo", "NoSuchLine:"), None);
+        assert_eq!(read_size_from_procfs("/proc/meminfo", "NoSuchLine:"), None);
     }
 }

@@ -18,7 +18,7 @@ pub(super) struct ProcessCounts {
     /// Processes that were examined.
     examined: u64,
     /// Processes that could not be examined for lack of permission.
-    hidden: u64,
+    permission_denied: u64,
 }
 
 /// The pid and the `/proc` directory of every other process, oldest first, so that a server is
@@ -56,7 +56,8 @@ pub(super) fn visit_descriptors(
             Err(error) => {
                 // Count only a lack of permission. Any other error means that the process has
                 // ended.
-                counts.hidden += u64::from(error.kind() == io::ErrorKind::PermissionDenied);
+                counts.permission_denied +=
+                    u64::from(error.kind() == io::ErrorKind::PermissionDenied);
                 continue;
             }
         };
@@ -85,8 +86,8 @@ pub(super) fn writers(path: &Path) -> io::Result<Writers> {
     });
     Ok(match writer {
         Some(pid) => Writers::Seen(Holder { pid: Some(pid), name: process_name(pid) }),
-        None if counts.examined + counts.hidden == 0 => Writers::Unknown,
-        None => Writers::NoneSeen { hidden: counts.hidden },
+        None if counts.examined + counts.permission_denied == 0 => Writers::Unknown,
+        None => Writers::NoneSeen { hidden: counts.permission_denied },
     })
 }
 

@@ -269,10 +269,10 @@ impl Images {
         if self.disk.profile == Profile::StrictPosix {
             let keep = |event: &NameEvent| draw.keeps(event.call, dice);
             let kept = KeptNames::choose(&self.disk.name_events, keep);
-            return self.known_layout(kept, Surviving::ALL);
+            return self.cached_layout(kept, Surviving::ALL);
         }
         let surviving = draw.surviving(&self.journal(), dice);
-        self.known_layout(self.names_in(surviving), surviving)
+        self.cached_layout(self.names_in(surviving), surviving)
     }
 
     /// A digest of all names and contents of a chosen image.
@@ -373,7 +373,9 @@ impl Images {
             let layout = self.new_layout(kept, surviving, self.len);
             // If a directory did not survive, the changes inside it make no difference. So
             // different sets of kept names can give the same layout, which is listed only once.
-            if self.disk.profile == Profile::StrictPosix && !seen.insert(layout.tree.identity) {
+            if self.disk.profile == Profile::StrictPosix
+                && !seen.insert(layout.tree.paths_and_inodes_digest)
+            {
                 continue;
             }
             self.len = self.len.saturating_add(layout.count);
@@ -409,7 +411,7 @@ impl Images {
         pending
     }
 
-    fn known_layout(&mut self, kept: KeptNames, surviving: Surviving) -> Arc<Layout> {
+    fn cached_layout(&mut self, kept: KeptNames, surviving: Surviving) -> Arc<Layout> {
         let key = (kept, surviving.end());
         if let Some(layout) = self.known_layouts.get(&key) {
             return Arc::clone(layout);

@@ -77,7 +77,7 @@ pub(super) struct Tree {
     /// A digest of the paths of all directories.
     pub(super) dirs_digest: u128,
     /// A digest of all paths together with their inode numbers.
-    pub(super) identity: u128,
+    pub(super) paths_and_inodes_digest: u128,
 }
 
 pub(super) struct TreeFile {
@@ -90,7 +90,12 @@ pub(super) struct TreeFile {
 impl Tree {
     /// The directory tree of `disk` if the changes in `kept` survive.
     pub(super) fn of(disk: &Disk, kept: &KeptNames) -> Tree {
-        let mut tree = Tree { dirs: Vec::new(), files: Vec::new(), dirs_digest: 0, identity: 0 };
+        let mut tree = Tree {
+            dirs: Vec::new(),
+            files: Vec::new(),
+            dirs_digest: 0,
+            paths_and_inodes_digest: 0,
+        };
         let mut waiting = vec![(ROOT, Vec::new())];
         let mut seen = HashSet::from([ROOT]);
         while let Some((ino, path)) = waiting.pop() {
@@ -106,7 +111,8 @@ impl Tree {
                 child_path.extend_from_slice(name.as_bytes());
                 let path_digest = xxh3_128(&child_path);
                 let name_digest = xxh3_128_with_seed(&child_path, child.0 as u64);
-                tree.identity = tree.identity.wrapping_add(name_digest);
+                tree.paths_and_inodes_digest =
+                    tree.paths_and_inodes_digest.wrapping_add(name_digest);
                 match disk.node(*child) {
                     Ok(Node::File(_)) => {
                         let path = Arc::from(Path::new(OsStr::from_bytes(&child_path)));

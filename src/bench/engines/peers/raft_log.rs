@@ -15,15 +15,15 @@ use crate::model::{Entry, IndexRange};
 
 /// One log for each group, because raft-log has no groups.
 pub(super) struct Log {
-    groups: Vec<Mutex<RaftLog<Bytes>>>,
+    groups: Vec<Mutex<RaftLog<ByteStringTypes>>>,
     sync_schedule: SyncSchedule,
 }
 
 /// The raft-log type configuration: entries are byte strings, keyed by term and index.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Bytes;
+struct ByteStringTypes;
 
-impl Types for Bytes {
+impl Types for ByteStringTypes {
     type LogId = (u64, u64);
     type LogPayload = Vec<u8>;
     type Vote = (u64, u64);
@@ -45,7 +45,7 @@ fn failed(error: impl std::fmt::Display) -> Error {
 
 impl Log {
     pub(super) fn open(setup: &Setup<'_>) -> Result<Log, Error> {
-        let open = |number: u32| -> Result<Mutex<RaftLog<Bytes>>, Error> {
+        let open = |number: u32| -> Result<Mutex<RaftLog<ByteStringTypes>>, Error> {
             let dir = setup.dir.join(format!("group-{number}"));
             let created = setup.fs.create_dir(&dir);
             created.map_err(|error| crate::model::IoError::new("create", &dir, error))?;
@@ -56,7 +56,7 @@ impl Log {
         Ok(Log { groups: groups?, sync_schedule: SyncSchedule::new(setup, setup.cell.durability) })
     }
 
-    fn group(&self, group: u32) -> Result<MutexGuard<'_, RaftLog<Bytes>>, Error> {
+    fn group(&self, group: u32) -> Result<MutexGuard<'_, RaftLog<ByteStringTypes>>, Error> {
         let log = find_by_group(&self.groups, group, Engine::RaftLog)?;
         Ok(log.lock().unwrap_or_else(PoisonError::into_inner))
     }

@@ -142,7 +142,8 @@ fn differences(page: u64, bytes: &[u8], count: usize) -> Option<Vec<(usize, u8)>
     let mut is_undecided = false;
     for n in 0..count {
         let element = HEADER_BYTES + ELEMENT_BYTES * n;
-        let (index, end) = entry(&buffer, (element, start), n + 1 == count, previous)?;
+        let (index, end) =
+            index_and_end_of_entry(&buffer, (element, start), n + 1 == count, previous)?;
         let follows = previous.and_then(LogIndex::next) == Some(index);
         let has_other_key = bytes.get(start..start + KEY_BYTES) != Some(&index.0.to_be_bytes());
         if !follows && (is_undecided || has_other_key && n > 0) {
@@ -165,7 +166,7 @@ fn differences(page: u64, bytes: &[u8], count: usize) -> Option<Vec<(usize, u8)>
 /// the next element. Either field may be wrong, so an end is accepted only if the value decodes up
 /// to exactly that offset and has a higher index than `previous`, the index of the previous entry.
 /// Returns `None` if neither end is accepted.
-fn entry(
+fn index_and_end_of_entry(
     buffer: &SharedBytes,
     (element, start): (usize, usize),
     is_last: bool,

@@ -23,9 +23,9 @@ use raftlog_vfs::os::OsFs;
 const FIRST_SEGMENT: usize = 0;
 
 /// A segment in memory.
-struct Bytes(Vec<u8>);
+struct InMemorySegment(Vec<u8>);
 
-impl crate::window::ReadAt for Bytes {
+impl crate::window::ReadAt for InMemorySegment {
     fn read_at(&self, offset: u64, buf: &mut [u8]) -> std::io::Result<usize> {
         let from = &self.0[usize::try_from(offset).unwrap()..];
         let len = from.len().min(buf.len());
@@ -94,7 +94,7 @@ fn scanning_reserved_space_can_be_cancelled() {
 fn in_memory(wal: &WalBuilder) -> Vec<Segment> {
     let segments = wal.segments.iter().enumerate().map(|(at, (name, bytes))| {
         let source = crate::window::Source {
-            file: Arc::new(Bytes(bytes.clone())),
+            file: Arc::new(InMemorySegment(bytes.clone())),
             path: Arc::from(std::path::Path::new(name)),
             size_bytes: bytes.len() as u64,
         };

@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::path::Path;
 
 use crate::StoreError;
-use crate::etcd_wal::format::{CHECKSUM, Length, Record, WORD_BYTES};
+use crate::etcd_wal::format::{CHECKSUM, FrameLength, Record, WORD_BYTES};
 use crate::etcd_wal::frames::{Frame, Frames, Stop};
 use crate::etcd_wal::segments::{intact_metadata, open_segments};
 use crate::etcd_wal::tail::next_checksum_chains_from;
@@ -174,7 +174,7 @@ fn wrong_byte_in_head(bytes: &[u8], checksum: u32) -> Option<(usize, u8)> {
 /// Checksum and data range of the first frame in `bytes`, if it has the form that etcd writes.
 fn canonical_frame(bytes: &[u8]) -> Option<(u32, Range<usize>)> {
     let word = u64_at(bytes, 0)?;
-    let length = Length::of(word);
+    let length = FrameLength::of(word);
     let end = usize::try_from(WORD_BYTES.checked_add(length.record_bytes)?).ok()?;
     let record =
         Record::read_canonical(bytes.get(8..end)?).filter(|_| length.is_canonical(word))?;

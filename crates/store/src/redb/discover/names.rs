@@ -21,7 +21,7 @@ pub(super) fn common_pattern(names: &[&str]) -> Option<Names> {
     let (first, rest) = names.split_first().filter(|(_, rest)| !rest.is_empty())?;
     let before = rest.iter().fold(*first, |common, name| common_prefix(common, name));
     let after = rest.iter().fold(*first, |common, name| common_suffix(common, name));
-    let before = before_numbers(names, before)
+    let before = prefix_before_number(names, before)
         .or_else(|| before.rfind(SEPARATORS).and_then(|at| before.get(..=at)));
     let after = after.find(SEPARATORS).and_then(|at| after.get(at..)).unwrap_or("");
     let shortest = names.iter().map(|name| name.len()).min().unwrap_or_default();
@@ -100,7 +100,7 @@ fn pattern(before: &str, after: &str) -> Names {
 
 /// The text before the number, if all names end in a number and differ only there. `common` is
 /// their common prefix.
-fn before_numbers<'n>(names: &[&str], common: &'n str) -> Option<&'n str> {
+fn prefix_before_number<'n>(names: &[&str], common: &'n str) -> Option<&'n str> {
     let before = common.trim_end_matches(|c: char| c.is_ascii_digit());
     let ends_with_number = |name: &&str| {
         let rest = name.strip_prefix(before).unwrap_or_default();

@@ -155,7 +155,7 @@ pub(super) enum Contents {
 pub(super) enum Doubt {
     NoVote,
     /// The vote or hard state does not agree with the rows.
-    OtherTerm,
+    VoteDisagrees,
     /// The table that may hold the vote or hard state is damaged.
     DamagedPage,
 }
@@ -246,7 +246,7 @@ impl<'p> Examiner<'p> {
             return Ok(Some(Contents::Log(*codec)));
         }
         let doubt = |evidence| match evidence {
-            VoteEvidence::Contradicts => Doubt::OtherTerm,
+            VoteEvidence::Contradicts => Doubt::VoteDisagrees,
             VoteEvidence::MayBeOnDamagedPage => Doubt::DamagedPage,
             VoteEvidence::None | VoteEvidence::Agrees => Doubt::NoVote,
         };

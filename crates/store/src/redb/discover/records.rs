@@ -16,7 +16,7 @@ use raftlog_model::{Code, GroupId, StableMap};
 
 /// Maximum number of record tables without a common name pattern. No program has this many. Each
 /// new table is compared with all earlier ones, so without a limit the time would be quadratic.
-const RECORDS_MAX: usize = 100;
+const RECORD_TABLES_MAX: usize = 100;
 
 /// Whether one of the stable keys is a record that every node has, such as a vote or a hard state.
 pub(super) fn has_record(
@@ -101,7 +101,7 @@ pub(super) fn find_record_tables(
         if covers(&with_term, &table.name) || covers(&others, &table.name) {
             continue;
         }
-        if with_term.len() + others.len() >= RECORDS_MAX {
+        if with_term.len() + others.len() >= RECORD_TABLES_MAX {
             return Err(too_many_records(pages));
         }
         let same_types = candidates.iter().filter(|other| other.table.types() == table.types());
@@ -117,7 +117,7 @@ pub(super) fn find_record_tables(
     if candidates.iter().all(|one| !one.has_term) {
         let damaged = candidates.iter().filter(|one| one.is_damaged);
         let damaged = damaged.filter(|one| !covers(&record_tables, &one.table.name));
-        let damaged = damaged.map(|one| one.records.clone()).take(RECORDS_MAX);
+        let damaged = damaged.map(|one| one.records.clone()).take(RECORD_TABLES_MAX);
         let damaged: Vec<RecordTables> = damaged.collect();
         record_tables.extend(damaged);
     }
@@ -133,7 +133,7 @@ fn too_many_records(pages: &Pages) -> StoreError {
     StoreError::Ambiguous {
         path: pages.path().to_path_buf(),
         what: format!(
-            "more than {RECORDS_MAX} tables hold votes or other Raft records; name the table of \
+            "more than {RECORD_TABLES_MAX} tables hold votes or other Raft records; name the table of \
              the log with --redb-logs-table and the table of its vote with --redb-conf-table"
         ),
         candidates: Vec::new(),

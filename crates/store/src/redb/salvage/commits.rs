@@ -42,7 +42,7 @@ pub struct FoundTables {
     pub surviving_subtrees: Vec<Table>,
     /// Whether the newest commit certainly uses the `surviving_subtrees`. This is known for a file
     /// that was closed, because such a file records the pages that are in use.
-    pub are_parts_in_use: bool,
+    pub are_subtrees_in_use: bool,
     /// How many of the newest commit's tables were not found, or were found only in an older
     /// version.
     pub missing: u64,
@@ -102,7 +102,7 @@ pub fn find_tables(
         }
     };
     let Some(unlisted) = unlisted else {
-        let (parts, are_parts_in_use) = parts_without_root(pages, newest, &own, &tables)?;
+        let (parts, are_parts_in_use) = find_surviving_subtrees(pages, newest, &own, &tables)?;
         return Ok(FoundTables {
             older: assign_like(pages, &log, &older)?,
             assigned: log,
@@ -110,7 +110,7 @@ pub fn find_tables(
             faults,
             renamed_groups: BTreeSet::new(),
             surviving_subtrees: parts,
-            are_parts_in_use,
+            are_subtrees_in_use: are_parts_in_use,
             missing: 0,
         });
     };
@@ -128,7 +128,7 @@ pub fn find_tables(
         faults,
         renamed_groups: completed.renamed_groups,
         surviving_subtrees: completed.parts,
-        are_parts_in_use: unlisted.in_use.is_some(),
+        are_subtrees_in_use: unlisted.in_use.is_some(),
         missing: table_count.saturating_sub(completed.newest.len() as u64),
     })
 }
@@ -156,7 +156,7 @@ fn no_log_error(
 
 /// If the file holds a single log and its root page is damaged, finds the surviving subtrees. Also
 /// returns whether the newest commit is known to use them.
-fn parts_without_root(
+fn find_surviving_subtrees(
     pages: &Pages,
     newest: &Slot,
     own: &AssignedTables,

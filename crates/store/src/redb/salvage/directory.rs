@@ -225,7 +225,7 @@ impl Salvage for RedbDirectorySalvage {
         match self.contents_by_group.get(group) {
             Some(Contents::Log(salvage, inner_group)) => {
                 let state = salvage.state(inner_group);
-                let note = RedbNote::read(&state.note).in_files(Some(self.names.clone()));
+                let note = RedbNote::read(&state.note).with_files(Some(self.names.clone()));
                 LogState { note: note.write(), ..state }
             }
             Some(Contents::NoEntry(found)) => found.0.clone(),

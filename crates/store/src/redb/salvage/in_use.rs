@@ -24,7 +24,7 @@ use crate::redb::tables::read_tables;
 use raftlog_model::SharedBytes;
 use raftlog_model::bytes::{u32_at, u64_at};
 
-pub struct InUse {
+pub struct PagesInUse {
     regions: BTreeMap<u64, Region>,
 }
 
@@ -41,10 +41,10 @@ const REGION_OF_REDB_3: u8 = 3;
 /// The first key byte of the transaction row, in redb 2 and redb 3 respectively.
 const TRANSACTION: [u8; 2] = [2, 5];
 
-impl InUse {
+impl PagesInUse {
     /// The pages that `commit` uses, as redb recorded them. Returns `None` if `commit` is not the
     /// one that redb made when it closed the file, or if the table `allocator_state` is damaged.
-    pub fn read(pages: &Pages, commit: &Slot) -> Result<Option<InUse>, StoreError> {
+    pub fn read(pages: &Pages, commit: &Slot) -> Result<Option<PagesInUse>, StoreError> {
         let (tables, _) = read_tables(pages, commit.system)?;
         let Some(table) = tables.iter().find(|table| table.name == "allocator_state") else {
             return Ok(None);
@@ -71,7 +71,7 @@ impl InUse {
                 }
             }
         }
-        Ok((transaction == Some(commit.transaction)).then_some(InUse { regions }))
+        Ok((transaction == Some(commit.transaction)).then_some(PagesInUse { regions }))
     }
 
     /// Whether the commit uses a page.

@@ -11,7 +11,7 @@ pub struct Begin {
     /// Entries before this index are left out.
     pub at: LogIndex,
     /// Whether `at` is certain, assuming that the log had no holes before the damage.
-    pub is_sure: bool,
+    pub is_certain: bool,
 }
 
 impl Recovered {
@@ -37,7 +37,7 @@ impl Recovered {
         is_bounded: bool,
     ) -> Begin {
         let known = &mut self.known;
-        let Some(last) = known.last() else { return Begin { at: LogIndex(0), is_sure: false } };
+        let Some(last) = known.last() else { return Begin { at: LogIndex(0), is_certain: false } };
         let by_rows = rows.map(|rows| LogIndex(last.0.saturating_add(1).saturating_sub(rows)));
         // Whether no entry was lost after the last known one.
         let is_end_known = known.damaged.iter().all(|(_, end)| end.is_some_and(|end| end <= last));
@@ -61,7 +61,7 @@ impl Recovered {
             *range = rest.unwrap_or(*range);
             rest.is_some()
         });
-        Begin { at, is_sure }
+        Begin { at, is_certain: is_sure }
     }
 
     /// Reports the missing entries. `rows` is the recorded row count, if known.

@@ -82,7 +82,7 @@ pub fn complete_tables(
             // Without knowing which pages are in use, we might pick a stale record table that lacks
             // the latest vote.
             if knows_used_pages {
-                completed.add_records(unlisted, form.codec)?;
+                completed.add_record_table(unlisted, form.codec)?;
             }
             return Ok(completed);
         }
@@ -96,7 +96,7 @@ pub fn complete_tables(
     }
     if knows_used_pages {
         completed.add_logs(found, &mut named_logs, is_only_log)?;
-        completed.add_records(unlisted, form.codec)?;
+        completed.add_record_table(unlisted, form.codec)?;
     } else {
         completed.add_uncertain(found, &mut named_logs, (is_only_log, table_count))?;
     }
@@ -164,7 +164,7 @@ impl CompletedTables {
     /// Adds the record table, which holds the term, the vote and other state. The table is added
     /// only if the file has a single log, because otherwise it is unknown to which log the table
     /// belongs.
-    fn add_records(
+    fn add_record_table(
         &mut self,
         unlisted: &UnlistedTables<'_>,
         codec: ValueCodec,

@@ -125,7 +125,7 @@ pub fn newest_entries(
             if !recent.add(child) || !long.is_worth_reading(pages, child, &shape)? {
                 continue;
             }
-            let leaf = match pages.node(child, &shape) {
+            let leaf = match pages.read_node(child, &shape) {
                 Ok(Node::Leaf(leaf)) => leaf,
                 Ok(Node::Branch(_)) | Err(StoreError::Fault(_)) => continue,
                 Err(error) => return Err(error),

@@ -38,7 +38,7 @@ pub fn runs_in(leaf: &Leaf, log: &GroupLog) -> Vec<LeafRun> {
 /// Reads the entries of a run, in ascending order. Entries that have disappeared since the run was
 /// found are skipped. That only happens if another program writes to the file despite the lock.
 pub fn read_run(pages: &Pages, log: &GroupLog, run: &LeafRun) -> Vec<Result<Located, StoreError>> {
-    let leaf = match pages.node(run.leaf, &log.table.shape(LOG_PAGE_NAME)) {
+    let leaf = match pages.read_node(run.leaf, &log.table.shape(LOG_PAGE_NAME)) {
         Ok(Node::Leaf(leaf)) => leaf,
         Ok(Node::Branch(_)) | Err(StoreError::Fault(_)) => return Vec::new(),
         Err(error) => return vec![Err(error)],

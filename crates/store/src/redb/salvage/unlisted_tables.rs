@@ -12,7 +12,7 @@ use crate::redb::format::{Child, PAGE_BYTES, PageNumber, Slot};
 use crate::redb::page::Shape;
 use crate::redb::page_reader::Pages;
 use crate::redb::salvage::commits::tables_in_page;
-use crate::redb::salvage::in_use::InUse;
+use crate::redb::salvage::in_use::PagesInUse;
 use crate::redb::salvage::old_pages::{LongPages, RecentChildren, children_of};
 use crate::redb::tables::Table;
 use raftlog_model::Fault;
@@ -26,7 +26,7 @@ const WIDTHS: [Option<usize>; 3] = [Some(8), Some(16), None];
 pub struct UnlistedTables<'p> {
     pub pages: &'p Pages,
     /// The pages that the newest commit uses, if that is known.
-    pub in_use: Option<InUse>,
+    pub in_use: Option<PagesInUse>,
     /// Pages that a branch refers to, and that therefore cannot be roots.
     with_parent: PageSet,
     /// Checksums of the pages that are too long to read repeatedly. There is one set for each of
@@ -92,7 +92,8 @@ impl<'p> UnlistedTables<'p> {
         newest: &Slot,
         faults: &[Fault],
     ) -> Result<UnlistedTables<'p>, StoreError> {
-        let (in_use, listed_tables) = (InUse::read(pages, newest)?, listed_tables(pages, faults)?);
+        let (in_use, listed_tables) =
+            (PagesInUse::read(pages, newest)?, listed_tables(pages, faults)?);
         let (with_parent, long, recent) = Default::default();
         let mut unlisted = UnlistedTables {
             pages,
@@ -129,7 +130,7 @@ impl<'p> UnlistedTables<'p> {
             if !long.is_worth_reading(self.pages, child, &shape)? {
                 continue;
             }
-            match self.pages.node(child, &shape) {
+            match self.pages.read_node(child, &shape) {
                 Ok(_) => return Ok(true),
                 Err(StoreError::Fault(_)) => {}
                 Err(error) => return Err(error),
@@ -162,7 +163,7 @@ impl<'p> UnlistedTables<'p> {
         for table in &self.listed_tables {
             let root = table.root().filter(|root| self.is_root(root.page));
             let Some(root) = root.filter(|_| !known.contains(&*table.name)) else { continue };
-            match self.pages.node(root, &table.shape("a page of a table")) {
+            match self.pages.read_node(root, &table.shape("a page of a table")) {
                 Ok(_) => _ = found.entry(&table.name).or_insert(table),
                 Err(StoreError::Fault(_)) => {}
                 Err(error) => return Err(error),

@@ -42,7 +42,7 @@ struct Input<'d> {
 enum Rest<'d> {
     /// Nothing comes after `next`: the input is an unreadable table, which is a single lost range.
     Nothing,
-    Logs(LoggedRange<'d>),
+    WriteAheadLogs(LoggedRange<'d>),
     /// Tables that do not overlap, sorted by key.
     Tables {
         tables: &'d [Table],
@@ -79,7 +79,7 @@ impl<'d> Rest<'d> {
     ) -> Result<Option<Found>, StoreError> {
         let (tables, open, from) = match self {
             Rest::Nothing => return Ok(None),
-            Rest::Logs(rows) => {
+            Rest::WriteAheadLogs(rows) => {
                 return Ok(rows.next().map(|(key, row)| Found::Version(row.version(key))));
             }
             Rest::Tables { tables, open, from } => (tables, open, from),
@@ -104,7 +104,7 @@ impl<'d> Rest<'d> {
     fn seek(&mut self, family: &'d OpenFamily, key: &[u8]) {
         match self {
             Rest::Nothing => {}
-            Rest::Logs(rows) => *rows = family.logged.range(key),
+            Rest::WriteAheadLogs(rows) => *rows = family.logged.range(key),
             Rest::Tables { tables, open, from } => {
                 *from = key.to_vec();
                 let skipped = tables.partition_point(|table| table.file.largest.as_slice() < key);
@@ -131,7 +131,8 @@ impl<'d> Rows<'d> {
         let levels =
             family.tables.chunk_by(|a, b| a.file.level > 0 && a.file.level == b.file.level);
         let tables = levels.map(|tables| Rest::Tables { tables, open: None, from: Vec::new() });
-        let readable = std::iter::once(Rest::Logs(family.logged.range(from))).chain(tables);
+        let readable =
+            std::iter::once(Rest::WriteAheadLogs(family.logged.range(from))).chain(tables);
         let readable = readable.map(|rest| Input { next: None, rest });
         let lost = family.lost_ranges.iter().filter(|lost| lost.last.as_slice() >= from);
         let lost =

@@ -35,11 +35,11 @@ pub struct Table {
     /// Whether the index points to second-level index blocks instead of data blocks.
     is_two_level: bool,
     /// Whether the block lengths in the index are delta-encoded.
-    is_delta: bool,
+    has_delta_encoded_index: bool,
     /// Whether index keys omit the sequence number and type.
-    has_plain_keys: bool,
+    index_has_user_keys: bool,
     /// The sequence number of all rows, if the table was created externally and then ingested.
-    sequence: Option<u64>,
+    ingested_sequence: Option<u64>,
     /// Blocks other than data and index blocks.
     other_blocks: Vec<Handle>,
     /// Number of rows, including deletions.
@@ -81,9 +81,9 @@ impl Table {
             checksums: footer.checksums,
             index: footer.index,
             is_two_level: false,
-            is_delta: false,
-            has_plain_keys: false,
-            sequence: None,
+            has_delta_encoded_index: false,
+            index_has_user_keys: false,
+            ingested_sequence: None,
             other_blocks: vec![footer.meta],
             row_count: 0,
             deletion_count: 0,
@@ -112,7 +112,7 @@ impl Table {
             }
             table.other_blocks.push(handle);
         }
-        if let Some(sequence) = table.sequence {
+        if let Some(sequence) = table.ingested_sequence {
             deletions.iter_mut().for_each(|deletion| deletion.sequence = sequence);
         }
         Ok((table, deletions))
@@ -130,8 +130,10 @@ impl Table {
                     const TWO_LEVEL_INDEX: u32 = 2;
                     self.is_two_level = u32_at(bytes, 0) == Some(TWO_LEVEL_INDEX);
                 }
-                b"rocksdb.index.value.is.delta.encoded" => self.is_delta = number() != 0,
-                b"rocksdb.index.key.is.user.key" => self.has_plain_keys = number() != 0,
+                b"rocksdb.index.value.is.delta.encoded" => {
+                    self.has_delta_encoded_index = number() != 0
+                }
+                b"rocksdb.index.key.is.user.key" => self.index_has_user_keys = number() != 0,
                 b"rocksdb.num.entries" => self.row_count = number(),
                 b"rocksdb.deleted.keys" => self.deletion_count = number(),
                 b"rocksdb.column.family.id" => {
@@ -140,7 +142,9 @@ impl Table {
                 b"rocksdb.column.family.name" => {
                     self.family_name = String::from_utf8_lossy(bytes).into_owned();
                 }
-                b"rocksdb.external_sst_file.version" => self.sequence = Some(self.file.sequence),
+                b"rocksdb.external_sst_file.version" => {
+                    self.ingested_sequence = Some(self.file.sequence)
+                }
                 _ => {}
             }
         }
@@ -307,14 +311,17 @@ struct IndexEntry {
 
 impl Index {
     fn next(&mut self, table: &Table) -> Option<Result<IndexEntry, StoreError>> {
-        let handle = match self.rows.next_handle(table.is_delta, self.handle)? {
+        let handle = match self.rows.next_handle(table.has_delta_encoded_index, self.handle)? {
             Ok(handle) => handle,
             Err(error) => return Some(Err(error)),
         };
         self.handle = handle;
         let key = &self.rows.key;
-        let plain =
-            if table.has_plain_keys { Some(&key[..]) } else { split_key(key).map(|key| key.0) };
+        let plain = if table.index_has_user_keys {
+            Some(&key[..])
+        } else {
+            split_key(key).map(|key| key.0)
+        };
         Some(Ok(IndexEntry { last_key: plain.unwrap_or_default().to_vec(), handle }))
     }
 }
@@ -326,7 +333,7 @@ pub struct TableRows<'t> {
     /// The top level of the index.
     top: Option<Index>,
     /// The current second-level index block, if the index has two levels.
-    part: Option<Index>,
+    second_level: Option<Index>,
     /// The current data block.
     data: Option<Rows>,
     /// The last key of the current block, according to the index.
@@ -334,7 +341,7 @@ pub struct TableRows<'t> {
     /// The last key of the previous block, according to the index.
     previous_last_key: Vec<u8>,
     /// The last key that the current second-level index block covers.
-    part_last_key: Vec<u8>,
+    second_level_last_key: Vec<u8>,
     has_started: bool,
     /// Keys below this one are skipped.
     from: Vec<u8>,
@@ -350,11 +357,11 @@ impl<'t> TableRows<'t> {
             table,
             source: Source::open(fs, &table.path)?,
             top: None,
-            part: None,
+            second_level: None,
             data: None,
             last_key: table.file.smallest.clone(),
             previous_last_key: table.file.smallest.clone(),
-            part_last_key: Vec::new(),
+            second_level_last_key: Vec::new(),
             has_started: false,
             from: from.to_vec(),
             blocks: 0,
@@ -376,8 +383,8 @@ impl<'t> TableRows<'t> {
         if !wanted(&self.last_key) {
             self.data = None;
         }
-        if !wanted(&self.part_last_key) {
-            self.part = None;
+        if !wanted(&self.second_level_last_key) {
+            self.second_level = None;
         }
     }
 
@@ -389,7 +396,8 @@ impl<'t> TableRows<'t> {
                     Some(Ok(value)) => match version(rows, value) {
                         Some(version) if version.key < self.from => {}
                         Some(mut version) => {
-                            version.sequence = self.table.sequence.unwrap_or(version.sequence);
+                            version.sequence =
+                                self.table.ingested_sequence.unwrap_or(version.sequence);
                             return Ok(Some(Found::Version(version)));
                         }
                         None => {
@@ -447,11 +455,11 @@ impl<'t> TableRows<'t> {
             }
         }
         loop {
-            let is_part = self.part.is_some();
-            let index = if is_part { &mut self.part } else { &mut self.top };
+            let is_part = self.second_level.is_some();
+            let index = if is_part { &mut self.second_level } else { &mut self.top };
             let Some(entry) = index.as_mut().and_then(|index| index.next(table)) else {
                 if is_part {
-                    self.part = None;
+                    self.second_level = None;
                     continue;
                 }
                 return Ok(false);
@@ -459,7 +467,7 @@ impl<'t> TableRows<'t> {
             let entry = match entry {
                 Ok(entry) => entry,
                 Err(error) => {
-                    self.last_key = if is_part { self.part_last_key.clone() } else { end };
+                    self.last_key = if is_part { self.second_level_last_key.clone() } else { end };
                     *index = None;
                     return Err(error);
                 }
@@ -472,17 +480,17 @@ impl<'t> TableRows<'t> {
             if is_data {
                 self.last_key = entry.last_key;
             } else {
-                self.part_last_key = entry.last_key;
+                self.second_level_last_key = entry.last_key;
             }
             match self.read(entry.handle) {
                 Ok(rows) if is_data => {
                     self.data = Some(rows);
                     return Ok(true);
                 }
-                Ok(rows) => self.part = Some(Index { rows, handle: Handle::default() }),
+                Ok(rows) => self.second_level = Some(Index { rows, handle: Handle::default() }),
                 Err(error) => {
                     if !is_data {
-                        self.last_key = self.part_last_key.clone();
+                        self.last_key = self.second_level_last_key.clone();
                     }
                     return Err(error);
                 }
