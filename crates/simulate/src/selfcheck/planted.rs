@@ -167,7 +167,7 @@ fn assert_fails_again(planted: &Planted, seed: u64, violation: &Violation) {
 fn assert_found(which: impl Fn(&Planted) -> bool) {
     let mut missed = Vec::new();
     let all = PLANTED.iter().chain(ALSO_PLANTED).filter(|planted| which(planted));
-    for planted in all.step_by(amount(4, 1)) {
+    for planted in all {
         let Planted { number, bugs, checks, .. } = planted;
         match search_bug(planted) {
             Ok(images) => println!("{number:>2} {bugs:?}: {checks:?} after {images} images"),
