@@ -29,7 +29,7 @@ always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_needs_command" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_needs_command" -s V -l version -d 'Print version'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "inspect" -d 'Show a log: its entries by key, text or time, and what fills it'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "inspect" -d 'Show a log, find its entries by key, text or time, or see what fills it'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "verify" -d 'Check whether stores or backups are sound'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "migrate" -d 'Copy a log into another format, and compare the copy with the source'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "compact" -d 'Shrink a log file that is mostly free space'
@@ -123,8 +123,8 @@ openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-group-pattern -d 'Name pattern for per-group entry tables; {} stands for the group: log-{}' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-file-pattern -d 'Name pattern for per-group files in a directory; {} stands for the group: group-{}.redb' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -202,8 +202,8 @@ openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-group-pattern -d 'Name pattern for per-group entry tables; {} stands for the group: log-{}' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-file-pattern -d 'Name pattern for per-group files in a directory; {} stands for the group: group-{}.redb' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -354,8 +354,8 @@ openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-group-pattern -d 'Name pattern for per-group entry tables; {} stands for the group: log-{}' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-file-pattern -d 'Name pattern for per-group files in a directory; {} stands for the group: group-{}.redb' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -448,8 +448,8 @@ openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-group-pattern -d 'Name pattern for per-group entry tables; {} stands for the group: log-{}' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-file-pattern -d 'Name pattern for per-group files in a directory; {} stands for the group: group-{}.redb' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -519,8 +519,8 @@ openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-group-pattern -d 'Name pattern for per-group entry tables; {} stands for the group: log-{}' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-file-pattern -d 'Name pattern for per-group files in a directory; {} stands for the group: group-{}.redb' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -610,8 +610,8 @@ openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-group-pattern -d 'Name pattern for per-group entry tables; {} stands for the group: log-{}' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-file-pattern -d 'Name pattern for per-group files in a directory; {} stands for the group: group-{}.redb' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -712,8 +712,8 @@ openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-group-pattern -d 'Name pattern for per-group entry tables; {} stands for the group: log-{}' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-file-pattern -d 'Name pattern for per-group files in a directory; {} stands for the group: group-{}.redb' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -784,8 +784,8 @@ openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-group-pattern -d 'Name pattern for per-group entry tables; {} stands for the group: log-{}' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-file-pattern -d 'Name pattern for per-group files in a directory; {} stands for the group: group-{}.redb' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -854,8 +854,8 @@ openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-group-pattern -d 'Name pattern for per-group entry tables; {} stands for the group: log-{}' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-file-pattern -d 'Name pattern for per-group files in a directory; {} stands for the group: group-{}.redb' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -937,8 +937,8 @@ openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-group-pattern -d 'Name pattern for per-group entry tables; {} stands for the group: log-{}' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-file-pattern -d 'Name pattern for per-group files in a directory; {} stands for the group: group-{}.redb' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -957,7 +957,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -s q -l quiet -d
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l nodes -d 'The nodes of the cluster, as NAME or NAME=DATA_DIR [default: one node]' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l render -d 'sh for the script, md for the script with explanations, ansible for a playbook that runs it on each host, inventory for the hosts of that playbook [default: sh]' -r -f -a "sh\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l render -d 'What to print: sh for the script, md for the script with explanations, ansible for a playbook that runs it on each host, inventory for the hosts of that playbook [default: sh]' -r -f -a "sh\t''
 md\t''
 ansible\t''
 inventory\t''"
@@ -999,12 +999,12 @@ mem-first\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l flush -d 'FastLog flush policies: immediate, batch, batch:ENTRIES,MS' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l job -d 'With --jobs: only jobs whose names contain one of these words, such as verify or etcd' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l rounds -d 'Number of rounds; each measures everything once' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l seconds -d 'Seconds for each engine in each round [default: 0.15]' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l seconds -d 'Seconds for each measurement in a round [default: 0.15]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l log -d 'Logs for workload G and for --jobs, as ENTRIESxSIZE [default: 1048576x1KiB]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l go -d 'With --jobs: the program built from tests/interop, to measure the Go libraries as well' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l dir -d 'Directory to work in; bench removes what it creates there' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l report -d 'Also write the result as a page with charts into a new file' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l cell -d 'Measure one cell in this process, for a profiler. --dir must be empty. bench starts itself with this flag for each cell' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l cell -d 'Run a single measurement (a cell) in this process, for example under a profiler. --dir must be empty. For each cell, bench starts a copy of itself with this flag' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
 json\t'One JSON object'
 jsonl\t'One JSON object per line (inspect --entries, --records)'
