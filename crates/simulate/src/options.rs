@@ -238,7 +238,7 @@ impl Options {
         }
     }
 
-    /// Like [`Options::image_sampling`], but with a sixth of the samples. It is used for faults and
+    /// Like [`Options::sampling`], but with a sixth of the samples. It is used for faults and
     /// jobs, which need many runs.
     pub(crate) fn reduced_sampling(&self) -> ImageSampling {
         let samples = self.images.div_ceil(6).max(2);
