@@ -59,7 +59,7 @@ pub fn for_io(error: &IoError, context: &Context) -> Box<Failure> {
             .hint("run raftlog as the owner of the file or directory, or:")
             .hint(format!("sudo {}", context.command_line())),
         _ if error.source.raw_os_error() == Some(EIO) => {
-            failed(Kind::Io).hint("dmesg | tail").hint("the kernel log names a failing disk")
+            failed(Kind::Io).hint("dmesg | tail").hint("look there for a failing disk")
         }
         _ => failed(Kind::Io).hint(format!("ls -ld {existing}")),
     }

@@ -1,8 +1,8 @@
 //! Two logs behind one interface, to move a running node from one log engine to another.
 //!
-//! The node runs on the first log. The second log receives the same changes, and every read
-//! compares both logs. A difference becomes a finding and never stops the node. When the logs are
-//! equal, [`DualLog::switch_over`] swaps them while the node runs.
+//! The node runs on the first log. The second log receives the same changes, and every read of
+//! entries or state compares both logs. A difference becomes a finding and never stops the node.
+//! When the logs are equal, [`DualLog::switch_over`] swaps them while the node runs.
 //!
 //! 1. [`DualLog::new`] with the old log first and an empty new one second.
 //! 2. [`DualLog::catch_up`] copies the first log, group by group. From then on, every change to

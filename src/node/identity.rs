@@ -97,9 +97,11 @@ pub(super) fn find(
 }
 
 /// Infers which member a node is from its log and from `dir_names`: the names of the data directory
-/// and its parent. If both names are member ids, the name of the data directory is used. `None`
-/// unless the node has exactly one log with a known membership, and either that membership has only
-/// one member or a directory name matches a member.
+/// and its parent. If both names are member ids, the name of the data directory is used.
+///
+/// The node must have exactly one log, and its membership must be known. Also, the log must have
+/// only one member, or a directory name must match a current or earlier member. Otherwise the
+/// result is `None`.
 fn infer_identity(logs: &[Log], dir_names: &[&str]) -> Option<Identity> {
     let [log] = logs else { return None };
     let servers = &log.membership.as_ref()?.servers;

@@ -111,8 +111,9 @@ impl ArchiveDir {
         ArchiveDir { format: &lz4::FORMAT, ..self }
     }
 
-    /// Creates `dir`, one log's subdirectory of the archive, and locks it. A copy of the log would
-    /// use the same subdirectory, so the lock keeps out any process that archives such a copy.
+    /// Creates `dir`, one log's subdirectory of the archive, and locks it. If someone duplicates
+    /// the log directory, both logs have the same uid and therefore the same subdirectory. The lock
+    /// keeps them from archiving at the same time.
     /// Returns `None` if the file system has no locks.
     fn lock_log(&self, dir: &Path) -> Result<Option<Box<dyn Held>>, IoError> {
         let exists = |error: &io::Error| error.kind() == ErrorKind::AlreadyExists;

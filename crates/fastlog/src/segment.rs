@@ -280,7 +280,8 @@ pub(super) struct SegmentReader {
     filled: usize,
     /// Offset of the next frame in the file.
     next: u64,
-    /// Minimum number of bytes that are read at once.
+    /// Minimum number of bytes that the buffer is filled to, if the file is long enough. Does not
+    /// apply to large frames.
     pub(super) read_bytes: usize,
 }
 

@@ -635,7 +635,8 @@ fn records_show_whether_they_are_still_in_use() {
     log.write(batch).expect("written");
     drop(log);
     let segment = fs.open(Path::new("/log/00000001.seg"), OpenMode::ReadWrite).expect("there");
-    // The run of zeros before these bytes is longer than one read.
+    // Leave the remains of a write far into the file, so that the view needs more than one read to
+    // get past the zeros before them.
     segment.write_at(600_000, b"rest of a write").expect("written");
     let view = LogView::open(Arc::new(fs), Path::new("/log")).expect("opens");
     let mut found = Vec::new();

@@ -134,7 +134,7 @@ pub struct Meter {
 }
 
 impl Meter {
-    /// Maximum number of entries between two reports.
+    /// Number of entries after which the work is reported.
     const ENTRIES_STEP: u64 = 4_096;
     /// Number of bytes after which the work is reported, even if there are few entries.
     const BYTES_STEP: u64 = 1 << 20;

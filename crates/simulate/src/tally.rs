@@ -86,7 +86,7 @@ pub struct Violation {
 pub struct Tally {
     /// The plain counters of the final result. [`result_of`] fills in the remaining fields.
     pub counts: ModeResult,
-    /// Acknowledged entries lost, by image.
+    /// How many acknowledged entries an image lost. Each image that opened adds one value.
     pub lost: Histogram,
     /// Age of the oldest lost operation in milliseconds, by image.
     pub window_ms: Histogram,

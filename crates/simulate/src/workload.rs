@@ -235,7 +235,8 @@ impl Planner {
         note.into_iter().chain([Action::Compact(through)]).collect()
     }
 
-    /// The operation of a [`Step::Ready`]. Raft libraries store its parts in this order.
+    /// The operation of a [`Step::Ready`]. Its parts are in the order in which Raft libraries store
+    /// them: snapshot marker, entries, HardState.
     fn ready(&mut self, id: &GroupId) -> Actions {
         let group = self.contents_of(id);
         let mut hard = group.state.hard.clone();

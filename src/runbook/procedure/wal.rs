@@ -6,9 +6,10 @@ use super::program::{CONSUL, NOMAD, VAULT};
 use super::{Procedure, ServerLog};
 
 const LOSSES: &str = "\
-nothing, except the entries before the hole that a restored snapshot leaves (`hole`). The snapshot
-covers them. raft-wal cannot store holes: a hole that no snapshot covers stops the script. An entry
-of more than 64 MiB, which raft-wal does not read, stops the script with exit code 10 or 12";
+nothing, unless a restored snapshot has left a hole in the log. raft-wal cannot store holes, so the
+entries before the hole are dropped (the loss `hole`). The snapshot covers these entries. If no
+snapshot covers a hole, the script stops. An entry of more than 64 MiB, which raft-wal does
+not read, stops the script with exit code 10 or 12";
 const UNSEAL: &str = "\
 A node is ready when it is unsealed: unseal it while the script waits, and set PATIENCE to the \
 number of seconds that this takes.";
@@ -22,7 +23,7 @@ const CONSUL_WAL_LOG: ServerLog =
     ServerLog::raft_wal("raft/wal", r#"raft_logstore { backend = "wal" }"#);
 const NOMAD_BOLTDB_LOG: ServerLog = ServerLog::boltdb(
     "server/raft/raft.db",
-    r#"no raft_logstore { backend = "wal" } in server"#,
+    r#"no raft_logstore { backend = "wal" } in the server block"#,
     "",
 );
 const NOMAD_WAL_LOG: ServerLog =

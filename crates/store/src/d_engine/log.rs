@@ -184,7 +184,8 @@ fn is_incomplete_write(window: &mut Window<'_>, at: u64) -> Result<bool, StoreEr
         written_bytes = start.len() as u64;
     }
     let Some((len, head)) = start.split_first_chunk::<8>() else {
-        // The length is big-endian, so its missing bytes can only make it larger.
+        // The length prefix itself is cut off. It is big-endian, so filling it up with zeros gives
+        // the smallest length that the entry can have.
         start.resize(8, 0);
         let len_min = start.first_chunk().copied().map_or(0, u64::from_be_bytes);
         return Ok(Head::may_begin_with(&[], len_min));
@@ -205,8 +206,8 @@ fn is_zero_from(window: &mut Window<'_>, mut at: u64) -> Result<bool, StoreError
     Ok(true)
 }
 
-/// Searches the file offsets in `range` for the start of an entry whose log index `is_wanted`
-/// accepts. Returns the index of the first such entry, or `None` if there is none.
+/// Searches the file offsets in `range` for the starts of entries. Returns the first log index for
+/// which `is_wanted` returns true, or `None` if there is none.
 fn find_index(
     window: &mut Window<'_>,
     range: Range<u64>,

@@ -79,8 +79,8 @@ pub struct Batches<'s> {
     header: Header,
     window: Window<'s>,
     at: u64,
-    /// Length of the previous batch. This many bytes are requested for the next batch, so that one
-    /// read is enough if it has the same length.
+    /// Length of the most recent batch of at most [`STEP_BYTES`]. This many bytes are requested for
+    /// the next batch, so that one read is enough if it has the same length.
     expected_bytes: usize,
 }
 
@@ -101,7 +101,7 @@ impl<'s> Batches<'s> {
         self.at
     }
 
-    /// Reads the next batch and moves past it. Does not move if there is no valid batch.
+    /// Reads the next batch and moves past it. If there is no valid batch, only skips padding.
     pub fn step(&mut self) -> Result<Step, StoreError> {
         if self.at >= self.file.source.size_bytes {
             return Ok(Step::End);

@@ -23,7 +23,7 @@ const MARK_BYTES: u64 = 256 << 10;
 const PIECES_MAX: usize = 16 << 10;
 /// Maximum number of individually reported faults per segment.
 const FAULTS_MAX: usize = 4 << 10;
-/// After this many [`Gap`]s, the rest of a segment is not read.
+/// After this many [`Gap`]s, reading a segment stops at the next damage that hides a batch's start.
 const GAPS_MAX: usize = 1 << 10;
 /// Read budget of the search for batches after damage, as a multiple of the file size.
 const SEARCH_READS_MAX: u64 = 4;

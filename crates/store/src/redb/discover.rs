@@ -1,6 +1,6 @@
-//! Finds the Raft log among the tables of a redb file: the table in which each value decodes as an
-//! entry whose index matches the row key. Other tables, called record tables, hold the term, vote
-//! and similar values.
+//! Finds the Raft log among the tables of a redb file: the table whose values decode as entries
+//! with the row key as their index. Some rows may be damaged. Other tables, called record tables,
+//! hold the term, vote and similar values.
 //!
 //! The search only reads a sample of the rows; `verify` reads all of them. The name of a table
 //! alone proves nothing. Some encodings, such as postcard, also decode data that is not a log, so a
@@ -102,7 +102,8 @@ fn find_by_contents(pages: &Pages, tables: &[Table]) -> Result<AssignedTables, S
         });
         found = found.or(first);
     } else {
-        // If another table is a log, votes and other records alone do not identify a project.
+        // Another table is a log. So keep the known project only if its own log table exists too:
+        // its votes and other records alone are not enough.
         found = found.filter(|found| is_proven || found.logs().next().is_some());
     }
     match (found, logs.as_slice()) {
@@ -283,7 +284,7 @@ fn assign_by_pattern(
         };
         if has_no_entry { &mut others } else { &mut own }.push(table.clone());
     }
-    // A group whose log is empty or damaged counts too.
+    // `groups` also includes the groups whose log table is empty or damaged, and so not in `logs`.
     let may_be_log = |table: &&Table| is_log(table) || as_record_tables(table).is_none();
     let groups: Vec<GroupId> =
         own.iter().filter(may_be_log).filter_map(|table| names.group(&table.name)).collect();

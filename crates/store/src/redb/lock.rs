@@ -32,10 +32,10 @@ impl Held for Locks {}
 
 impl Drop for Locks {
     fn drop(&mut self) {
-        // Closing the file would normally release the lock. But while another thread starts a
-        // process, the new process briefly has a copy of this file descriptor, and that copy would
-        // keep the lock alive. So `close` is called, which unlocks explicitly.
-        let _closing_the_file_unlocks_too = self.byte.close();
+        // redb's `close` unlocks explicitly. Dropping the file is not enough: while another thread
+        // starts a process, the new process briefly has a copy of this file descriptor, and that
+        // copy would keep the lock alive.
+        let _error_is_ignored = self.byte.close();
     }
 }
 

@@ -1,8 +1,8 @@
 //! Takes operating system file locks and identifies the processes that hold them.
 //!
 //! Linux has three kinds of lock. `flock` locks cover a whole file, while POSIX and OFD locks cover
-//! a byte range. POSIX locks belong to a process, the other two to an open descriptor. raftlog
-//! takes `flock` locks, but detects all three kinds.
+//! a byte range. POSIX locks belong to a process, the other two to an open descriptor. [`lock`]
+//! takes only `flock` locks, but [`probe`] detects all three kinds.
 
 use std::fs::{self, File, TryLockError};
 use std::io;

@@ -209,7 +209,7 @@ fn a_direct_write_may_be_larger_than_its_buffer() {
     match file.write_past_cache(100, &[&large[..5_000_000], &large[5_000_000..]]) {
         // If even a small write is refused, the cause is the file system and not the size.
         Err(error) if error.kind() == ErrorKind::Unsupported => {
-            file.write_past_cache(100, &[b"small"]).expect_err("only the large write is refused");
+            file.write_past_cache(100, &[b"small"]).expect_err("a small write is refused too");
             writeln!(io::stderr(), "skipped: this file system has no direct I/O").expect("stderr");
             return;
         }

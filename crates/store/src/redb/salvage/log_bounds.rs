@@ -91,8 +91,9 @@ impl Recovered {
         }
     }
 
-    /// Reports the missing entries at the end of a log without holes. If the start of the log is
-    /// known, the row count `rows` shows how many are missing.
+    /// Reports the entries that are missing after the last known one. Call it only if there is no
+    /// hole between the known entries. If the start of the log is known, the row count `rows` shows
+    /// how many are missing.
     fn report_missing_by_rows(&self, rows: u64, salvaged: &mut Salvaged) {
         let Some(lost) = rows.checked_sub(self.entry_count()) else { return };
         let is_begin_known = self.known.first().is_some_and(|first| {

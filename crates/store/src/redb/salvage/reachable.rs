@@ -282,7 +282,8 @@ mod tests {
         let mut bytes = vec![0; root_at as usize];
         bytes.extend_from_slice(&root);
         bytes.resize(long_at as usize, 0);
-        // A leaf with one row: the end of its value, a key of 8 bytes and a value of one byte.
+        // A leaf with one row. The row's value ends at offset 17: after a header of 4 bytes, this
+        // offset (4 bytes), a key of 8 bytes and a value of one byte.
         bytes.extend([LEAF, 0, 1, 0, 17]);
         bytes.resize((long_at + long.size_bytes()) as usize, 0);
 

@@ -39,7 +39,7 @@ pub fn refuse_group(
         }
     };
     let layout = target.layout(group, state)?;
-    // A generic schema has no fixed table names, so only its entries identify a table as a log.
+    // A generic schema has no fixed table names, so a log table is recognised only by its entries.
     let is_new = RedbNote::read(&state.note).layout.is_none();
     if is_new && !schema.known && state.bounds.is_none() {
         let schema = schema.name();
