@@ -16,8 +16,8 @@ use crate::store::{HeadPiece, Located, Store};
 /// Streams entries, group by group, in index order. `visit` may end the stream.
 ///
 /// # Errors
-/// When the store cannot be read. Damage is not an error: `visit` gets a finding instead of the
-/// damaged entry.
+/// Fails if the store cannot be read. A damaged entry does not make it fail: `visit` gets a finding
+/// in place of that entry.
 pub fn entries(
     store: &dyn Store,
     options: &EntryOptions,

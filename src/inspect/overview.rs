@@ -19,7 +19,8 @@ const TERM_ROWS_MAX: usize = 10_000;
 /// Summarises every group, or the chosen one: bounds, counts, state and members.
 ///
 /// # Errors
-/// When the store cannot be read. Damage is not an error: it is reported as a finding.
+/// Fails if the store cannot be read. A damaged store does not make it fail: the damage is reported
+/// as a finding.
 pub fn overview(
     source: Source<'_>,
     group: Option<&GroupId>,

@@ -30,7 +30,7 @@ pub struct Plan {
     pub to: String,
     /// Path of the target.
     pub target: String,
-    /// What is written for each Raft group.
+    /// The plan for each Raft group that will be copied.
     pub groups: Vec<GroupPlan>,
     /// What the target cannot hold.
     pub losses: Vec<Loss>,

@@ -1,6 +1,6 @@
-//! Tests malformed archives: truncations, flipped bits, and members that no backup would contain.
-//! Each archive must be refused for the right reason and leave no target behind. A member is a
-//! file, directory or link in a tar archive.
+//! Tests malformed archives: truncations, flipped bits, and tar members (files, directories or
+//! links) that no backup would contain. raftlog must refuse each archive for the right reason, and
+//! must leave no target behind.
 
 use std::fs;
 use std::io::{Read, Write};

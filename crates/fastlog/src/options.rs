@@ -17,8 +17,8 @@ pub const QUEUE_BYTES: u64 = 64 << 20;
 pub const FILL_AHEAD_BYTES: u64 = 4 << 20;
 
 /// Whether segments (the log's data files) are zero-filled before data is written to them. A sync
-/// takes about half as long if the file does not grow. But every byte is then written twice, which
-/// is slower for flushes over 128 KiB, so a log with such flushes stops filling.
+/// takes about half as long if the file does not grow. The cost is that every byte is written
+/// twice. For flushes over 128 KiB this cost outweighs the gain, so FastLog then stops filling.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fill {
     /// The active segment is filled in steps: once data has overwritten one run of zeros, the next

@@ -260,8 +260,8 @@ impl Tables {
         self.groups.insert(number, Group { id, ..Group::default() });
     }
 
-    /// Adds the entries in `range`, which `push` inserts into the index. Any existing entries at or
-    /// after the start of `range` are removed first.
+    /// Appends the entries in `range` to a group. It first removes any existing entries from the
+    /// start of `range` on. Then it calls `push`, which inserts the new entries into the index.
     pub(super) fn append(
         &mut self,
         number: GroupNo,

@@ -17,9 +17,9 @@ pub struct RedbOrigin {
     pub format: Option<RedbFormat>,
     /// Names of the files, if each group had its own file in one directory.
     pub files: Option<Names>,
-    /// Options with which the log can usually be opened again without a search for its tables. If
-    /// the name of the schema implies the tables, the options only name the schema. Otherwise they
-    /// name the tables.
+    /// Options that usually let raftlog reopen the log without searching for its tables. For a
+    /// schema with fixed table names, they hold only the schema name. For any other schema, they
+    /// hold the table names.
     pub tables: RedbSchema,
 }
 

@@ -439,7 +439,8 @@ fn read_state_file(
 }
 
 /// The fault for a SOFAJRaft group that has entries but has lost the file with its term and vote.
-/// `None` if `dir` was copied without the rest of its group.
+/// Returns `None` if only the log directory `dir` was copied out of the group's directory, because
+/// the file is then expected to be missing.
 fn missing_vote_fault(fs: &dyn Fs, dir: &Path) -> Option<Fault> {
     let exists = |name: &str| fs.symlink_metadata(&path_beside(dir, name)).is_ok();
     // Whether `dir` is still inside its group directory. For Nacos, the path shows this. For other

@@ -39,7 +39,7 @@ pub struct Files {
     pub leftovers: Vec<StoreFile>,
 }
 
-/// A log directory outside the database directory (RocksDB's `wal_dir` option).
+/// A separate directory for the database's write-ahead logs, set by RocksDB's `wal_dir` option.
 pub enum LogDir {
     /// The directory has logs, and they are used.
     Used(PathBuf),
