@@ -311,19 +311,24 @@ fn a_million_empty_entries_fit_in_64_mib() {
     assert!(entries >= Some(1_000_000), "{found}");
 }
 
-/// `timeout` sends a signal to the process and then to its group, so the process receives it twice.
-#[test]
-fn two_signals_at_once_count_as_one() {
-    let temp = BenchDir::new();
-    let child = Command::new(env!("CARGO_BIN_EXE_raftlog"))
-        .args(["bench", "--workload", "A", "--engine", "fastlog", "--value-size", "128"])
-        .args(["--seconds", "3", "--rounds", "1", "--json", "--dir"])
+/// Starts one round of workload A for `engines`, without waiting for it to end.
+fn start_bench(temp: &BenchDir, engines: &str, seconds: &str) -> std::process::Child {
+    Command::new(env!("CARGO_BIN_EXE_raftlog"))
+        .args(["bench", "--workload", "A", "--engine", engines, "--value-size", "128"])
+        .args(["--seconds", seconds, "--rounds", "1", "--json", "--dir"])
         .arg(temp.path())
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()
-        .expect("starts");
+        .expect("starts")
+}
+
+/// `timeout` sends a signal to the process and then to its group, so the process receives it twice.
+#[test]
+fn two_signals_at_once_count_as_one() {
+    let temp = BenchDir::new();
+    let child = start_bench(&temp, "fastlog", "3");
     let cell = temp.path().join(format!("raftlog-bench.{}/cell", child.id()));
     support::wait_until("a FastLog exists", || {
         names_if_present(&cell).iter().any(|name| name.ends_with("fastlog"))
@@ -340,15 +345,7 @@ fn two_signals_at_once_count_as_one() {
 #[test]
 fn ctrl_c_prints_finished_cells_and_leaves_no_files() {
     let temp = BenchDir::new();
-    let mut child = Command::new(env!("CARGO_BIN_EXE_raftlog"))
-        .args(["bench", "--workload", "A", "--engine", "limit,fastlog", "--value-size", "128"])
-        .args(["--seconds", "1", "--rounds", "1", "--json", "--dir"])
-        .arg(temp.path())
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .expect("starts");
+    let mut child = start_bench(&temp, "limit,fastlog", "1");
     // The second cell has begun once a FastLog store exists.
     let cell = temp.path().join(format!("raftlog-bench.{}/cell", child.id()));
     support::wait_until("the second cell has begun", || {
