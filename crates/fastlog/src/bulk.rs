@@ -69,7 +69,7 @@ impl BulkWriter {
         let options =
             Options { fill: Fill::Never, spares: false, stepping: Stepping::Caller, ..*options };
         let clock = FixedClock(created);
-        let opener = Opener { vfs, clock: &clock, dir, options: &options, bulk: true };
+        let opener = Opener { vfs, clock: &clock, dir, options: &options, bulk: true, meter: None };
         let Opened { writer, lock, .. } = opener.create()?;
         let (group, names) = (GroupNo(0), BTreeMap::new());
         Ok(BulkWriter { writer, reusable_batch: None, group, names, previous: None, _lock: lock })

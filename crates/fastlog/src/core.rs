@@ -10,6 +10,7 @@
 //! processor often mispredicts jumps and returns after a system call.
 
 mod chores;
+mod memory;
 mod purge;
 
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -20,8 +21,8 @@ use crate::archive::Archive;
 use crate::batch::Batch;
 use crate::cache::{Block, FrameCache, load_uncompacted};
 use crate::core::chores::{Chores, earlier};
-use crate::format::{EntryView, GroupNo, LogUid, Settings};
-use crate::index::{Chunk, Shape};
+use crate::format::{GroupNo, LogUid, Settings};
+use crate::index::Chunk;
 use crate::monotonic_clock::MonotonicClock;
 use crate::open::Opened;
 use crate::policy::{Ack, Durability, Promise};
@@ -36,8 +37,8 @@ use crate::threads::{Condvar, Mutex, MutexGuard, lock};
 use crate::ticket::Ticket;
 use crate::watermarks::OpNo;
 use crate::writer::Writer;
-use crate::{Error, Memory, Options, Stepping};
-use raftlog_model::{Entry, EntryExtra, GroupId, IndexRange, IoError, LogIndex};
+use crate::{Counters, Error, Memory, Options, Stepping};
+use raftlog_model::{GroupId, IndexRange, IoError, LogIndex};
 use raftlog_vfs::Clock;
 
 pub(super) use crate::core::chores::{Chore, Threads};
@@ -148,29 +149,6 @@ impl Core {
         }
     }
 
-    /// One entry from memory; `None` if it must be read from the file.
-    pub(super) fn entry_in_memory(&self, group: GroupNo, index: LogIndex) -> Option<Entry> {
-        let (span, records) = {
-            let mut state = self.state();
-            let group = state.tables.group(group)?;
-            group.bounds.filter(|bounds| bounds.contains(index))?;
-            let span = group.entries.span(index)?;
-            (span, state.cache.find(span.frame)?.records(span.frame)?)
-        };
-        let skip = index.0 - span.range.first().0;
-        let at = usize::try_from(span.at).ok()?;
-        // Fast path: the span (a run of similar entries in the index) consists of just this entry,
-        // and the entry has no optional field except its payload. The span then holds the entry's
-        // other fields and the position of the payload, so nothing has to be decoded.
-        if let (0, Some(payload)) = (skip, span.payload()) {
-            let Shape { term, kind, kind_code, .. } = span.shape;
-            let payload = Some(records.slice(payload)?);
-            let extra = EntryExtra::default();
-            return Some(Entry { index, term, kind, kind_code, payload, extra });
-        }
-        EntryView::decode_after(&records, at, skip, index, span.shape.term).ok()?.to_entry(&records)
-    }
-
     pub(super) fn range_reader(
         self: &Arc<Self>,
         group: GroupNo,
@@ -182,11 +160,21 @@ impl Core {
         Some(RangeReader::new(source, group, bounds.intersection(range)?))
     }
 
-    pub(super) fn create_group(self: &Arc<Self>, id: &GroupId) -> Result<(GroupNo, Ticket), Error> {
+    pub(super) fn create_group(
+        self: &Arc<Self>,
+        id: &GroupId,
+        schema: Option<&str>,
+        note: &[u8],
+    ) -> Result<(GroupNo, Ticket), Error> {
         let group = self.state().reserve_group(id)?;
         let mut batch = Batch::new();
-        batch.name_group(group, id, None, &[])?;
+        batch.name_group(group, id, schema, note)?;
         Ok((group, self.submit(batch)?))
+    }
+
+    pub(super) fn counters(&self) -> Counters {
+        let counters = self.state().counters();
+        self.files.meter.as_ref().map_or(counters, |meter| meter.complete(counters))
     }
 
     /// Accepts a batch. If too much data is already queued, flushes the queue first.
@@ -201,11 +189,17 @@ impl Core {
             state = self.state();
             receipt
         };
-        if self.promise.visible == Ack::Accepted {
-            // The caller does not wait for the flush, so a background thread has to do it.
-            self.wake_thread(&mut state, Chore::Flush);
-        }
+        self.flush_in_background(&mut state);
         Ok((state, receipt))
+    }
+
+    /// With memory first, the caller does not wait for the flush of the batch that was just
+    /// accepted, so a background thread has to do it.
+    #[inline(always)]
+    fn flush_in_background(&self, state: &mut State) {
+        if self.promise.visible == Ack::Accepted {
+            self.wake_thread(state, Chore::Flush);
+        }
     }
 
     /// Waits until no other thread has paused submissions, flushes to make room, and accepts the
@@ -251,12 +245,38 @@ impl Core {
     }
 
     pub(super) fn submit(self: &Arc<Self>, mut batch: Batch) -> Result<Ticket, Error> {
-        let (mut state, Receipt { op, ack, failure }) = self.accept(&mut batch)?;
+        let (state, receipt) = self.accept(&mut batch)?;
+        Ok(self.ticket(state, &batch, receipt))
+    }
+
+    pub(super) fn try_submit(
+        self: &Arc<Self>,
+        mut batch: Batch,
+    ) -> Result<Result<Ticket, Batch>, Error> {
+        let mut state = self.state();
+        self.check_open(&state)?;
+        if state.pauses > 0 {
+            return Ok(Err(batch));
+        }
+        if !state.has_room(&batch) {
+            // The caller will try again, and should not have to wait out the flush interval.
+            state.hurry();
+            self.wake_thread(&mut state, Chore::Flush);
+            return Ok(Err(batch));
+        }
+        let receipt = state.accept(&mut batch)?;
+        self.flush_in_background(&mut state);
+        Ok(Ok(self.ticket(state, &batch, receipt)))
+    }
+
+    /// The ticket of a batch that was just accepted.
+    fn ticket(self: &Arc<Self>, mut state: Locked<'_>, batch: &Batch, receipt: Receipt) -> Ticket {
+        let Receipt { op, ack, failure } = receipt;
         if batch.removes_entries() {
             state.submitted_removal = state.submitted_removal.max(op);
         }
         drop(state);
-        Ok(Ticket { core: Arc::clone(self), op, ack, failure, reports_error: false.into() })
+        Ticket { core: Arc::clone(self), op, ack, failure, reports_error: false.into() }
     }
 
     #[inline]
@@ -571,6 +591,7 @@ impl Core {
             return Err(Error::Closed);
         }
         let (op, now) = state.begin_sync();
+        let entries = state.counted.written_entries;
         drop(state);
         let mut synced = self.syncs.sync(now);
         if self.level == Durability::Low {
@@ -581,6 +602,7 @@ impl Core {
         synced.map_err(|error| self.notify_failure(error))?;
         let mut state = self.state();
         state.record_sync(op);
+        state.counted.synced_entries = state.counted.synced_entries.max(entries);
         self.notify(state, None);
         Ok(())
     }

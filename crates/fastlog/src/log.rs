@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use crate::batch::Batch;
 use crate::core::{Core, Threads};
+use crate::counters::{Counters, SyncMeter};
 use crate::format::{GroupNo, Settings};
 use crate::open::{Opened, Opener, RecoveryReport};
 use crate::policy::{Ack, Promise};
@@ -18,7 +19,7 @@ use crate::state::{Failure, Watcher};
 use crate::ticket::Ticket;
 use crate::watermarks::{OpNo, Watermarks};
 use crate::{Error, Options, Refusal, Stepping};
-use raftlog_model::{Entry, GroupId, IndexRange, LogIndex, LogState};
+use raftlog_model::{Entry, GroupId, IndexRange, LogIndex, LogState, Term};
 use raftlog_vfs::os::{OsClock, OsFs};
 use raftlog_vfs::{Clock, Vfs};
 
@@ -104,7 +105,8 @@ impl FastLog {
         let options = &options.limited();
         // An absolute path stays valid when the process changes its working directory.
         let dir = &std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
-        let opened = open(Opener { vfs, clock: clock.as_ref(), dir, options, bulk: false })?;
+        let meter = Some(Arc::new(SyncMeter::new(Arc::clone(&clock))));
+        let opened = open(Opener { vfs, clock: clock.as_ref(), dir, options, bulk: false, meter })?;
         let (mut report, settings) = (opened.report.clone(), opened.settings);
         let (core, loaded_bytes, load) = Core::new(opened, clock, options);
         (report.loaded_bytes, report.load) = (loaded_bytes, load);
@@ -154,7 +156,21 @@ impl FastLog {
     /// # Errors
     /// `Refused` if the group exists or its name is too long; otherwise as [`FastLog::write`].
     pub fn create_group(&self, id: &GroupId) -> Result<GroupNo, Error> {
-        let (number, ticket) = self.core.create_group(id)?;
+        self.create_group_with(id, None, &[])
+    }
+
+    /// Like [`FastLog::create_group`], but also stores the group's schema and note. They are in the
+    /// same record as the name, so no crash leaves the group without them.
+    ///
+    /// # Errors
+    /// As [`FastLog::create_group`]; `Refused` also if the schema or the note is too long.
+    pub fn create_group_with(
+        &self,
+        id: &GroupId,
+        schema: Option<&str>,
+        note: &[u8],
+    ) -> Result<GroupNo, Error> {
+        let (number, ticket) = self.core.create_group(id, schema, note)?;
         ticket.wait()?;
         Ok(number)
     }
@@ -191,6 +207,16 @@ impl FastLog {
         self.core.submit(batch)
     }
 
+    /// Like [`FastLog::submit`], but never waits for the disk, a purge or room in the queue. Where
+    /// `submit` would wait, this hands the batch back unchanged. An async task can then call
+    /// `submit` on a thread that may block.
+    ///
+    /// # Errors
+    /// `Refused` (nothing was changed); `Poisoned`.
+    pub fn try_submit(&self, batch: Batch) -> Result<Result<Ticket, Batch>, Error> {
+        self.core.try_submit(batch)
+    }
+
     /// Calls [`FastLog::submit`], then waits for the acknowledgement that the mode promises.
     ///
     /// # Errors
@@ -217,6 +243,11 @@ impl FastLog {
     /// Bytes of entries that are kept in memory; see [`Options::memory`].
     pub fn kept_bytes(&self) -> u64 {
         self.core.state().cache.held_bytes()
+    }
+
+    /// What the log has done and what it holds now, for monitoring. Never waits for the disk.
+    pub fn counters(&self) -> Counters {
+        self.core.counters()
     }
 
     /// The progress of the log: the numbers of the newest accepted, written and durable operation.
@@ -281,6 +312,20 @@ impl FastLog {
         let reader = self.core.range_reader(group, IndexRange::single(index));
         let found = reader.and_then(|mut reader| reader.next_entry()).transpose()?;
         Ok(found.map(|placed| placed.entry))
+    }
+
+    /// The term of an entry, or of the last compacted one; `None` for every other index. Never
+    /// touches a file.
+    pub fn term(&self, group: GroupNo, index: LogIndex) -> Option<Term> {
+        self.core.term(group, index)
+    }
+
+    /// The entries of `range` that are visible now, as one consistent view. The result is empty if
+    /// there are none, and `None` if one of them is not in memory (see [`Options::memory`]); use
+    /// [`FastLog::entries`] then. Never touches a file. Payloads may share memory, as those of
+    /// [`FastLog::read`] do.
+    pub fn entries_in_memory(&self, group: GroupNo, range: IndexRange) -> Option<Vec<Entry>> {
+        self.core.entries_in_memory(group, range)
     }
 
     /// Streams the entries of `range` that are visible now, in index order. Payloads may share

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::anchor::{AnchorFile, AnchorSlots, missing_anchor_fault};
+use crate::counters::SyncMeter;
 use crate::format::{
     Anchor, FRAMES_OFFSET, LogUid, Masked, SectorError, SegmentNo, Sequence, Settings,
 };
@@ -73,6 +74,7 @@ pub(super) struct Opener<'a> {
     pub(super) options: &'a Options,
     /// Whether the log is for a [`BulkWriter`](crate::BulkWriter), which syncs only at the end.
     pub(super) bulk: bool,
+    pub(super) meter: Option<Arc<SyncMeter>>,
 }
 
 impl Opener<'_> {
@@ -110,6 +112,7 @@ impl Opener<'_> {
     fn files(&self) -> Arc<Files> {
         let mut files = Files::new(Arc::clone(&self.vfs), self.dir);
         files.open_max = self.half_of_file_limit();
+        files.meter = self.meter.clone();
         Arc::new(files)
     }
 

@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::Error;
 use crate::archive;
+use crate::counters::SyncMeter;
 use crate::format::{
     ANCHOR_FILE, FRAME_HEADER_BYTES, FRAME_OFFSET_MAX, FRAMES_OFFSET, Found, Frame, FrameType,
     LogUid, SECTOR_BYTES, SYNC_PAGE_OFFSET, Salt, SectorError, SegmentHeader, SegmentNo, Sequence,
@@ -44,6 +45,7 @@ pub(super) struct NamedFile {
     pub(super) file: Box<dyn VfsFile>,
     /// The byte ranges of [`Files::broken_batches`] in this file, in ascending order.
     broken_batches: Vec<Range<u64>>,
+    meter: Option<Arc<SyncMeter>>,
 }
 
 impl NamedFile {
@@ -80,7 +82,19 @@ impl NamedFile {
     }
 
     pub(super) fn sync(&self) -> Result<(), IoError> {
-        self.file.sync_data().map_err(self.error("sync"))
+        self.measure(|| self.file.sync_data()).map_err(self.error("sync"))
+    }
+
+    /// Writes `pieces` contiguously and durably, bypassing the page cache.
+    pub(super) fn write_past_cache(&self, offset: u64, pieces: &[&[u8]]) -> std::io::Result<()> {
+        self.measure(|| self.file.write_past_cache(offset, pieces))
+    }
+
+    fn measure(&self, sync: impl FnOnce() -> std::io::Result<()>) -> std::io::Result<()> {
+        match &self.meter {
+            Some(meter) => meter.measure(sync),
+            None => sync(),
+        }
     }
 
     #[inline(always)]
@@ -142,6 +156,8 @@ pub(super) struct Files {
     /// Byte ranges in which each frame is treated as a batch of its own, because other frames of
     /// its batch were lost. The ranges are in log order.
     pub(super) broken_batches: Vec<Place>,
+    /// Counts the syncs of all files that are opened here.
+    pub(super) meter: Option<Arc<SyncMeter>>,
 }
 
 impl Files {
@@ -154,6 +170,7 @@ impl Files {
             oldest: AtomicU64::new(0),
             archived: BTreeMap::new(),
             broken_batches: Vec::new(),
+            meter: None,
         }
     }
 
@@ -174,7 +191,12 @@ impl Files {
     pub(super) fn open(&self, path: &Path, mode: OpenMode) -> Result<NamedFile, IoError> {
         let action = if mode == OpenMode::CreateNew { "create" } else { "open" };
         let file = self.vfs.open(path, mode).map_err(|e| IoError::new(action, path, e))?;
-        Ok(NamedFile { path: Arc::from(path), file, broken_batches: Vec::new() })
+        Ok(NamedFile {
+            path: Arc::from(path),
+            file,
+            broken_batches: Vec::new(),
+            meter: self.meter.clone(),
+        })
     }
 
     /// The segments in the directory, in ascending order.
@@ -198,7 +220,12 @@ impl Files {
         let broken_batches = self.broken_batches.iter().filter(|place| *place.file == *path);
         let end = |place: &Place| place.offset_bytes.saturating_add(place.len_bytes);
         let broken_batches = broken_batches.map(|place| place.offset_bytes..end(place)).collect();
-        let file = Arc::new(NamedFile { path: Arc::from(path), file, broken_batches });
+        let file = Arc::new(NamedFile {
+            path: Arc::from(path),
+            file,
+            broken_batches,
+            meter: self.meter.clone(),
+        });
         while open.len() >= self.open_max {
             open.pop_first();
         }

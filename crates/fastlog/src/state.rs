@@ -24,7 +24,7 @@ use crate::tables::Tables;
 use crate::tail::{Accepted, Tail, check_size};
 use crate::watermarks::{GroupOps, OpNo, Watermarks};
 use crate::writer::Writer;
-use crate::{Error, Options, Refusal, Stepping};
+use crate::{Counters, Error, Options, Refusal, Stepping};
 use raftlog_model::{Durability, GroupId, HardState, LogIndex};
 use raftlog_vfs::Held;
 use raftlog_vfs::os::processors;
@@ -204,6 +204,10 @@ pub(super) struct State {
     /// How many groups there are after all accepted batches.
     group_count: u64,
     pub(super) marks: Watermarks,
+    /// The counts of flushes and entries; see [`State::counters`].
+    pub(super) counted: Counters,
+    /// The segment in which the written part of the log ends.
+    active_segment: SegmentNo,
     /// The last operation in the current or previous flush.
     flushing: OpNo,
     /// The last operation in the current or previous sync.
@@ -244,6 +248,8 @@ impl State {
             synced_at: clock.now(),
             tail: Tail::of(&writer),
             oldest_file: writer.oldest_file,
+            active_segment: writer.end().place.segment,
+            counted: Counters::default(),
             submitted_removal: OpNo(0),
             abandoned: OpNo(0),
             unreported: None,
@@ -282,6 +288,18 @@ impl State {
     pub(super) fn group_marks(&self, group: GroupNo) -> Watermarks {
         let known = self.groups.get(&group);
         known.map(|(_, ops)| ops.watermarks(&self.marks)).unwrap_or_default()
+    }
+
+    /// All counters except the number and the time of the syncs.
+    pub(super) fn counters(&self) -> Counters {
+        let Amount { entries, bytes } = self.queued.plus(self.in_flight);
+        let segments = self.active_segment.next().0.saturating_sub(self.oldest_file.0);
+        Counters { queued_entries: entries, queued_bytes: bytes, segments, ..self.counted }
+    }
+
+    /// Makes the flush of the waiting batches due at once.
+    pub(super) fn hurry(&mut self) {
+        self.urgent |= !self.waiting.is_empty();
     }
 
     /// Whether a batch can be accepted now. A batch that exceeds the limits on its own is accepted
@@ -340,7 +358,7 @@ impl State {
         let promise = &self.rules.promise;
         let ack = promise.ack_of(batch.entries, is_vote);
         self.urgent |= ack > promise.ack;
-        self.queue(std::mem::take(&mut batch.payload), amount, (op, ack))?;
+        self.queue(std::mem::take(&mut batch.payload), amount, batch.entries, (op, ack))?;
         Ok(Receipt { op, ack, failure: Arc::clone(&self.failure) })
     }
 
@@ -475,7 +493,7 @@ impl State {
     /// operation number 0.
     pub(super) fn accept_base(&mut self, payload: Payload) -> Result<(), Error> {
         check_size(&payload)?;
-        self.queue(payload, Amount::default(), (OpNo(0), Ack::Written))
+        self.queue(payload, Amount::default(), 0, (OpNo(0), Ack::Written))
     }
 
     /// Assigns a batch its position in the log, and adds it to the queue.
@@ -484,9 +502,11 @@ impl State {
         &mut self,
         payload: Payload,
         amount: Amount,
+        entries: u32,
         (op, ack): (OpNo, Ack),
     ) -> Result<(), Error> {
         let accepted = self.tail.add(payload, &self.syncs, (op, ack), self.reusable.pop());
+        let accepted = Accepted { entries, ..accepted };
         if self.waiting.is_empty() && !self.rules.flush_delay.is_zero() {
             self.waiting_since = self.clock.now();
         }
@@ -536,6 +556,12 @@ impl State {
         }
         if let Some(last) = done.last() {
             self.cache.record_written(done.len(), last.end.place);
+            self.active_segment = last.end.place.segment;
+            self.counted.flushes += 1;
+        }
+        for accepted in done {
+            self.counted.written_entries += u64::from(accepted.entries);
+            self.counted.written_bytes += accepted.bytes.len() as u64;
         }
         let last = done.iter().map(|accepted| accepted.op).max().unwrap_or_default();
         self.marks.written = self.marks.written.max(last);
@@ -637,6 +663,9 @@ impl State {
     /// removed.
     pub(super) fn record_sync(&mut self, op: OpNo) {
         self.marks.durable = self.marks.durable.max(op);
+        if op >= self.marks.written {
+            self.counted.synced_entries = self.counted.written_entries;
+        }
         let State { removed_groups, groups, tables, marks, .. } = self;
         removed_groups.retain(|group| {
             let is_durable = groups.get(group).is_none_or(|(_, ops)| ops.last() <= marks.durable);

@@ -251,7 +251,7 @@ impl Syncs {
     ) -> Result<bool, Error> {
         let mut state = lock(&self.state);
         self.check()?;
-        match file.file.write_past_cache(offset, pieces) {
+        match file.write_past_cache(offset, pieces) {
             Err(error) if error.kind() == std::io::ErrorKind::Unsupported => return Ok(false),
             written => {
                 written.map_err(|error| self.poison(file.error_at("write", offset)(error)))?

@@ -29,6 +29,8 @@ pub(super) struct Accepted {
     /// the bulk writer's batches.
     pub(super) op: OpNo,
     pub(super) ack: Ack,
+    /// Number of entries in the batch. Only a running log counts them.
+    pub(super) entries: u32,
 }
 
 /// The end of a log, where the next batch is placed.
@@ -70,7 +72,15 @@ impl Tail {
         self.end = Point { place: end, head: ChainHead { next, previous } };
         let (bytes, later_starts) = payload.into_parts();
         let bytes = into_arc(bytes, flushed.map(|flushed| flushed.bytes));
-        Accepted { place, bytes, later_frame_offsets: later_starts, end: self.end, op, ack }
+        Accepted {
+            place,
+            bytes,
+            later_frame_offsets: later_starts,
+            end: self.end,
+            op,
+            ack,
+            entries: 0,
+        }
     }
 }
 

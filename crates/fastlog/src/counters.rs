@@ -1,0 +1,74 @@
+//! [`Counters`]: what a running log has done, for monitoring.
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use raftlog_vfs::Clock;
+
+/// What a log has done since it began to open, and what it holds now.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Counters {
+    /// Number of syncs of the segments and the anchor, including those that failed. A write that
+    /// bypasses the page cache is its own sync and counts as one. Syncs of directories and of the
+    /// archive are not counted.
+    pub syncs: u64,
+    /// How long these syncs took together.
+    pub sync_time: Duration,
+    /// How long the longest of them took.
+    pub sync_time_max: Duration,
+    /// Number of entries that the syncs made durable. Divide it by `syncs` to see how well writers
+    /// share a sync.
+    pub synced_entries: u64,
+    /// Number of flushes that wrote at least one batch.
+    pub flushes: u64,
+    /// Number of entries that the flushes wrote.
+    pub written_entries: u64,
+    /// Bytes of the batches that the flushes wrote, without zeros that are written in advance.
+    pub written_bytes: u64,
+    /// Number of entries that are accepted and whose flush has not ended. As for
+    /// [`Options::queue_entries`](crate::Options::queue_entries), a batch without entries counts as
+    /// one.
+    pub queued_entries: u64,
+    /// Bytes of the batches that are accepted and whose flush has not ended.
+    pub queued_bytes: u64,
+    /// Number of segment files in use, without spares.
+    pub segments: u64,
+}
+
+/// Counts and times the syncs of a log's files.
+pub(super) struct SyncMeter {
+    clock: Arc<dyn Clock>,
+    /// Only the fields about the number and the time of syncs are used.
+    counted: Mutex<Counters>,
+}
+
+impl SyncMeter {
+    pub(super) fn new(clock: Arc<dyn Clock>) -> SyncMeter {
+        SyncMeter { clock, counted: Mutex::default() }
+    }
+
+    /// Runs `sync` and counts it, unless the file system does not support the call.
+    pub(super) fn measure(
+        &self,
+        sync: impl FnOnce() -> std::io::Result<()>,
+    ) -> std::io::Result<()> {
+        let begun = self.clock.monotonic();
+        let synced = sync();
+        if !synced.as_ref().is_err_and(|error| error.kind() == std::io::ErrorKind::Unsupported) {
+            let took = self.clock.monotonic().saturating_sub(begun);
+            let mut counted = self.counted.lock().unwrap_or_else(PoisonError::into_inner);
+            counted.syncs += 1;
+            counted.sync_time = counted.sync_time.saturating_add(took);
+            counted.sync_time_max = counted.sync_time_max.max(took);
+        }
+        synced
+    }
+
+    /// `others`, with the number and the time of the syncs filled in.
+    pub(super) fn complete(&self, others: Counters) -> Counters {
+        let Counters { syncs, sync_time, sync_time_max, .. } =
+            *self.counted.lock().unwrap_or_else(PoisonError::into_inner);
+        Counters { syncs, sync_time, sync_time_max, ..others }
+    }
+}
