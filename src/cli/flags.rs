@@ -150,7 +150,7 @@ pub struct RedbArgs {
     pub redb_conf_table: Option<String>,
     /// Encoding of the entries
     #[arg(long, value_name = "CODEC", help_heading = ADVANCED)]
-    #[arg(value_parser = one_of(&ValueCodec::ALL, ValueCodec::as_str))]
+    #[arg(value_parser = one_of(ValueCodec::IN_REDB, ValueCodec::as_str))]
     pub redb_codec: Option<ValueCodec>,
     /// Name pattern for per-group entry tables, such as log-{}; {} stands for the group
     #[arg(long, value_name = "PATTERN", help_heading = ADVANCED)]

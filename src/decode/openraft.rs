@@ -17,6 +17,7 @@ use serde_json::Value;
 use crate::bytes::{Cursor, Overlong};
 use crate::decode::Membership;
 use crate::model::{Dialect, NodeIds, Server, Suffrage};
+use crate::store::codec::read_bincode2_number;
 
 /// Maximum number of nodes in a membership. No real cluster has more.
 const NODES_MAX: usize = 1 << 16;
@@ -25,7 +26,7 @@ pub(super) fn membership(dialect: Dialect, payload: &[u8]) -> Option<Membership>
     match dialect {
         Dialect::Any if payload.first() == Some(&b'{') => json(payload),
         Dialect::Any => {
-            let encodings = [Plain::Bincode, Plain::Postcard];
+            let encodings = [Plain::Bincode, Plain::Postcard, Plain::Bincode2];
             let any_plain =
                 || encodings.into_iter().find_map(|one| plain((one, NodeIds::Numbers), payload));
             msgpack(payload).or_else(any_plain).or_else(|| sorock(payload))
@@ -35,6 +36,7 @@ pub(super) fn membership(dialect: Dialect, payload: &[u8]) -> Option<Membership>
         Dialect::OpenraftMsgpack => msgpack(payload),
         Dialect::OpenraftPostcard(ids) => plain((Plain::Postcard, ids), payload),
         Dialect::OpenraftBincode(ids) => plain((Plain::Bincode, ids), payload),
+        Dialect::OpenraftBincode2(ids) => plain((Plain::Bincode2, ids), payload),
         Dialect::Sorock => sorock(payload),
     }
 }
@@ -139,6 +141,7 @@ fn membership_of(
 #[derive(Clone, Copy)]
 enum Plain {
     Bincode,
+    Bincode2,
     Postcard,
 }
 
@@ -159,6 +162,7 @@ impl Input<'_> {
     fn number(&mut self) -> Option<u64> {
         match self.encoding {
             Plain::Bincode => self.cursor.u64_le("number").ok(),
+            Plain::Bincode2 => read_bincode2_number(&mut self.cursor),
             Plain::Postcard => self.cursor.varint("number", Overlong::Refuse).ok(),
         }
     }
@@ -206,6 +210,7 @@ fn decode_plain(
     }
     let decoder = match encoding {
         Plain::Bincode => "openraft-bincode",
+        Plain::Bincode2 => "openraft-bincode2",
         Plain::Postcard => "openraft-postcard",
     };
     input.cursor.is_empty().then(|| membership_of(&sets, nodes, decoder))?

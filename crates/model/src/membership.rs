@@ -77,6 +77,8 @@ pub enum Dialect {
     RaftRs,
     /// As d-engine does.
     DEngine,
+    /// As openraft does, in bincode 2.
+    OpenraftBincode2(NodeIds),
 }
 
 /// The type of node ids. postcard and bincode do not store types, so a reader must be told which

@@ -3,6 +3,7 @@
 //! In this module, a "value" is one encoded entry. Most stores use the entry's index as its key.
 
 mod append_time;
+mod bincode2;
 mod decoded;
 mod framed;
 mod json;
@@ -19,6 +20,8 @@ mod value;
 mod wal_log;
 
 pub use append_time::{convert_append_time, time_in_form};
+pub(crate) use bincode2::put_bincode2_number;
+pub use bincode2::read_bincode2_number;
 pub use decoded::{DecodedHead, DecodedLog, entry_faults};
 pub use openraft::{DecodedVote, Encoding, LeaderIdForm};
 pub use raft_log::{HASHICORP_KINDS, INDEX_USUAL_MIN, decode, decode_in, kind_of, peer_list};

@@ -39,6 +39,32 @@ pub enum ValueCodec {
 
 impl ValueCodec {
     /// The encodings tried on redb files, starting with the easiest to recognise.
+    pub const IN_REDB: &'static [ValueCodec] = &[
+        ValueCodec::RaftLog,
+        ValueCodec::Openraft(Encoding::Json, LeaderIdForm::TermAndNode),
+        ValueCodec::Openraft(Encoding::Json, LeaderIdForm::Term),
+        ValueCodec::JsonObject,
+        ValueCodec::Openraft(Encoding::Msgpack, LeaderIdForm::TermAndNode),
+        ValueCodec::Openraft(Encoding::Msgpack, LeaderIdForm::Term),
+        ValueCodec::Nodedb,
+        ValueCodec::Protobuf(Flavor::Raftpb),
+        ValueCodec::Protobuf(Flavor::Eraftpb),
+        ValueCodec::Sorock,
+        ValueCodec::Blixard,
+        ValueCodec::Openraft(Encoding::Bincode, LeaderIdForm::TermAndNode),
+        ValueCodec::Openraft(Encoding::Bincode, LeaderIdForm::TermAndName),
+        ValueCodec::Openraft(Encoding::Bincode, LeaderIdForm::Term),
+        ValueCodec::Openraft(Encoding::Postcard, LeaderIdForm::TermAndNode),
+        ValueCodec::Openraft(Encoding::Postcard, LeaderIdForm::TermAndName),
+        ValueCodec::Openraft(Encoding::Postcard, LeaderIdForm::Term),
+        ValueCodec::Openraft(Encoding::Bincode2, LeaderIdForm::TermAndNode),
+        ValueCodec::Openraft(Encoding::Bincode2, LeaderIdForm::TermAndName),
+        ValueCodec::Openraft(Encoding::Bincode2, LeaderIdForm::Term),
+        ValueCodec::Raw,
+    ];
+
+    /// The encodings of [`ValueCodec::IN_REDB`] that release 0.1.0 knows. The length is part of the
+    /// type, so this list does not grow.
     pub const ALL: [ValueCodec; 18] = [
         ValueCodec::RaftLog,
         ValueCodec::Openraft(Encoding::Json, LeaderIdForm::TermAndNode),
@@ -62,7 +88,7 @@ impl ValueCodec {
 
     /// The name of this codec, as `--redb-codec` accepts it.
     pub const fn as_str(self) -> &'static str {
-        use Encoding::{Bincode, Json, Msgpack, Postcard};
+        use Encoding::{Bincode, Bincode2, Json, Msgpack, Postcard};
         match self {
             ValueCodec::RaftLog => "raft-log",
             ValueCodec::Openraft(
@@ -76,6 +102,9 @@ impl ValueCodec {
             ValueCodec::Openraft(Bincode, LeaderIdForm::TermAndNode) => "openraft-bincode",
             ValueCodec::Openraft(Bincode, LeaderIdForm::TermAndName) => "openraft-bincode-name",
             ValueCodec::Openraft(Bincode, LeaderIdForm::Term) => "openraft-bincode-term",
+            ValueCodec::Openraft(Bincode2, LeaderIdForm::TermAndNode) => "openraft-bincode2",
+            ValueCodec::Openraft(Bincode2, LeaderIdForm::TermAndName) => "openraft-bincode2-name",
+            ValueCodec::Openraft(Bincode2, LeaderIdForm::Term) => "openraft-bincode2-term",
             ValueCodec::Openraft(Json, LeaderIdForm::TermAndNode | LeaderIdForm::TermAndName) => {
                 "openraft-json"
             }
@@ -104,6 +133,23 @@ impl ValueCodec {
         }
     }
 
+    /// The other encoding in which a young log has the same bytes: postcard and bincode 2 agree on
+    /// all numbers below 128.
+    pub(crate) fn look_alike(self) -> Option<ValueCodec> {
+        let ValueCodec::Openraft(encoding, leader) = self else { return None };
+        match encoding {
+            Encoding::Postcard => Some(ValueCodec::Openraft(Encoding::Bincode2, leader)),
+            Encoding::Bincode2 => Some(ValueCodec::Openraft(Encoding::Postcard, leader)),
+            Encoding::Msgpack | Encoding::Bincode | Encoding::Json => None,
+        }
+    }
+
+    /// Whether `value` is an entry of openraft in postcard or bincode whose membership decodes.
+    pub(crate) fn is_whole_membership(self, value: &[u8]) -> bool {
+        let ValueCodec::Openraft(encoding, leader) = self else { return false };
+        openraft::is_whole_membership(encoding, leader, value)
+    }
+
     /// Whether openraft can use this encoding.
     pub fn is_of_openraft(self) -> bool {
         matches!(self, ValueCodec::Openraft(..))
@@ -129,6 +175,9 @@ impl ValueCodec {
             }
             ValueCodec::Openraft(Encoding::Bincode, leader) => {
                 Dialect::OpenraftBincode(ids(leader))
+            }
+            ValueCodec::Openraft(Encoding::Bincode2, leader) => {
+                Dialect::OpenraftBincode2(ids(leader))
             }
             ValueCodec::Sorock => Dialect::Sorock,
             ValueCodec::Sofa => Dialect::Sofa,

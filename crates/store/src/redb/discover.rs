@@ -9,6 +9,7 @@
 
 mod given;
 mod groups;
+mod look_alike;
 mod names;
 mod proof;
 mod records;
@@ -55,6 +56,9 @@ pub fn discover(
         Some(assigned) => assigned,
         None => find_by_contents(pages, tables)?,
     };
+    if given.codec.is_none() && given.schema.is_none() {
+        look_alike::settle(pages, &mut assigned)?;
+    }
     if assigned.has_shared_tables() {
         split_groups(pages, &mut assigned, &PageBuffer::default())?;
     }
@@ -90,6 +94,7 @@ fn find_by_contents(pages: &Pages, tables: &[Table]) -> Result<AssignedTables, S
             None => {}
         }
     }
+    look_alike::unify(&mut logs);
     let not_found = || Err(log_not_found_error(pages.path(), tables, advice(&maybe_logs)));
     if logs.is_empty() {
         // Several projects may use the same table names. While all tables are empty, it does not
@@ -157,7 +162,7 @@ fn describe_log(table: &Table, codec: ValueCodec) -> String {
 
 /// Lines of advice for the operator if no log was found.
 fn advice(maybe_logs: &[(Table, ValueCodec, Doubt)]) -> Vec<String> {
-    let codecs = ValueCodec::ALL.iter().filter(|codec| **codec != ValueCodec::Raw);
+    let codecs = ValueCodec::IN_REDB.iter().filter(|codec| **codec != ValueCodec::Raw);
     let names: Vec<&str> = codecs.map(|codec| codec.as_str()).collect();
     let maybe_logs = maybe_logs.iter().map(|(table, codec, doubt)| {
         let why = match doubt {

@@ -23,6 +23,7 @@ mod options;
 mod origin;
 mod page;
 mod page_reader;
+pub mod placeholder;
 mod salvage;
 mod scan;
 mod schema;

@@ -95,13 +95,16 @@ pub struct AssignedTables {
     /// Tables whose name matches this schema but whose types do not. They may belong to another
     /// schema.
     pub wrong_types: Vec<Table>,
+    /// Another encoding that fits the log as well as that of `schema`.
+    pub look_alike: Option<ValueCodec>,
 }
 
 impl AssignedTables {
     /// Finds the role of each table in `layout`. Both the name and the types must match.
     pub fn new(schema: &'static Schema, layout: Layout, tables: &[Table]) -> AssignedTables {
         let (groups, others, wrong_types) = Default::default();
-        let mut assigned = AssignedTables { schema, layout, groups, others, wrong_types };
+        let mut assigned =
+            AssignedTables { schema, layout, groups, others, wrong_types, look_alike: None };
         for table in tables {
             assigned.assign(table);
         }
@@ -144,6 +147,13 @@ impl AssignedTables {
             None if log_group.is_some() => self.wrong_types.push(table.clone()),
             None => self.others.push(table.clone()),
         }
+    }
+
+    /// Reads the same tables in another encoding.
+    pub fn set_codec(&mut self, codec: ValueCodec) {
+        self.schema = schemas::of_codec(codec);
+        let logs = self.groups.values_mut().filter_map(|tables| tables.log.as_mut());
+        logs.for_each(|log| log.codec = codec);
     }
 
     /// Creates a group for each of `numbers`, the group numbers found in the keys of shared tables.

@@ -263,7 +263,7 @@ static GENERIC: LazyLock<Vec<Schema>> = LazyLock::new(|| {
         let profile = profile(name, codec, MANY_GROUPS);
         Schema { profile, known: false, file_a_group: true, ..schema }
     };
-    ValueCodec::ALL.into_iter().map(any).collect()
+    ValueCodec::IN_REDB.iter().copied().map(any).collect()
 });
 
 /// All schemas: the known projects first, then the generic schemas.

@@ -23,6 +23,7 @@ use std::ops::Range;
 
 use crate::codec::framed::{ParsedEntry, Suffix};
 use crate::codec::msgpack::{Reader, Token, write_unsigned};
+use crate::codec::{put_bincode2_number, read_bincode2_number};
 use raftlog_model::bytes::{Cursor, Overlong, put_varint};
 use raftlog_model::{Candidate, EntryKind, FaultKind, LogId, LogIndex, SharedBytes, Term};
 
@@ -40,6 +41,8 @@ pub enum Encoding {
     Bincode,
     /// JSON.
     Json,
+    /// bincode 2 with `config::standard()`: integers of variable width, little-endian.
+    Bincode2,
 }
 
 /// Form of a leader id.
@@ -68,7 +71,7 @@ pub(super) fn suffix(encoding: Encoding) -> Suffix {
     match encoding {
         Encoding::Msgpack => Suffix::Usual(b""),
         Encoding::Json => Suffix::Usual(b"}}"),
-        Encoding::Postcard | Encoding::Bincode => Suffix::None,
+        Encoding::Postcard | Encoding::Bincode | Encoding::Bincode2 => Suffix::None,
     }
 }
 
@@ -159,6 +162,7 @@ impl<'v> Input<'v> {
             Encoding::Bincode => {
                 self.read_postcard_or_bincode(what, |cursor| cursor.u64_le(what).ok())
             }
+            Encoding::Bincode2 => self.read_postcard_or_bincode(what, read_bincode2_number),
             _ => self.read_postcard_or_bincode(what, |cursor| {
                 cursor.varint(what, Overlong::Refuse).ok()
             }),
@@ -305,8 +309,35 @@ pub(super) fn entry(
         Encoding::Msgpack => {
             read_usual(leader, value).map_or_else(|| read_any(encoding, leader, value), Ok)
         }
-        Encoding::Postcard | Encoding::Bincode => read_any(encoding, leader, value),
+        Encoding::Postcard | Encoding::Bincode | Encoding::Bincode2 => {
+            read_any(encoding, leader, value)
+        }
     }
+}
+
+/// Whether `value` is an entry in postcard or bincode with a membership that ends with the value.
+/// Each node must have an address or no data, because the length of other data is unknown.
+pub(super) fn is_whole_membership(encoding: Encoding, leader: LeaderIdForm, value: &[u8]) -> bool {
+    let read = |has_addresses: bool| -> Result<bool, FaultKind> {
+        let mut input = Input::new(encoding, value);
+        input.log_id(leader)?;
+        let (EntryKind::Configuration, _, Some(range)) = input.payload()? else { return Ok(false) };
+        let mut input = Input::new(encoding, value.get(range).unwrap_or_default());
+        // Every turn of these loops consumes a byte, so a huge count fails early.
+        for _ in 0..input.number("sets of voters")? {
+            for _ in 0..input.number("voters")? {
+                input.node(leader)?;
+            }
+        }
+        for _ in 0..input.number("nodes")? {
+            input.node(leader)?;
+            if has_addresses {
+                input.node(LeaderIdForm::TermAndName)?;
+            }
+        }
+        Ok(input.reader.rest().is_empty())
+    };
+    [true, false].into_iter().any(|has_addresses| read(has_addresses).unwrap_or(false))
 }
 
 /// A fast path for msgpack as `rmp_serde` usually writes it: structs as arrays, and node ids as
@@ -428,10 +459,11 @@ pub(super) fn command(encoding: Encoding, id: LogId, text: &str) -> Option<(Vec<
             before = format!("{{\"log_id\":{id},\"payload\":{{\"Normal\":").into_bytes();
             value = serde_json::to_vec(text).ok()?;
         }
-        Encoding::Postcard => {
+        Encoding::Postcard | Encoding::Bincode2 => {
+            let put = if encoding == Encoding::Postcard { put_varint } else { put_bincode2_number };
             let all = numbers.into_iter().chain([NORMAL.into()]);
-            all.for_each(|number| put_varint(&mut before, number));
-            put_varint(&mut value, text.len() as u64);
+            all.for_each(|number| put(&mut before, number));
+            put(&mut value, text.len() as u64);
             value.extend_from_slice(text.as_bytes());
         }
         Encoding::Bincode => {

@@ -22,13 +22,15 @@ fn blank(encoding: Encoding, leader: LeaderIdForm) -> Vec<u8> {
             b"\x92\x92\x92\x03\x01\x07\xa5Blank".to_vec()
         }
         (Encoding::Msgpack, LeaderIdForm::Term) => b"\x92\x92\x03\x07\xa5Blank".to_vec(),
-        (Encoding::Postcard, LeaderIdForm::TermAndNode) => vec![3, 1, 7, 0],
-        (Encoding::Postcard, LeaderIdForm::Term) => vec![3, 7, 0],
+        (Encoding::Postcard | Encoding::Bincode2, LeaderIdForm::TermAndNode) => vec![3, 1, 7, 0],
+        (Encoding::Postcard | Encoding::Bincode2, LeaderIdForm::Term) => vec![3, 7, 0],
         (Encoding::Bincode, LeaderIdForm::TermAndNode) => {
             [bincode(&[3, 1, 7]), vec![0; 4]].concat()
         }
         (Encoding::Bincode, LeaderIdForm::Term) => [bincode(&[3, 7]), vec![0; 4]].concat(),
-        (Encoding::Postcard, LeaderIdForm::TermAndName) => b"\x03\x02n1\x07\0".to_vec(),
+        (Encoding::Postcard | Encoding::Bincode2, LeaderIdForm::TermAndName) => {
+            b"\x03\x02n1\x07\0".to_vec()
+        }
         (Encoding::Bincode, LeaderIdForm::TermAndName) => {
             [bincode(&[3, 2]), b"n1".to_vec(), bincode(&[7]), vec![0; 4]].concat()
         }
@@ -55,7 +57,7 @@ fn normal(encoding: Encoding, leader: LeaderIdForm) -> (Vec<u8>, Vec<u8>) {
         Encoding::Msgpack => {
             ([without_last(6), b"\x81\xa6Normal\xa1x".to_vec()].concat(), b"\xa1x".to_vec())
         }
-        Encoding::Postcard => {
+        Encoding::Postcard | Encoding::Bincode2 => {
             ([without_last(1), b"\x01\x01x".to_vec()].concat(), b"\x01x".to_vec())
         }
         Encoding::Bincode => {
@@ -65,12 +67,13 @@ fn normal(encoding: Encoding, leader: LeaderIdForm) -> (Vec<u8>, Vec<u8>) {
     }
 }
 
-const ENCODINGS: [Encoding; 4] =
-    [Encoding::Msgpack, Encoding::Postcard, Encoding::Bincode, Encoding::Json];
+const ENCODINGS: [Encoding; 5] =
+    [Encoding::Msgpack, Encoding::Postcard, Encoding::Bincode, Encoding::Bincode2, Encoding::Json];
 
 #[test]
 fn entries_are_read_in_every_encoding_and_written_back_byte_for_byte() {
-    let named = [Encoding::Postcard, Encoding::Bincode].map(|e| (e, LeaderIdForm::TermAndName));
+    let named = [Encoding::Postcard, Encoding::Bincode, Encoding::Bincode2]
+        .map(|e| (e, LeaderIdForm::TermAndName));
     let leaders = [LeaderIdForm::TermAndNode, LeaderIdForm::Term];
     let numbered = ENCODINGS.into_iter().flat_map(|e| leaders.map(|leader| (e, leader)));
     for (encoding, leader) in numbered.chain(named) {

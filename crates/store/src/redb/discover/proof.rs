@@ -29,7 +29,7 @@ use crate::redb::tables::Table;
 use raftlog_model::{Code, EntryKind, LogIndex, Term};
 
 /// How many rows are read to decide what a table is.
-const SAMPLE_ROWS: usize = 64;
+pub(super) const SAMPLE_ROWS: usize = 64;
 /// With a weak encoding, a sample of this many consecutive rows is large enough to count as
 /// evidence of a log.
 const ENOUGH_ROWS: usize = 4;
@@ -214,7 +214,7 @@ impl<'p> Examiner<'p> {
         // Only the first sample counts towards the read limit of the shared buffer, because the
         // other samples read the same pages.
         let mut buffer = self.buffer.clone();
-        for codec in ValueCodec::ALL {
+        for &codec in ValueCodec::IN_REDB {
             let Some(log) = as_log(table, codec) else { return Ok(None) };
             let sample = sample_rows(self.pages, &log, std::mem::take(&mut buffer))?;
             if sample.rows == 0 {

@@ -43,9 +43,11 @@ impl LogForm {
         let given = given.codec.or(schema.map(|schema| schema.codec));
         let codecs: Vec<ValueCodec> = match given {
             Some(codec) => vec![codec],
-            None => {
-                ValueCodec::ALL.into_iter().filter(|codec| !codec.may_match_by_chance()).collect()
-            }
+            None => ValueCodec::IN_REDB
+                .iter()
+                .copied()
+                .filter(|codec| !codec.may_match_by_chance())
+                .collect(),
         };
         let mut forms = Vec::new();
         for key in [KeyForm::U64, KeyForm::Bytes, KeyForm::Array, KeyForm::Pair] {
