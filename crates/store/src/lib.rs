@@ -31,6 +31,7 @@ mod deprecated;
 pub mod detect;
 pub mod dgraph;
 mod driver;
+pub mod embedded;
 pub mod etcd_wal;
 pub mod fastlog;
 mod files;

@@ -8,8 +8,8 @@
 //! fields present therefore show which library wrote an entry.
 
 use crate::codec::framed::{ParsedEntry, range_in};
-use raftlog_model::bytes::{Field, fields};
-use raftlog_model::{Candidate, EntryKind, FaultKind, HardState, LogId, LogIndex, Term, Vote};
+use raftlog_model::bytes::{Field, fields, put_varint};
+use raftlog_model::{Candidate, Entry, EntryKind, FaultKind, HardState, LogId, LogIndex, Term, Vote};
 
 /// The library that wrote an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -127,6 +127,58 @@ pub fn hard_state_of(term: u64, vote: u64, commit: Option<u64>) -> HardState {
         vote: (vote != 0).then_some(voted),
         commit: commit.map(LogIndex),
     }
+}
+
+/// Appends a field with a number, unless `flavor` leaves it out.
+fn put_number(out: &mut Vec<u8>, flavor: Flavor, field: u64, number: u64) {
+    if number != 0 || flavor == Flavor::Raftpb {
+        put_varint(out, field << 3);
+        put_varint(out, number);
+    }
+}
+
+/// Appends a field with bytes, unless they are empty.
+fn put_bytes(out: &mut Vec<u8>, field: u64, bytes: &[u8]) {
+    if !bytes.is_empty() {
+        put_varint(out, field << 3 | 2);
+        put_varint(out, bytes.len() as u64);
+        out.extend_from_slice(bytes);
+    }
+}
+
+/// Encodes an entry. For raft-rs, its extensions become the context. `None` for a kind that the
+/// libraries do not have.
+pub(crate) fn write_entry(flavor: Flavor, entry: &Entry) -> Option<Vec<u8>> {
+    // Both libraries write the first entry of a leader as an empty command.
+    let kind = if entry.kind == EntryKind::Noop { EntryKind::Command } else { entry.kind };
+    let code = (0..3).find(|code| kind_of(*code) == kind)?;
+    let mut out = Vec::new();
+    for (field, number) in [(TYPE, code), (TERM, entry.term.0), (INDEX, entry.index.0)] {
+        put_number(&mut out, flavor, field, number);
+    }
+    put_bytes(&mut out, DATA, entry.payload_bytes());
+    if flavor == Flavor::Eraftpb {
+        put_bytes(&mut out, CONTEXT, entry.extensions_bytes());
+    }
+    Some(out)
+}
+
+/// Encodes a HardState. A vote of zero means none.
+pub(crate) fn write_hard_state(flavor: Flavor, term: Term, vote: u64, commit: LogIndex) -> Vec<u8> {
+    let mut out = Vec::new();
+    for (field, number) in [(1, term.0), (2, vote), (3, commit.0)] {
+        put_number(&mut out, flavor, field, number);
+    }
+    out
+}
+
+/// Encodes the metadata of a snapshot. `members` is an encoded ConfState.
+pub(crate) fn write_snapshot_metadata(flavor: Flavor, id: LogId, members: &[u8]) -> Vec<u8> {
+    let mut out = Vec::new();
+    put_bytes(&mut out, 1, members);
+    put_number(&mut out, flavor, 2, id.index.0);
+    put_number(&mut out, flavor, 3, id.term.0);
+    out
 }
 
 #[cfg(test)]

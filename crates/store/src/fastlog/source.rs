@@ -8,6 +8,7 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::embedded::GroupLayout;
 use crate::fastlog::{PROFILE, store_error};
 use crate::follow::{Follow, FollowVisit, PollOutcome};
 use crate::redb::describe_group;
@@ -151,7 +152,12 @@ impl LogSource for FastLogStore {
     }
 
     fn state(&self, group: &GroupId) -> Result<LogState, StoreError> {
-        self.known_state(group)
+        let mut state = self.known_state(group)?;
+        // A program may keep its vote only in its own record.
+        if let Some(layout) = GroupLayout::in_store(&state, self, group) {
+            layout.settle(&mut state);
+        }
+        Ok(state)
     }
 
     fn entries(&self, group: &GroupId, range: IndexRange) -> Result<Entries<'_>, StoreError> {

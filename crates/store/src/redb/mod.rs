@@ -18,7 +18,7 @@ mod format;
 mod heads;
 pub(crate) mod layout;
 mod lock;
-mod note;
+pub(crate) mod note;
 mod options;
 mod origin;
 mod page;
@@ -46,7 +46,7 @@ pub use salvage::{RedbDirectorySalvage, RedbSalvage};
 pub use sink::{RedbDirectorySink, RedbSink, refuse_group};
 pub(crate) use source::{FileLayout, describe_group};
 pub use source::{RedbStore, holds_log, uses_one_file_per_group};
-pub(crate) use stable::{interpret, record_fault};
+pub(crate) use stable::{StateRecord, interpret, record_fault};
 
 // Earlier releases exported these names.
 #[doc(hidden)]

@@ -57,6 +57,15 @@ struct Vote {
     _committed: IgnoredAny,
 }
 
+impl From<Node> for Candidate {
+    fn from(node: Node) -> Candidate {
+        match node {
+            Node::Number(id) => Candidate::Id(id),
+            Node::Name(name) => Candidate::Bytes(SharedBytes::from(name.into_bytes())),
+        }
+    }
+}
+
 impl From<LeaderId> for u64 {
     fn from(leader: LeaderId) -> u64 {
         leader.term
@@ -103,9 +112,15 @@ pub(super) fn vote(value: &[u8]) -> Option<Option<DecodedVote>> {
     let vote: Option<Vote> = serde_json::from_slice(value).ok()?;
     Some(vote.map(|vote| DecodedVote {
         term: vote.leader_id.term,
-        candidate: vote.leader_id.node_id.map(|node| match node {
-            Node::Number(id) => Candidate::Id(id),
-            Node::Name(name) => Candidate::Bytes(SharedBytes::from(name.into_bytes())),
-        }),
+        candidate: vote.leader_id.node_id.map(Candidate::from),
     }))
+}
+
+pub(super) fn node_of_log_id(value: &[u8]) -> Option<Candidate> {
+    serde_json::from_slice::<Id<LeaderId>>(value).ok()?.leader_id.node_id.map(Candidate::from)
+}
+
+pub(super) fn node_of_entry(value: &[u8]) -> Option<Candidate> {
+    let entry: Entry<'_, LeaderId> = serde_json::from_slice(value).ok()?;
+    entry.log_id.leader_id.node_id.map(Candidate::from)
 }

@@ -18,13 +18,14 @@
 //! record shows whether it is wrapped.
 
 mod json;
+pub(crate) mod write;
 
 use std::ops::Range;
 
 use crate::codec::framed::{ParsedEntry, Suffix};
-use crate::codec::msgpack::{Reader, Token, write_unsigned};
-use crate::codec::{put_bincode2_number, read_bincode2_number};
-use raftlog_model::bytes::{Cursor, Overlong, put_varint};
+use crate::codec::msgpack::{Reader, Token};
+use crate::codec::read_bincode2_number;
+use raftlog_model::bytes::{Cursor, Overlong};
 use raftlog_model::{Candidate, EntryKind, FaultKind, LogId, LogIndex, SharedBytes, Term};
 
 /// msgpack's encoding of `None`.
@@ -87,6 +88,15 @@ type Payload = (EntryKind, Option<u32>, Option<Range<usize>>);
 enum Node<'v> {
     Number(u64),
     Name(&'v [u8]),
+}
+
+impl From<Node<'_>> for Candidate {
+    fn from(node: Node<'_>) -> Candidate {
+        match node {
+            Node::Number(id) => Candidate::Id(id),
+            Node::Name(name) => Candidate::Bytes(SharedBytes::from(name)),
+        }
+    }
 }
 
 impl<'v> Input<'v> {
@@ -198,7 +208,15 @@ impl<'v> Input<'v> {
     }
 
     fn log_id(&mut self, leader: LeaderIdForm) -> Result<LogId, FaultKind> {
-        let (mut term, mut index) = (0, 0);
+        self.log_id_and_node(leader).map(|(id, _)| id)
+    }
+
+    /// Reads a LogId, and returns the node of its leader too, if the leader id has one.
+    fn log_id_and_node(
+        &mut self,
+        leader: LeaderIdForm,
+    ) -> Result<(LogId, Option<Node<'v>>), FaultKind> {
+        let (mut term, mut node, mut index) = (0, None, 0);
         self.fields("log id", [b"leader_id", b"index"], |input, at| {
             if at == 1 {
                 index = input.number("index")?;
@@ -208,16 +226,14 @@ impl<'v> Input<'v> {
                 input.fields("leader id", [b"term", b"node_id"], |input, at| {
                     match at {
                         0 => term = input.number("term")?,
-                        _ => {
-                            input.node(leader)?;
-                        }
+                        _ => node = Some(input.node(leader)?),
                     }
                     Ok(())
                 })?;
             }
             Ok(())
         })?;
-        Ok(LogId { term: Term(term), index: LogIndex(index) })
+        Ok((LogId { term: Term(term), index: LogIndex(index) }, node))
     }
 
     fn vote(&mut self, leader: LeaderIdForm) -> Result<DecodedVote, FaultKind> {
@@ -242,10 +258,7 @@ impl<'v> Input<'v> {
                     false => leader != LeaderIdForm::Term || input.flag()?,
                 };
                 if voted {
-                    vote.candidate = Some(match input.node(leader)? {
-                        Node::Number(id) => Candidate::Id(id),
-                        Node::Name(name) => Candidate::Bytes(SharedBytes::from(name)),
-                    });
+                    vote.candidate = Some(input.node(leader)?.into());
                 }
                 Ok(())
             })
@@ -437,43 +450,47 @@ pub(super) fn vote(
     }
 }
 
+/// The node in the leader id of a LogId record. `None` if leader ids have no node.
+pub(crate) fn node_of_log_id(
+    encoding: Encoding,
+    leader: LeaderIdForm,
+    value: &[u8],
+) -> Option<Candidate> {
+    if encoding == Encoding::Json {
+        return json::node_of_log_id(value);
+    }
+    record(encoding, value, |input| Ok(input.log_id_and_node(leader)?.1.map(Candidate::from)))??
+}
+
+/// The node in the leader id of an entry. `None` if leader ids have no node.
+pub(crate) fn node_of_entry(
+    encoding: Encoding,
+    leader: LeaderIdForm,
+    value: &[u8],
+) -> Option<Candidate> {
+    if encoding == Encoding::Json {
+        return json::node_of_entry(value);
+    }
+    let mut node = None;
+    let read = Input::new(encoding, value).fields("entry", [b"log_id", b"payload"], |input, at| {
+        match at {
+            0 => node = input.log_id_and_node(leader)?.1,
+            _ => drop(input.payload()?),
+        }
+        Ok(())
+    });
+    read.ok().and(node).map(Candidate::from)
+}
+
 /// Encodes an entry with the command `text`, proposed by node 1, for the logs that benchmarks
 /// generate. Returns the bytes before the command, and the command.
 pub(super) fn command(encoding: Encoding, id: LogId, text: &str) -> Option<(Vec<u8>, Vec<u8>)> {
-    const NODE: u64 = 1;
-    const NORMAL: u32 = 1;
-    let numbers = [id.term.0, NODE, id.index.0];
-    let (mut before, mut value) = (Vec::new(), Vec::new());
-    match encoding {
-        Encoding::Msgpack => {
-            // Entry, log id and leader id are arrays of two values.
-            before.extend_from_slice(&[0x92; 3]);
-            numbers.into_iter().for_each(|number| write_unsigned(&mut before, number));
-            before.extend_from_slice(b"\x81\xa6Normal");
-            rmp::encode::write_str(&mut value, text).ok()?;
-        }
-        Encoding::Json => {
-            let [term, node, index] = numbers;
-            let leader = format!("{{\"term\":{term},\"node_id\":{node}}}");
-            let id = format!("{{\"leader_id\":{leader},\"index\":{index}}}");
-            before = format!("{{\"log_id\":{id},\"payload\":{{\"Normal\":").into_bytes();
-            value = serde_json::to_vec(text).ok()?;
-        }
-        Encoding::Postcard | Encoding::Bincode2 => {
-            let put = if encoding == Encoding::Postcard { put_varint } else { put_bincode2_number };
-            let all = numbers.into_iter().chain([NORMAL.into()]);
-            all.for_each(|number| put(&mut before, number));
-            put(&mut value, text.len() as u64);
-            value.extend_from_slice(text.as_bytes());
-        }
-        Encoding::Bincode => {
-            before.extend(numbers.into_iter().flat_map(u64::to_le_bytes));
-            before.extend_from_slice(&NORMAL.to_le_bytes());
-            value.extend_from_slice(&(text.len() as u64).to_le_bytes());
-            value.extend_from_slice(text.as_bytes());
-        }
+    let writer = write::Writer::new(encoding, LeaderIdForm::TermAndNode);
+    let mut before = writer.entry(id, Some(&Candidate::Id(1)), EntryKind::Command, &[])?;
+    if let Suffix::Usual(suffix) = suffix(encoding) {
+        before.truncate(before.len().saturating_sub(suffix.len()));
     }
-    Some((before, value))
+    Some((before, writer.text(text)?))
 }
 
 #[cfg(test)]
