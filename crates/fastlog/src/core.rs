@@ -29,12 +29,13 @@ use crate::policy::{Ack, Durability, Promise};
 use crate::read::{Lookup, RangeReader, Source};
 use crate::segment::{Files, FramePlace};
 use crate::spare::Spares;
-use crate::state::{Failure, Receipt, State, Watcher};
+use crate::state::{Failure, Receipt, State};
 use crate::syncs::Syncs;
 use crate::tables::Group;
 use crate::tail::{Accepted, Tail};
 use crate::threads::{Condvar, Mutex, MutexGuard, lock};
 use crate::ticket::Ticket;
+use crate::watchers::Watcher;
 use crate::watermarks::OpNo;
 use crate::writer::Writer;
 use crate::{Counters, Error, Memory, Options, Stepping};
@@ -179,26 +180,28 @@ impl Core {
 
     /// Accepts a batch. If too much data is already queued, flushes the queue first.
     #[inline(always)]
-    fn accept(&self, batch: &mut Batch) -> Result<(Locked<'_>, Receipt), Error> {
+    fn accept(&self, batch: &mut Batch, may_ride: bool) -> Result<(Locked<'_>, Receipt), Error> {
         let mut state = self.state();
         self.check_open(&state)?;
         let receipt = if state.pauses == 0 && state.has_room(batch) {
-            state.accept(batch)?
+            state.accept(batch, may_ride)?
         } else {
-            let receipt = self.accept_after_flush(state, batch)?;
+            let receipt = self.accept_after_flush(state, batch, may_ride)?;
             state = self.state();
             receipt
         };
-        self.flush_in_background(&mut state);
         Ok((state, receipt))
     }
 
-    /// With memory first, the caller does not wait for the flush of the batch that was just
-    /// accepted, so a background thread has to do it.
+    /// Releases the lock after a batch was accepted for which the caller does not wait. With memory
+    /// first, no later wait is to be expected, so a background thread has to flush the batch.
     #[inline(always)]
-    fn flush_in_background(&self, state: &mut State) {
+    fn leave_to_background(&self, mut state: Locked<'_>) {
         if self.promise.visible == Ack::Accepted {
-            self.wake_thread(state, Chore::Flush);
+            let sleeper = self.thread_to_wake(&mut state, Chore::Flush);
+            // Release the lock first, or the thread would wake up only to wait for it.
+            drop(state);
+            sleeper.into_iter().for_each(Condvar::notify_one);
         }
     }
 
@@ -209,6 +212,7 @@ impl Core {
         &'c self,
         mut state: Locked<'c>,
         batch: &mut Batch,
+        may_ride: bool,
     ) -> Result<Receipt, Error> {
         let (mut guard, mut has_paused) = (None, false);
         let made_room = loop {
@@ -234,7 +238,7 @@ impl Core {
             state = self.sleep(state, None, true);
         };
         // If the flush of earlier batches has failed, this batch must not follow them.
-        let receipt = made_room.and_then(|()| state.accept(batch));
+        let receipt = made_room.and_then(|()| state.accept(batch, may_ride));
         state.pauses -= u32::from(has_paused);
         match guard {
             Some(guard) => self.return_writer(state, guard),
@@ -245,7 +249,7 @@ impl Core {
     }
 
     pub(super) fn submit(self: &Arc<Self>, mut batch: Batch) -> Result<Ticket, Error> {
-        let (state, receipt) = self.accept(&mut batch)?;
+        let (state, receipt) = self.accept(&mut batch, true)?;
         Ok(self.ticket(state, &batch, receipt))
     }
 
@@ -264,26 +268,30 @@ impl Core {
             self.wake_thread(&mut state, Chore::Flush);
             return Ok(Err(batch));
         }
-        let receipt = state.accept(&mut batch)?;
-        self.flush_in_background(&mut state);
+        let receipt = state.accept(&mut batch, true)?;
         Ok(Ok(self.ticket(state, &batch, receipt)))
     }
 
     /// The ticket of a batch that was just accepted.
     fn ticket(self: &Arc<Self>, mut state: Locked<'_>, batch: &Batch, receipt: Receipt) -> Ticket {
-        let Receipt { op, ack, failure } = receipt;
+        let Receipt { op, ack, failure, rides } = receipt;
         if batch.removes_entries() {
             state.submitted_removal = state.submitted_removal.max(op);
         }
-        drop(state);
-        Ticket { core: Arc::clone(self), op, ack, failure, reports_error: false.into() }
+        self.leave_to_background(state);
+        Ticket { core: Arc::clone(self), op, ack, failure, rides, reports_error: false.into() }
     }
 
     #[inline]
     pub(super) fn write(&self, mut batch: Batch) -> Result<(), Error> {
-        let (state, Receipt { op, ack, failure }) = self.accept(&mut batch)?;
+        let (mut state, Receipt { op, ack, failure, .. }) = self.accept(&mut batch, false)?;
         if ack == Ack::Accepted {
+            self.leave_to_background(state);
             return Ok(());
+        }
+        if self.promise.visible == Ack::Accepted {
+            // This thread may wait for other writers, but the age of unflushed entries is limited.
+            self.wake_thread(&mut state, Chore::Flush);
         }
         // Without a deadline, this never returns `None`.
         self.wait(Some(state), op, ack, &failure, None).unwrap_or(Err(Error::Closed))
@@ -306,6 +314,11 @@ impl Core {
         let delegates = self.stepping == Stepping::Thread && deadline.is_some();
         loop {
             let mut state = locked.take().unwrap_or_else(|| self.state());
+            state.record_waiter(op, mark);
+            if mark == Ack::Accepted {
+                // This thread will not flush, and the operation may have been a rider until now.
+                self.wake_thread(&mut state, Chore::Flush);
+            }
             if let Some(known) = state.reached(op, mark, failure) {
                 return Some(known);
             }
@@ -321,7 +334,7 @@ impl Core {
             if delegates {
                 // The watcher tells the log's threads what to flush or sync. Its callback is empty,
                 // because any progress wakes this thread anyway.
-                if !state.watchers.iter().any(|known| known.op == op && known.mark == mark) {
+                if !state.watchers.has(op, mark) {
                     let (failure, callback) = (Arc::clone(failure), Box::new(|_| {}));
                     self.add_watcher(&mut state, Watcher { op, mark, failure, callback });
                 }
@@ -419,21 +432,25 @@ impl Core {
 
     pub(super) fn watch(&self, watcher: Watcher) {
         let mut state = self.state();
+        let is_finished = state.reached(watcher.op, watcher.mark, &watcher.failure).is_some();
         self.add_watcher(&mut state, watcher);
         // The check below catches earlier failures. If a sync fails later, the thread that ran the
         // sync calls the watcher.
         let broken = self.check_open(&state).err();
-        self.notify(state, broken.as_ref());
+        if is_finished || broken.is_some() {
+            self.notify(state, broken.as_ref());
+        }
     }
 
     fn add_watcher(&self, state: &mut State, watcher: Watcher) {
-        state.watchers.push(watcher);
+        state.record_waiter(watcher.op, watcher.mark);
+        state.watchers.add(watcher);
         self.wake_thread(state, Chore::Flush);
         self.wake_thread(state, Chore::Sync);
     }
 
     /// Like [`State::reached`]. The caller does not flush, so this wakes the flush thread if the
-    /// operation is unfinished.
+    /// operation is not written yet.
     pub(super) fn outcome(
         &self,
         op: OpNo,
@@ -441,11 +458,11 @@ impl Core {
         failure: &Failure,
     ) -> Option<Result<(), Error>> {
         let mut state = self.state();
-        let known = state.reached(op, mark, failure);
-        if known.is_none() {
+        state.record_waiter(op, mark);
+        if op > state.marks.written {
             self.wake_thread(&mut state, Chore::Flush);
         }
-        known
+        state.reached(op, mark, failure)
     }
 
     /// Called when the ticket of `op` is dropped. If `op` is not written yet, a background thread

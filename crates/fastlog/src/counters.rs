@@ -1,8 +1,10 @@
 //! [`Counters`]: what a running log has done, for monitoring.
 
+use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use crate::events;
 use raftlog_vfs::Clock;
 
 /// What a log has done since it began to open, and what it holds now.
@@ -28,7 +30,7 @@ pub struct Counters {
     pub written_bytes: u64,
     /// Number of entries that are accepted and whose flush has not ended. As for
     /// [`Options::queue_entries`](crate::Options::queue_entries), a batch without entries counts as
-    /// one.
+    /// one, unless it is a commit index that nobody waits for.
     pub queued_entries: u64,
     /// Bytes of the batches that are accepted and whose flush has not ended.
     pub queued_bytes: u64,
@@ -51,12 +53,16 @@ impl SyncMeter {
     /// Runs `sync` and counts it, unless the file system does not support the call.
     pub(super) fn measure(
         &self,
+        file: &Path,
         sync: impl FnOnce() -> std::io::Result<()>,
     ) -> std::io::Result<()> {
         let begun = self.clock.monotonic();
         let synced = sync();
         if !synced.as_ref().is_err_and(|error| error.kind() == std::io::ErrorKind::Unsupported) {
             let took = self.clock.monotonic().saturating_sub(begun);
+            if synced.is_ok() {
+                events::synced(file, took);
+            }
             let mut counted = self.counted.lock().unwrap_or_else(PoisonError::into_inner);
             counted.syncs += 1;
             counted.sync_time = counted.sync_time.saturating_add(took);

@@ -28,6 +28,7 @@ mod core;
 mod counters;
 mod damage_search;
 mod error;
+mod events;
 mod fault;
 mod follow;
 pub mod format;
@@ -55,6 +56,7 @@ mod threads;
 mod ticket;
 mod view;
 mod walk;
+mod watchers;
 mod watermarks;
 mod writer;
 

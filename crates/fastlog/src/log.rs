@@ -11,12 +11,14 @@ use std::time::Duration;
 use crate::batch::Batch;
 use crate::core::{Core, Threads};
 use crate::counters::{Counters, SyncMeter};
+use crate::events;
 use crate::format::{GroupNo, Settings};
 use crate::open::{Opened, Opener, RecoveryReport};
 use crate::policy::{Ack, Promise};
 use crate::read::PlacedEntry;
-use crate::state::{Failure, Watcher};
+use crate::state::Failure;
 use crate::ticket::Ticket;
+use crate::watchers::Watcher;
 use crate::watermarks::{OpNo, Watermarks};
 use crate::{Error, Options, Refusal, Stepping};
 use raftlog_model::{Entry, GroupId, IndexRange, LogIndex, LogState, Term};
@@ -110,6 +112,7 @@ impl FastLog {
         let (mut report, settings) = (opened.report.clone(), opened.settings);
         let (core, loaded_bytes, load) = Core::new(opened, clock, options);
         (report.loaded_bytes, report.load) = (loaded_bytes, load);
+        events::opened(dir, &settings, &report);
         let core = Arc::new(core);
         let threads = match options.stepping {
             Stepping::Thread => Some(Threads::start(&core, options)?),
@@ -194,6 +197,10 @@ impl FastLog {
     /// Accepts a batch: checks it against all earlier batches and assigns its position in the log.
     /// Blocks while the write queue is full. In memory-first mode, readers see the batch as soon as
     /// it is accepted.
+    ///
+    /// A batch that only moves commit indexes (a HardState with unchanged term and vote) causes no
+    /// flush unless somebody waits for it. It goes out with the next flush, or after 100 ms (or the
+    /// interval of the flush policy, if that is longer). With disk first, readers see it only then.
     ///
     /// When a batch fails, so does every batch already queued after it. A batch that is submitted
     /// after the failure does not fail with it, and the caller may not know of the failure yet. So

@@ -117,10 +117,10 @@ pub struct Options {
     pub past_cache: Option<PastCache>,
     /// Which entries are kept in memory.
     pub memory: Memory,
-    /// Whether a log with [`Flush::Batch`] flushes early if writers are waiting for the flush, as
-    /// they do in disk-first mode. If this option is set, the threshold and the interval are only
-    /// upper bounds. Concurrent writers still share a flush, but a lone writer does not wait for
-    /// others.
+    /// Whether a log with [`Flush::Batch`] flushes early if a thread, a callback or a future waits
+    /// for the flush, as writers always do in disk-first mode. If this option is set, the threshold
+    /// and the interval are only upper bounds. Concurrent writers still share a flush, but a lone
+    /// writer does not wait for others.
     ///
     /// With any flush policy, this also lets concurrent writers poll instead of sleeping during
     /// short syncs.

@@ -120,6 +120,9 @@ pub enum Loss {
 /// are durable, and a successful `sync` or `close` makes every previously accepted operation
 /// durable. Neither guarantee covers operations that failed. See [`Ticket`](crate::Ticket) for how
 /// failures are reported.
+///
+/// A batch that only moves commit indexes is acknowledged only to a caller that waits for it. Until
+/// somebody does, no [`Loss`] limits its age: see [`FastLog::submit`](crate::FastLog::submit).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Promise {
     /// What an acknowledgement waits for.

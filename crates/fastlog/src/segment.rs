@@ -92,7 +92,7 @@ impl NamedFile {
 
     fn measure(&self, sync: impl FnOnce() -> std::io::Result<()>) -> std::io::Result<()> {
         match &self.meter {
-            Some(meter) => meter.measure(sync),
+            Some(meter) => meter.measure(&self.path, sync),
             None => sync(),
         }
     }

@@ -4,6 +4,10 @@
 //! An operation is a batch that a caller submits. It is first accepted, then written, then durable.
 //! Each of these stages is called a mark ([`Ack`]). A flush writes all queued batches. Readers see
 //! an operation once it has reached the mark [`Promise::visible`].
+//!
+//! A batch that only moves commit indexes is a *rider* for as long as nobody waits for it. Raft can
+//! learn a commit index again, so a rider is not worth a flush: it stays in the queue until another
+//! batch causes one, or until the log has been idle for a while.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -19,9 +23,10 @@ use crate::group_commit::GroupCommit;
 use crate::monotonic_clock::MonotonicClock;
 use crate::open::Opened;
 use crate::policy::{Ack, Flush, Promise};
-use crate::syncs::Syncs;
+use crate::syncs::{IDLE_AFTER, Syncs};
 use crate::tables::Tables;
 use crate::tail::{Accepted, Tail, check_size};
+use crate::watchers::{Notification, Watchers};
 use crate::watermarks::{GroupOps, OpNo, Watermarks};
 use crate::writer::Writer;
 use crate::{Counters, Error, Options, Refusal, Stepping};
@@ -50,6 +55,14 @@ impl Failure {
     pub(super) fn of(&self, op: OpNo) -> Option<&Error> {
         self.0.get().filter(|(last_good, _)| op > *last_good).map(|(_, error)| error)
     }
+
+    /// The error of `op` if it has failed, `Ok` if `watermark` has reached it, and `None` otherwise.
+    pub(super) fn outcome(&self, op: OpNo, watermark: OpNo) -> Option<Result<(), Error>> {
+        match self.of(op) {
+            Some(error) => Some(Err(error.clone())),
+            None => (watermark >= op).then_some(Ok(())),
+        }
+    }
 }
 
 /// What a caller needs to wait for the batch that it has submitted.
@@ -57,19 +70,9 @@ pub(super) struct Receipt {
     pub(super) op: OpNo,
     pub(super) ack: Ack,
     pub(super) failure: Arc<Failure>,
+    /// Whether the batch was accepted as a rider.
+    pub(super) rides: bool,
 }
-
-pub(super) type Callback = Box<dyn FnOnce(Result<(), Error>) + Send>;
-
-/// A callback that runs when `op` has reached `mark` or has failed.
-pub(super) struct Watcher {
-    pub(super) op: OpNo,
-    pub(super) mark: Ack,
-    pub(super) failure: Arc<Failure>,
-    pub(super) callback: Callback,
-}
-
-pub(super) type Notification = (Callback, Result<(), Error>);
 
 /// An amount of data that waits to be written.
 #[derive(Clone, Copy, Debug, Default)]
@@ -114,6 +117,8 @@ struct Rules {
     /// When this much is queued, a flush begins at once. Otherwise it begins after `flush_delay`.
     flush_at: Amount,
     flush_delay: Duration,
+    /// Whether a flush begins at once when somebody waits for it.
+    follows_load: bool,
     entry_bytes_max: u64,
     groups_max: u64,
 }
@@ -138,6 +143,7 @@ impl Rules {
             queue_max,
             flush_at: Amount { entries: entries.max(1), bytes: bytes.min(queue_max.bytes / 2) },
             flush_delay,
+            follows_load: options.follow_load,
             entry_bytes_max: options.entry_bytes_max,
             groups_max: options.groups_max,
         }
@@ -150,6 +156,8 @@ struct Checked {
     /// Whether the batch is acknowledged like a vote. True if it changes a term, a vote or a stable
     /// key, or repeats a term or vote that is not durable yet.
     is_vote: bool,
+    /// Whether the batch does more than move commit indexes.
+    changes_more: bool,
     added: u64,
     removed: u64,
     /// For each name that the batch assigns or frees: its new owner, or `None` if freed.
@@ -167,15 +175,19 @@ pub(super) struct State {
     rules: Rules,
     /// Accepted batches that no flush has taken yet.
     waiting: Vec<Accepted>,
+    /// How many of them are riders.
+    riders: usize,
     /// The error slot of the waiting batches and of those being flushed.
     failure: Arc<Failure>,
     queued: Amount,
     in_flight: Amount,
-    /// When the oldest waiting batch was accepted. Only set if flushes are delayed.
+    /// When the oldest waiting batch was accepted. Only set if flushes are delayed, or if that
+    /// batch was accepted as a rider.
     waiting_since: Duration,
-    /// Whether the queue must be flushed without delay. This is set if the acknowledgement of a
-    /// queued batch waits for a later mark than is usual in this mode. For example, a vote may have
-    /// to be durable before it is acknowledged.
+    /// Whether the queue must be flushed without delay, unless it holds only riders. This is set if
+    /// somebody waits for the flush, or if the acknowledgement of a queued batch waits for a later
+    /// mark than is usual in this mode. For example, a vote may have to be durable before it is
+    /// acknowledged.
     urgent: bool,
     /// Flushed batches whose memory can be reused.
     reusable: Vec<Accepted>,
@@ -214,7 +226,7 @@ pub(super) struct State {
     syncing: OpNo,
     /// When the last sync began.
     synced_at: Duration,
-    pub(super) watchers: Vec<Watcher>,
+    pub(super) watchers: Watchers,
     pub(super) group_commit: GroupCommit,
     /// Number of threads that sleep until operations make progress.
     pub(super) sleepers: usize,
@@ -260,6 +272,7 @@ impl State {
             cache,
             clock,
             waiting: Vec::new(),
+            riders: 0,
             failure: Arc::default(),
             queued: Amount::default(),
             in_flight: Amount::default(),
@@ -273,7 +286,7 @@ impl State {
             marks: Watermarks::default(),
             flushing: OpNo(0),
             syncing: OpNo(0),
-            watchers: Vec::new(),
+            watchers: Watchers::default(),
             group_commit: GroupCommit::new(may_poll.then(processors).flatten()),
             sleepers: 0,
             waiting_submitters: 0,
@@ -302,13 +315,37 @@ impl State {
         self.urgent |= !self.waiting.is_empty();
     }
 
+    /// Records that somebody waits for `op` to reach `mark`. If `op` was a rider, it is an ordinary
+    /// batch from now on.
+    #[inline]
+    pub(super) fn record_waiter(&mut self, op: OpNo, mark: Ack) {
+        if op <= self.flushing || op > self.marks.accepted {
+            return;
+        }
+        self.urgent |= self.rules.follows_load && mark > Ack::Accepted;
+        if self.riders > 0
+            && let Ok(at) = self.waiting.binary_search_by_key(&op, |accepted| accepted.op)
+            && let Some(rider) = self.waiting.get_mut(at).filter(|accepted| accepted.rides)
+        {
+            rider.rides = false;
+            self.riders -= 1;
+            self.queued.entries += 1;
+        }
+    }
+
+    /// Whether the queue holds riders and nothing else.
+    pub(super) fn has_only_riders(&self) -> bool {
+        self.riders > 0 && self.riders == self.waiting.len()
+    }
+
     /// Whether a batch can be accepted now. A batch that exceeds the limits on its own is accepted
-    /// once the queue is empty.
+    /// once the queue is empty, apart from some riders.
     pub(super) fn has_room(&self, batch: &Batch) -> bool {
         let (before, queue_max) = (self.queued.plus(self.in_flight), self.rules.queue_max);
         let after = before.plus(Amount::of(batch));
-        let fits = before.entries == 0
-            || (after.entries <= queue_max.entries && after.bytes <= queue_max.bytes);
+        let is_empty = before.entries == 0 && before.bytes < queue_max.bytes / 2;
+        let fits =
+            is_empty || (after.entries <= queue_max.entries && after.bytes <= queue_max.bytes);
         fits && !self.must_wait_to_check_term(batch)
     }
 
@@ -329,14 +366,19 @@ impl State {
     }
 
     /// Assigns a batch its operation number and its position in the log. In memory-first mode, also
-    /// makes the batch visible to readers.
+    /// makes the batch visible to readers. `may_ride` is false if the caller is going to wait.
     ///
     /// # Errors
     /// `Refused` (nothing was changed); `Poisoned` if the batch cannot be applied.
-    pub(super) fn accept(&mut self, batch: &mut Batch) -> Result<Receipt, Error> {
+    pub(super) fn accept(&mut self, batch: &mut Batch, may_ride: bool) -> Result<Receipt, Error> {
         let op = OpNo(self.marks.accepted.0 + 1);
-        let is_vote = self.check(batch, op)?;
-        let amount = Amount::of(batch);
+        let Checked { is_vote, changes_more, .. } = self.check(batch, op)?;
+        let rides = may_ride && !changes_more && !batch.is_empty();
+        let mut amount = Amount::of(batch);
+        if rides {
+            // Riders must not take the room of entries. Their bytes limit them.
+            amount.entries = 0;
+        }
         let watermarks = [self.marks.durable, self.syncing, self.marks.written, self.flushing];
         for Effect { group, change } in batch.effects.as_slice() {
             if let Some((_, ops)) = self.groups.get_mut(group) {
@@ -358,14 +400,19 @@ impl State {
         let promise = &self.rules.promise;
         let ack = promise.ack_of(batch.entries, is_vote);
         self.urgent |= ack > promise.ack;
-        self.queue(std::mem::take(&mut batch.payload), amount, batch.entries, (op, ack))?;
-        Ok(Receipt { op, ack, failure: Arc::clone(&self.failure) })
+        self.queue(std::mem::take(&mut batch.payload), amount, (batch.entries, rides), (op, ack))?;
+        // A watcher may have been added before its operation was submitted.
+        if !self.watchers.is_empty()
+            && let Some(mark) = self.watchers.mark_of(op)
+        {
+            self.record_waiter(op, mark);
+        }
+        Ok(Receipt { op, ack, failure: Arc::clone(&self.failure), rides })
     }
 
     /// Checks the batch with the number `op` against everything that was accepted before it, and
-    /// records in `groups` what it changes. A refused batch changes nothing. Returns
-    /// [`Checked::is_vote`].
-    fn check(&mut self, batch: &Batch, op: OpNo) -> Result<bool, Refusal> {
+    /// records in `groups` what it changes. A refused batch changes nothing.
+    fn check(&mut self, batch: &Batch, op: OpNo) -> Result<Checked, Refusal> {
         check_size(&batch.payload)?;
         let (len, entry_bytes_max) = (batch.largest_bytes, self.rules.entry_bytes_max);
         if len as u64 > entry_bytes_max {
@@ -386,7 +433,7 @@ impl State {
         }
         self.group_count = groups;
         self.undo.clear();
-        Ok(checked.is_vote)
+        Ok(checked)
     }
 
     /// Rolls back the changes of a refused batch.
@@ -455,6 +502,7 @@ impl State {
         };
         undo.push((group, pending.clone()));
         pending.extent = Some(ends);
+        checked.changes_more |= changes_vote || !matches!(change, Change::SetHardState(_));
         if changes_vote {
             (checked.is_vote, pending.vote_op) = (true, op);
         }
@@ -493,7 +541,7 @@ impl State {
     /// operation number 0.
     pub(super) fn accept_base(&mut self, payload: Payload) -> Result<(), Error> {
         check_size(&payload)?;
-        self.queue(payload, Amount::default(), 0, (OpNo(0), Ack::Written))
+        self.queue(payload, Amount::default(), (0, false), (OpNo(0), Ack::Written))
     }
 
     /// Assigns a batch its position in the log, and adds it to the queue.
@@ -502,12 +550,12 @@ impl State {
         &mut self,
         payload: Payload,
         amount: Amount,
-        entries: u32,
+        (entries, rides): (u32, bool),
         (op, ack): (OpNo, Ack),
     ) -> Result<(), Error> {
         let accepted = self.tail.add(payload, &self.syncs, (op, ack), self.reusable.pop());
-        let accepted = Accepted { entries, ..accepted };
-        if self.waiting.is_empty() && !self.rules.flush_delay.is_zero() {
+        let accepted = Accepted { entries, rides, ..accepted };
+        if self.waiting.is_empty() && (rides || !self.rules.flush_delay.is_zero()) {
             self.waiting_since = self.clock.now();
         }
         self.queued = self.queued.plus(amount);
@@ -515,6 +563,7 @@ impl State {
             self.make_visible(&accepted)?;
         }
         self.waiting.push(accepted);
+        self.riders += usize::from(rides);
         Ok(())
     }
 
@@ -533,7 +582,7 @@ impl State {
     /// Takes all waiting batches to flush them.
     pub(super) fn take_waiting(&mut self) -> Vec<Accepted> {
         self.in_flight = std::mem::take(&mut self.queued);
-        self.urgent = false;
+        (self.urgent, self.riders) = (false, 0);
         self.flushing = self.marks.accepted;
         // If `reusable` is empty, its allocation becomes the new `waiting`.
         let empty =
@@ -585,6 +634,7 @@ impl State {
         if std::mem::take(&mut self.abandoned) > self.marks.written {
             self.unreported = Some(error.clone());
         }
+        self.watchers.record_failure();
         self.take_waiting();
         (self.in_flight, self.tail) = (Amount::default(), tail);
         for (pending, ops) in self.groups.values_mut() {
@@ -625,6 +675,9 @@ impl State {
             return None;
         }
         let Rules { flush_at, flush_delay, .. } = self.rules;
+        if self.has_only_riders() && self.queued.bytes < flush_at.bytes.min(COLLECT_BYTES) {
+            return Some(self.waiting_since.saturating_add(flush_delay.max(IDLE_AFTER)));
+        }
         let is_enough =
             self.queued.entries >= flush_at.entries || self.queued.bytes >= flush_at.bytes;
         let is_due = self.urgent || flush_delay.is_zero() || is_enough;
@@ -633,7 +686,7 @@ impl State {
 
     /// The time until which a due flush should wait for more batches; `None` to flush now.
     pub(super) fn batches_deadline(&mut self) -> Option<Duration> {
-        let until = self.group_commit.wait_for_batches_until(self.waiting.len());
+        let until = self.group_commit.wait_for_batches_until(self.waiting.len() - self.riders);
         until.filter(|until| self.clock.now() < *until)
     }
 
@@ -643,8 +696,7 @@ impl State {
     /// has no sync interval and no watcher waits.
     pub(super) fn sync_due(&self) -> Option<Duration> {
         let Watermarks { written, durable, .. } = self.marks;
-        let wanted = |watcher: &Watcher| watcher.mark == Ack::Durable && watcher.op <= written;
-        if durable < written && self.watchers.iter().any(wanted) {
+        if durable < written && self.watchers.first(Ack::Durable).is_some_and(|op| op <= written) {
             return Some(Duration::ZERO);
         }
         let interval = self.rules.promise.sync_interval.filter(|_| durable < written);
@@ -683,23 +735,11 @@ impl State {
         mark: Ack,
         failure: &Failure,
     ) -> Option<Result<(), Error>> {
-        match failure.of(op) {
-            Some(error) => Some(Err(error.clone())),
-            None => (self.marks.at(mark) >= op).then_some(Ok(())),
-        }
+        failure.outcome(op, self.marks.at(mark))
     }
 
-    /// Removes the watchers of finished operations, and returns their callbacks with the results.
-    /// If the log is closed or poisoned, all other watchers get the error `broken`.
+    /// See [`Watchers::take_finished`].
     pub(super) fn notifications(&mut self, broken: Option<&Error>) -> Vec<Notification> {
-        let mut notifications = Vec::new();
-        for watcher in std::mem::take(&mut self.watchers) {
-            let known = self.reached(watcher.op, watcher.mark, &watcher.failure);
-            match known.or_else(|| broken.map(|error| Err(error.clone()))) {
-                Some(result) => notifications.push((watcher.callback, result)),
-                None => self.watchers.push(watcher),
-            }
-        }
-        notifications
+        self.watchers.take_finished(&self.marks, broken)
     }
 }

@@ -13,13 +13,14 @@ use std::time::Duration;
 
 use crate::Error;
 use crate::anchor::AnchorFile;
+use crate::events;
 use crate::format::{Anchor, LogUid, SegmentNo, Sequence, SyncSlot};
 use crate::segment::{Files, NamedFile};
 use crate::threads::{Mutex, lock};
 use raftlog_model::IoError;
 
 /// How long after the last sync an idle log writes a sync point.
-const IDLE_AFTER: Duration = Duration::from_millis(100);
+pub(super) const IDLE_AFTER: Duration = Duration::from_millis(100);
 /// Interval between checks that the log directory still exists.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -107,7 +108,12 @@ impl Syncs {
     /// Stops all writing and syncing. If the log is already poisoned, the first cause is kept.
     #[cold]
     pub(super) fn poison(&self, cause: impl Into<Arc<IoError>>) -> Error {
-        self.error(self.poison.get_or_init(|| cause.into()))
+        let cause = cause.into();
+        let first = self.poison.get_or_init(|| Arc::clone(&cause));
+        if Arc::ptr_eq(first, &cause) {
+            events::poisoned(&self.files.dir, first);
+        }
+        self.error(first)
     }
 
     /// Poisons the log because an accepted batch cannot be applied.

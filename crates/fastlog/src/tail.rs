@@ -31,6 +31,8 @@ pub(super) struct Accepted {
     pub(super) ack: Ack,
     /// Number of entries in the batch. Only a running log counts them.
     pub(super) entries: u32,
+    /// Whether the batch only moves commit indexes, and nobody waits for it.
+    pub(super) rides: bool,
 }
 
 /// The end of a log, where the next batch is placed.
@@ -80,6 +82,7 @@ impl Tail {
             op,
             ack,
             entries: 0,
+            rides: false,
         }
     }
 }

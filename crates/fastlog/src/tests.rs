@@ -4,12 +4,15 @@
 mod anchors;
 mod batches;
 mod bulk;
+mod counters;
 mod creation;
 mod memory;
 mod modes;
+mod nonblocking;
 mod purges;
 mod spares;
 mod torn_tails;
+mod waiters;
 
 use std::path::Path;
 use std::sync::Arc;

@@ -10,7 +10,8 @@ use std::time::Duration;
 use crate::Error;
 use crate::core::Core;
 use crate::policy::Ack;
-use crate::state::{Failure, Watcher};
+use crate::state::Failure;
+use crate::watchers::Watcher;
 use crate::watermarks::OpNo;
 
 /// A handle to an accepted batch. Each batch is one operation of the log.
@@ -18,6 +19,9 @@ use crate::watermarks::OpNo;
 /// Dropping the ticket does not cancel the batch. If the batch fails and the ticket is dropped
 /// before it has reported the error, the next [`FastLog::sync`](crate::FastLog::sync) or `close` on
 /// any thread returns that error.
+///
+/// A batch that only moves commit indexes waits for the next flush, and causes none. Each way to
+/// wait for it, and [`Ticket::outcome`], makes it an ordinary batch.
 ///
 /// [`Ticket::wait`] waits for the acknowledgement. The other ways to wait take a `mark`, the stage
 /// to wait for (accepted, written or durable): [`Ticket::wait_for`] blocks, [`Ticket::wait_until`]
@@ -28,6 +32,8 @@ pub struct Ticket {
     pub(super) op: OpNo,
     pub(super) ack: Ack,
     pub(super) failure: Arc<Failure>,
+    /// Whether the batch only moves commit indexes, so that the log must learn of each waiter.
+    pub(super) rides: bool,
     /// Whether the ticket has returned the batch's error, or has a callback that will receive it.
     pub(super) reports_error: AtomicBool,
 }
@@ -47,6 +53,9 @@ impl Ticket {
     /// With [`Ack::Accepted`] it is already acknowledged, so the result is always `Some(Ok(()))`.
     pub fn outcome(&self) -> Option<Result<(), Error>> {
         if self.ack == Ack::Accepted {
+            if self.rides {
+                self.core.outcome(self.op, self.ack, &self.failure);
+            }
             return Some(Ok(()));
         }
         self.report(self.core.outcome(self.op, self.ack, &self.failure))
@@ -58,7 +67,7 @@ impl Ticket {
     /// As [`FastLog::write`](crate::FastLog::write).
     pub fn wait(&self) -> Result<(), Error> {
         match self.failure.of(self.op) {
-            None if self.ack == Ack::Accepted => Ok(()),
+            None if self.ack == Ack::Accepted && !self.rides => Ok(()),
             _ => self.wait_for(self.ack),
         }
     }
@@ -102,7 +111,8 @@ impl Ticket {
     pub fn reaching(&self, mark: Ack) -> Reaching {
         let (core, failure) = (Arc::clone(&self.core), Arc::clone(&self.failure));
         let reports_error = AtomicBool::new(mark == Ack::Accepted);
-        let ticket = Ticket { core, op: self.op, ack: self.ack, failure, reports_error };
+        let ticket =
+            Ticket { core, op: self.op, ack: self.ack, failure, rides: self.rides, reports_error };
         let future = Reaching { shared: Arc::default(), ticket };
         let shared = Arc::clone(&future.shared);
         self.when(mark, move |result| {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use crate::anchor::AnchorFile;
 use crate::cache_bypass::CacheBypass;
+use crate::events;
 use crate::format::{
     Anchor, FRAMES_OFFSET, LogUid, PAGE_BYTES, SegmentHeader, SegmentNo, Sequence,
 };
@@ -323,6 +324,7 @@ impl Writer {
         self.syncs.begin_segment(segment, keeps_full);
         self.has_requested_spare = false;
         self.active = Some(active);
+        events::began_segment(&self.files.dir, number);
         Ok(())
     }
 
@@ -415,6 +417,7 @@ impl Writer {
         if self.oldest_file > before {
             self.files.sync_dir().map_err(|error| self.syncs.poison(error))?;
             self.spares.record_durable_names();
+            events::purged(&self.files.dir, self.oldest_file.0 - before.0, self.oldest_file);
         }
         Ok(self.oldest_file.0 - before.0)
     }

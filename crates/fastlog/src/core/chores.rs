@@ -84,10 +84,15 @@ impl Core {
                 _ => Ok(None),
             },
             Chore::Sync => {
+                let has_only_riders = state.has_only_riders();
                 drop(state);
                 self.syncs.check_directory(now).map_err(|error| self.notify_failure(error))?;
                 if is_due {
                     self.sync_written()?;
+                }
+                if has_only_riders {
+                    // Their flush would make the sync point outdated at once.
+                    return self.syncs.check().map(|()| None);
                 }
                 self.syncs.sync_point_when_idle(now).map_err(|error| self.notify_failure(error))
             }
@@ -124,12 +129,16 @@ impl Core {
 
     /// Wakes a chore's thread if the chore is due before the thread's sleep would end.
     pub(super) fn wake_thread(&self, state: &mut State, chore: Chore) {
+        self.thread_to_wake(state, chore).into_iter().for_each(Condvar::notify_one);
+    }
+
+    /// Like [`Core::wake_thread`], but the caller must notify the returned condition variable.
+    pub(super) fn thread_to_wake(&self, state: &mut State, chore: Chore) -> Option<&Condvar> {
         let number = chore as usize;
-        let Some(Some(until)) = state.sleeping_until.get(number).copied() else { return };
-        if self.due(state, chore).is_some_and(|due| due < until) {
-            state.sleeping_until.get_mut(number).into_iter().for_each(|until| *until = None);
-            self.chores.0.get(number).into_iter().for_each(Condvar::notify_one);
-        }
+        let until = (*state.sleeping_until.get(number)?)?;
+        self.due(state, chore).filter(|due| *due < until)?;
+        *state.sleeping_until.get_mut(number)? = None;
+        self.chores.0.get(number)
     }
 
     /// The loop of a chore's thread. It ends when the chore fails or the log is dropped.

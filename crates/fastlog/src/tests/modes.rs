@@ -17,11 +17,11 @@ use crate::policy::BATCH_INTERVAL;
 use crate::policy::SYNC_INTERVAL;
 use raftlog_model::{StableValue, Vote};
 
-fn mode(level: Durability, strategy: Strategy, flush: Flush) -> Options {
+pub(super) fn mode(level: Durability, strategy: Strategy, flush: Flush) -> Options {
     Options { level: Some(level), strategy: Some(strategy), flush: Some(flush), ..options() }
 }
 
-fn log_with_clock(options: &Options) -> (SimFs, SimClock, FastLog, GroupNo) {
+pub(super) fn log_with_clock(options: &Options) -> (SimFs, SimClock, FastLog, GroupNo) {
     let (fs, clock) = (SimFs::new(Profile::StrictPosix), SimClock::new());
     let shared = Arc::new(clock.clone());
     let log = FastLog::create(Arc::new(fs.clone()), shared, Path::new("/log"), options);
@@ -32,21 +32,21 @@ fn log_with_clock(options: &Options) -> (SimFs, SimClock, FastLog, GroupNo) {
 }
 
 /// Number of syncs since [`SimFs::start_trace`] or since the previous call of this function.
-fn count_syncs(fs: &SimFs) -> usize {
+pub(super) fn count_syncs(fs: &SimFs) -> usize {
     let count = fs.take_trace().iter().filter(|call| call.operation.is_sync()).count();
     fs.start_trace();
     count
 }
 
 /// Opens the log after a power cut that loses everything that was not synced.
-fn after_power_cut(fs: &SimFs) -> FastLog {
+pub(super) fn after_power_cut(fs: &SimFs) -> FastLog {
     let disk = fs.disk().with_profile(Profile::Drop);
     let image = disk.images(ImageSampling::default()).distinct().next().expect("one image");
     sim_log(&SimFs::on(image.disk), &options()).expect("opens")
 }
 
 /// A batch with a vote in `term` and the commit index `commit`.
-fn vote_batch(group: GroupNo, term: u64, commit: u64) -> Batch {
+pub(super) fn vote_batch(group: GroupNo, term: u64, commit: u64) -> Batch {
     let vote = Some(Vote { term: Some(Term(term)), candidate: None });
     let hard = HardState { term: Some(Term(term)), vote, commit: Some(LogIndex(commit)) };
     let mut batch = Batch::new();
