@@ -8,14 +8,15 @@
 use std::io;
 use std::ops::Bound;
 use std::path::Path;
+use std::time::Duration;
 
 use redb::backends::FileBackend;
 use redb::{BackendError, StorageBackend};
 
 use crate::driver::Opening;
-use crate::lock::wait_for;
+use crate::lock::{lock_shared, wait_for};
 use crate::{StoreError, io_error};
-use raftlog_vfs::{Held, Holder, Writers};
+use raftlog_vfs::{Clock, Fs, Held, Holder, Writers};
 
 /// `SHARED_WRITER_BYTE` in redb's `src/db.rs`.
 const WRITERS: Bound<u64> = Bound::Included((1 << 62) + 1);
@@ -42,11 +43,20 @@ impl Drop for Locks {
 /// Waits until no program is writing to the file at `path`, and keeps writers out. `None` if the
 /// file system has no locks.
 pub fn lock(opening: &Opening<'_>, path: &Path) -> Result<Option<Box<dyn Held>>, StoreError> {
-    let (fs, clock) = (opening.fs.as_ref(), opening.clock);
+    lock_file(opening.fs.as_ref(), opening.clock, path, opening.timeout())
+}
+
+/// Like [`lock`], for a file that need not hold a log.
+pub fn lock_file(
+    fs: &dyn Fs,
+    clock: &dyn Clock,
+    path: &Path,
+    timeout: Duration,
+) -> Result<Option<Box<dyn Held>>, StoreError> {
     let start = clock.monotonic();
-    let whole = opening.lock(path)?;
+    let whole = lock_shared(fs, clock, path, timeout)?;
     let waited = clock.monotonic().saturating_sub(start);
-    let byte = wait_for(clock, path, opening.timeout().saturating_sub(waited), || {
+    let byte = wait_for(clock, path, timeout.saturating_sub(waited), || {
         let Some(file) = fs.system_file(path).map_err(io_error("open", path))? else {
             return Ok(Ok(None));
         };

@@ -21,6 +21,7 @@ mod lock;
 mod note;
 mod options;
 mod origin;
+pub mod other_tables;
 mod page;
 mod page_reader;
 mod salvage;

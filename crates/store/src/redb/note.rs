@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::RedbFormat;
 use crate::redb::layout::{KeyForm, Layout, Names, RecordTables};
+use crate::redb::other_tables::Whereabouts;
 use crate::redb::schema::GroupTables;
 use crate::redb::schemas::Schema;
 use raftlog_model::{SharedBytes, StableMap};
@@ -25,6 +26,9 @@ pub struct RedbNote {
     /// left empty if the group has no tables at all.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     absent: Vec<String>,
+    /// What became of the rest of the file when the log left it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub other_tables: Option<Whereabouts>,
 }
 
 impl RedbNote {
@@ -38,7 +42,9 @@ impl RedbNote {
     /// Updates the note for a log that was written with these `stable` keys. If one of the keys is
     /// not valid UTF-8, the table that holds it gets byte keys, even if the schema specifies text
     /// keys.
-    pub fn after_writing(self, schema: &Schema, stable: &StableMap) -> RedbNote {
+    pub fn after_writing(mut self, schema: &Schema, stable: &StableMap) -> RedbNote {
+        // A redb file has no place for this fact.
+        self.other_tables = None;
         let mut layout = self.layout.clone().unwrap_or_else(|| schema.layout_for_new_log());
         // The layout that a reader can already derive from this note or from the schema's name. It
         // is `None` if the note has no layout and the schema has no fixed tables.
@@ -87,6 +93,11 @@ impl RedbNote {
             false => logs.into_iter().chain(record_tables).map(Names::pattern).collect(),
         };
         RedbNote { absent, ..self }
+    }
+
+    /// Records that the group has the table that `names` describes.
+    pub fn add_table(&mut self, names: &Names) {
+        self.absent.retain(|pattern| *pattern != names.pattern());
     }
 
     /// Whether the group lacks the table that `names` describes.

@@ -6,21 +6,22 @@
 //! temporary name.
 
 mod backend;
+mod copy;
 mod directory;
 mod target_schema;
 mod type_classes;
 mod writer;
 
 pub use directory::RedbDirectorySink;
-pub use target_schema::refuse_group;
+pub use target_schema::{TargetSchema, refuse_group};
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::redb::format::{HEADER_BYTES, Header};
 use crate::redb::layout::{KeyForm, LogTables, ValueForm};
 use crate::redb::schemas::Schema;
 use crate::redb::sink::backend::SharedFile;
-use crate::redb::sink::target_schema::TargetSchema;
 use crate::redb::sink::writer::{Writer, create_database};
 use crate::target::{PartialTarget, Sealed, Target};
 use crate::{LogSink, Profile, RedbFormat, StoreError, io_error};
@@ -89,7 +90,10 @@ pub struct RedbSink {
     file: Arc<SharedFile>,
     writer: Option<Box<dyn Writer>>,
     schema: &'static Schema,
+    /// Chooses the redb crate that writes, and with it the encoding of tuples.
     format: RedbFormat,
+    /// The tables that were copied from another file, and that the sink must not touch.
+    foreign: BTreeSet<String>,
     log: Option<CurrentLog>,
     /// The last index that was appended to the current log.
     last: Option<LogIndex>,
@@ -109,22 +113,31 @@ impl RedbSink {
 
     /// Creates an empty database in a file that was just created.
     fn in_file(
-        (partial, file): (PartialTarget, Box<dyn VfsFile>),
+        created: (PartialTarget, Box<dyn VfsFile>),
         (schema, format): (&'static Schema, RedbFormat),
     ) -> Result<RedbSink, StoreError> {
-        let file = Arc::new(SharedFile::new(file));
-        let mut sink = RedbSink {
-            file: Arc::clone(&file),
+        let mut sink = RedbSink::unopened(created, (schema, format));
+        let writer = create_database(format, Arc::clone(&sink.file));
+        sink.writer = Some(writer.map_err(|error| sink.failed(error))?);
+        Ok(sink)
+    }
+
+    /// A sink whose file redb has not opened yet.
+    fn unopened(
+        (partial, file): (PartialTarget, Box<dyn VfsFile>),
+        (schema, format): (&'static Schema, RedbFormat),
+    ) -> RedbSink {
+        RedbSink {
+            file: Arc::new(SharedFile::new(file)),
             writer: None,
             schema,
             format,
+            foreign: BTreeSet::new(),
             log: None,
             last: None,
             transaction: Transaction::default(),
             partial,
-        };
-        sink.writer = Some(create_database(format, file).map_err(|error| sink.failed(error))?);
-        Ok(sink)
+        }
     }
 
     fn failed(&self, error: std::io::Error) -> StoreError {
@@ -178,7 +191,8 @@ impl RedbSink {
         let file = self.file.file();
         // redb records a class for each key and value type, and older redb releases reject some of
         // the classes that were just written. Replace those with the older classes.
-        type_classes::use_older_types(file).map_err(io_error("write", self.partial.path()))?;
+        type_classes::use_older_types(file, self.format, &self.foreign)
+            .map_err(io_error("write", self.partial.path()))?;
         file.sync().map_err(io_error("sync", self.partial.path()))?;
         file.size().map_err(io_error("access", self.partial.path()))
     }

@@ -7,8 +7,10 @@
 //! file. That modifies leaves of the table tree (the table list), so the checksums of those leaves,
 //! their ancestors and the commit slots are updated too.
 
+use std::collections::BTreeSet;
 use std::io;
 
+use crate::RedbFormat;
 use crate::btree::DEPTH_MAX;
 use crate::redb::format::{
     BRANCH_SUMS_AT, Child, HEADER_BYTES, Header, ORDER_MAX, Root, SLOT_BYTES, SLOTS_AT, SUM_BYTES,
@@ -19,17 +21,22 @@ use crate::redb::tables::TABLE_TREE;
 use raftlog_model::SharedBytes;
 use raftlog_vfs::{VfsFile, read_exact_at};
 
-/// Changes the types of all tables in a closed file to the classes that redb 3 knows.
+/// Changes the types of the tables in a closed file to the classes that `release` records. Tables
+/// whose names are in `foreign` were not written by raftlog, and keep their types.
 ///
 /// # Errors
 /// Fails on an I/O error, or if a page differs from what was written.
-pub fn use_older_types(file: &dyn VfsFile) -> io::Result<()> {
+pub fn use_older_types(
+    file: &dyn VfsFile,
+    release: RedbFormat,
+    foreign: &BTreeSet<String>,
+) -> io::Result<()> {
     let mut bytes = [0; HEADER_BYTES];
     read_exact_at(file, 0, &mut bytes)?;
     let header = Header::read(&bytes).ok_or(io::ErrorKind::InvalidData)?;
     let (primary, _) = header.primary_and_other();
     let Some(Root { child, .. }) = primary.user else { return Ok(()) };
-    let rewriter = TypeRewriter { file, header, format: primary.version };
+    let rewriter = TypeRewriter { file, header, format: release.number(), foreign };
     let root_depth = 0;
     let checksum = rewriter.rewrite_page(child, root_depth)?;
     if checksum == child.checksum {
@@ -50,6 +57,7 @@ struct TypeRewriter<'f> {
     file: &'f dyn VfsFile,
     header: Header,
     format: u8,
+    foreign: &'f BTreeSet<String>,
 }
 
 impl TypeRewriter<'_> {
@@ -68,6 +76,9 @@ impl TypeRewriter<'_> {
         let used = match node.map_err(|kind| io::Error::other(kind.to_string()))? {
             Node::Leaf(leaf) => {
                 for row in 0..leaf.row_count() {
+                    if str::from_utf8(leaf.key(row)).is_ok_and(|name| self.foreign.contains(name)) {
+                        continue;
+                    }
                     let range = leaf.value_range(row).unwrap_or_default();
                     let definition = bytes.get_mut(range).unwrap_or_default();
                     TableDefinition::set_older_classes(definition, self.format)
@@ -161,7 +172,7 @@ mod tests {
         // Class 4 is new in redb 4.2.
         assert!(before.iter().any(|table| table.definition.key_type.class == 4));
         let file = shared(&fs, OpenMode::ReadWrite);
-        use_older_types(file.file()).unwrap();
+        use_older_types(file.file(), RedbFormat::V3, &BTreeSet::new()).unwrap();
         let (header, after) = tables(&fs);
         assert_eq!(after.len(), 800);
         for (before, after) in before.iter().zip(&after) {
@@ -188,7 +199,7 @@ mod tests {
             bytes
         };
         let before = bytes();
-        use_older_types(file.file()).unwrap();
+        use_older_types(file.file(), RedbFormat::V3, &BTreeSet::new()).unwrap();
         assert!(bytes() == before);
     }
 }

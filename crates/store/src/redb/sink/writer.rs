@@ -15,11 +15,16 @@ use crate::redb::sink::{TableRows, Transaction};
 const CACHE_BYTES: usize = 16 << 20;
 
 /// A database that is open for writing. Dropping it closes it.
-pub trait Writer {
+pub trait Writer: Send {
     fn write(&mut self, batch: &Transaction) -> io::Result<()>;
+    /// Deletes these tables, whatever their types.
+    fn delete(&mut self, tables: &[String]) -> io::Result<()>;
+    /// Gives unused pages back to the file system, unless a savepoint of the program needs them.
+    fn shrink(&mut self) -> io::Result<()>;
 }
 
-/// Creates an empty database of the given file format.
+/// Opens the database in `file` with the redb crate for `format`. An empty file becomes an empty
+/// database of that format.
 pub fn create_database(format: RedbFormat, file: Arc<SharedFile>) -> io::Result<Box<dyn Writer>> {
     let backend = Backend(file);
     Ok(match format {
@@ -64,11 +69,12 @@ const VALUE: usize = 1;
 #[derive(Debug)]
 struct Stored<const PART: usize>;
 
-/// Implements [`Writer`] for one version of the redb crate. The last argument is code that appends
+/// Implements [`Writer`] for one version of the redb crate. `$mode` holds the arguments of its
+/// `compact`. The last argument is code that appends
 /// `rows` to `table`. It runs only if all keys in the table are lower than those of `rows`. Rows
 /// that this code does not consume are inserted by key.
 macro_rules! version {
-    ($module:ident, $redb:ident, $is_redb_2:literal, |$table:ident, $rows:ident| $append:expr) => {
+    ($module:ident, $redb:ident, $is_redb_2:literal, ($($mode:expr)?), |$table:ident, $rows:ident| $append:expr) => {
         mod $module {
             use super::*;
 
@@ -139,14 +145,34 @@ macro_rules! version {
                     }
                     transaction.commit().map_err(failed)
                 }
+
+                fn delete(&mut self, tables: &[String]) -> io::Result<()> {
+                    let transaction = self.begin_write().map_err(failed)?;
+                    for name in tables {
+                        let table = $redb::TableDefinition::<Stored<KEY>, Stored<VALUE>>::new(name);
+                        transaction.delete_table(table).map_err(failed)?;
+                    }
+                    transaction.commit().map_err(failed)
+                }
+
+                fn shrink(&mut self) -> io::Result<()> {
+                    let transaction = self.begin_write().map_err(failed)?;
+                    let has_savepoint =
+                        transaction.list_persistent_savepoints().map_err(failed)?.next().is_some();
+                    transaction.abort().map_err(failed)?;
+                    if !has_savepoint {
+                        self.compact($($mode)?).map_err(failed)?;
+                    }
+                    Ok(())
+                }
             }
         }
     };
 }
 
 // redb 2 cannot append, so all rows are inserted by key.
-version!(version_2, redb2, true, |table, rows| {});
-version!(version_3, redb, false, |table, rows| {
+version!(version_2, redb2, true, (), |table, rows| {});
+version!(version_3, redb, false, (redb::CompactionMode::Balanced), |table, rows| {
     // Appending at the end fills the pages. Inserting by key would leave them half empty.
     let mut cursor = table.upper_bound_mut(Bound::<&[u8]>::Unbounded).map_err(failed)?;
     for row in rows.by_ref() {
