@@ -1,10 +1,6 @@
-//! Lets three Raft libraries keep their entries in a FastLog. Each module implements the storage
-//! interface of one library.
+//! Lets d-engine keep its entries in a FastLog.
 //!
-//! raftlog itself does not use these adapters. They are examples, and the tests of this crate run
-//! the libraries on them. `.ci/deep` runs the d-engine tests, and `.ci/run` the others.
+//! raftlog itself does not use this adapter. It is an example, and `.ci/deep` runs d-engine on it.
 
 #[cfg(feature = "d-engine")]
 pub mod d_engine_store;
-pub mod openraft_store;
-pub mod raft_rs_store;

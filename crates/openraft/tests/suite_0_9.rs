@@ -1,9 +1,9 @@
-//! Runs openraft's storage test suite on a FastLog. The suite also needs a state machine,
+//! Runs the storage test suite of openraft 0.9 in every codec. The suite also needs a state machine,
 //! which is kept in memory here.
 
 use std::collections::BTreeMap;
 use std::io::Cursor;
-use std::path::Path;
+use std::marker::PhantomData;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use openraft::storage::RaftStateMachine;
@@ -12,12 +12,13 @@ use openraft::{
     BasicNode, Entry, EntryPayload, LogId, OptionalSend, RaftSnapshotBuilder, Snapshot,
     SnapshotMeta, StorageError, StorageIOError, StoredMembership,
 };
-use raftlog_adapters::openraft_store::{LogStore, Types};
-use raftlog_fastlog::policy::Strategy;
-use raftlog_fastlog::{FastLog, Options};
-use raftlog_model::GroupId;
-use raftlog_vfs::os::{OsClock, OsFs};
+use raftlog_openraft::{
+    Bincode, Bincode2, Codec, CodecError, Json, LogStore, Msgpack, MsgpackNamed, Postcard,
+};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+
+openraft::declare_raft_types!(Types: D = String, R = String);
 
 type Failure = StorageError<u64>;
 
@@ -123,28 +124,43 @@ impl RaftStateMachine<Types> for StateMachine {
     }
 }
 
-fn open(dir: &Path) -> Arc<FastLog> {
-    let options = Options {
-        strategy: Some(Strategy::MemFirst),
-        segment_bytes: Some(64 << 10),
-        ..Options::default()
-    };
-    let opened = FastLog::open_or_create(Arc::new(OsFs), Arc::new(OsClock), dir, &options);
-    Arc::new(opened.expect("opens"))
-}
+/// A codec that raftlog cannot read: JSON behind a version byte.
+struct Versioned;
 
-struct Builder;
+impl Codec for Versioned {
+    const NAME: &'static str = "versioned";
 
-impl StoreBuilder<Types, LogStore, StateMachine, tempfile::TempDir> for Builder {
-    async fn build(&self) -> Result<(tempfile::TempDir, LogStore, StateMachine), Failure> {
-        let dir = tempfile::tempdir().expect("a directory");
-        let log = open(&dir.path().join("log"));
-        let store = LogStore::new(log, &GroupId::named("one")).expect("a group");
-        Ok((dir, store, StateMachine::default()))
+    fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>, CodecError> {
+        Ok([&[7][..], &Json::encode(value)?].concat())
+    }
+
+    fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {
+        Json::decode(bytes.strip_prefix(&[7]).ok_or("another version")?)
     }
 }
 
-#[test]
-fn fastlog_passes_the_openraft_test_suite() {
-    Suite::test_all(Builder).expect("passes");
+struct Builder<K>(PhantomData<fn() -> K>);
+
+impl<K: Codec> StoreBuilder<Types, LogStore<Types, K>, StateMachine, tempfile::TempDir>
+    for Builder<K>
+{
+    async fn build(
+        &self,
+    ) -> Result<(tempfile::TempDir, LogStore<Types, K>, StateMachine), Failure> {
+        let dir = tempfile::tempdir().expect("a directory");
+        let builder = LogStore::builder(dir.path().join("log"));
+        let store = builder.options(|options| options.segment_bytes = Some(64 << 10)).open().await;
+        Ok((dir, store.expect("opens"), StateMachine::default()))
+    }
 }
+
+macro_rules! passes_in {
+    ($($name:ident $codec:ty),*) => {$(
+        #[test]
+        fn $name() {
+            Suite::test_all(Builder::<$codec>(PhantomData)).expect("passes");
+        }
+    )*};
+}
+
+passes_in!(json Json, postcard Postcard, msgpack Msgpack, msgpack_with_names MsgpackNamed, bincode_1 Bincode, bincode_2 Bincode2, own_codec Versioned);

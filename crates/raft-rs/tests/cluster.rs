@@ -1,5 +1,5 @@
 //! Runs three raft-rs nodes in one process, each with several groups in one FastLog. The nodes are
-//! restarted while commands are proposed. At the end, all nodes must have the same state and the
+//! restarted while commands are proposed, and the third joins as a new member. At the end, all nodes must have the same state and the
 //! same entries.
 //!
 //! raft-rs does not write anything itself. It returns a `Ready` with the entries to store, the
@@ -8,18 +8,14 @@
 #![allow(clippy::disallowed_methods)]
 
 use std::collections::VecDeque;
-use std::fs::File;
-use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
-use raft::eraftpb::{Entry, Message, MessageType, Snapshot};
-use raft::{Config, RawNode, SnapshotStatus, StateRole, Storage};
-use raftlog_adapters::raft_rs_store::GroupStore;
-use raftlog_fastlog::policy::{Ack, Flush, Strategy};
-use raftlog_fastlog::{Batch, FastLog, Options, Ticket};
-use raftlog_model::{Durability, Entry as StoredEntry, GroupId, IndexRange};
-use raftlog_vfs::os::{OsClock, OsFs};
+use protobuf::Message as _;
+use raft::eraftpb::{
+    ConfChange, ConfChangeType, ConfState, Entry, EntryType, Message, MessageType, Snapshot,
+};
+use raft::{Config, GetEntriesContext, RawNode, SnapshotStatus, StateRole, Storage};
+use raftlog_raft_rs::{Durability, Groups, LogStore};
 use serde::{Deserialize, Serialize};
 
 const NODES: u64 = 3;
@@ -55,7 +51,7 @@ impl Machine {
     fn apply(&mut self, entry: &Entry) {
         assert_eq!(entry.index, self.applied + 1, "applied in order, each once");
         (self.applied, self.term) = (entry.index, entry.term);
-        if !entry.data.is_empty() {
+        if entry.get_entry_type() == EntryType::EntryNormal && !entry.data.is_empty() {
             self.commands += 1;
             for byte in entry.data.iter() {
                 self.digest = (self.digest ^ u64::from(*byte)).wrapping_mul(Machine::FNV_PRIME);
@@ -65,28 +61,25 @@ impl Machine {
 }
 
 struct Group {
-    raw: RawNode<GroupStore>,
-    store: GroupStore,
+    raw: RawNode<LogStore>,
+    store: LogStore,
     machine: Machine,
-    /// The file with the newest snapshot of the state machine.
-    file: PathBuf,
-    /// The last index that this snapshot covers.
+    /// The last index that the newest snapshot covers.
     saved_index: u64,
 }
 
 impl Group {
-    fn open(node: u64, number: usize, log: &Arc<FastLog>, dir: &Path) -> Group {
-        let id = GroupId::named(&format!("group {number}"));
-        let group = log.group(&id).unwrap_or_else(|| log.create_group(&id).expect("made"));
-        let store = GroupStore::new(Arc::clone(log), group, (1..=NODES).collect());
-        let file = dir.join(format!("machine-{number}"));
-        let saved = std::fs::read(&file).ok();
-        let machine: Machine =
-            saved.map(|bytes| serde_json::from_slice(&bytes).expect("whole")).unwrap_or_default();
-        if machine.applied > 0 {
-            let bytes = serde_json::to_vec(&machine).expect("encoded");
-            store.keep_snapshot(bytes, machine.applied, machine.term);
+    fn open(node: u64, number: usize, log: &Groups<LogStore>) -> Group {
+        let name = format!("group {number}");
+        let is_new = !log.names().contains(&name);
+        let store = if is_new { log.create(&name) } else { log.open(&name) }.expect("opens");
+        if is_new && node < NODES {
+            store.set_conf_state(&ConfState::from((1..NODES, []))).expect("stored");
         }
+        let saved = store.snapshot(0, 0).ok();
+        let machine: Machine = saved
+            .map(|saved| serde_json::from_slice(&saved.data).expect("whole"))
+            .unwrap_or_default();
         let config = Config {
             id: node,
             election_tick: 10,
@@ -97,76 +90,66 @@ impl Group {
         };
         let quiet = slog::Logger::root(slog::Discard, slog::o!());
         let raw = RawNode::new(&config, store.clone(), &quiet).expect("a node");
-        Group { raw, store, saved_index: machine.applied, machine, file }
-    }
-
-    /// Saves a snapshot of the state machine durably.
-    fn save(&mut self) {
-        let bytes = serde_json::to_vec(&self.machine).expect("encoded");
-        let new = self.file.with_extension("new");
-        let mut file = File::create(&new).expect("created");
-        file.write_all(&bytes).expect("written");
-        file.sync_all().expect("synced");
-        std::fs::rename(&new, &self.file).expect("renamed");
-        File::open(self.file.parent().expect("a directory"))
-            .expect("open")
-            .sync_all()
-            .expect("synced");
-        self.store.keep_snapshot(bytes, self.machine.applied, self.machine.term);
-        self.saved_index = self.machine.applied;
+        Group { raw, store, saved_index: machine.applied, machine }
     }
 
     fn install(&mut self, snapshot: &Snapshot) {
         self.machine = serde_json::from_slice(snapshot.get_data()).expect("whole");
         assert_eq!(self.machine.applied, snapshot.get_metadata().index);
-        self.save();
+        self.saved_index = self.machine.applied;
     }
 
     fn apply(&mut self, entries: &[Entry]) {
-        entries.iter().for_each(|entry| self.machine.apply(entry));
+        for entry in entries {
+            self.machine.apply(entry);
+            if entry.get_entry_type() == EntryType::EntryConfChange {
+                let change = ConfChange::parse_from_bytes(&entry.data).expect("a change");
+                let members = self.raw.apply_conf_change(&change).expect("applies");
+                self.store.set_conf_state(&members).expect("stored");
+            }
+        }
     }
 
-    /// If many entries were applied since the previous snapshot, saves a new one and removes the
-    /// entries that it covers from the log.
-    fn compact(&mut self, log: &FastLog) {
+    /// If many entries were applied since the previous snapshot, replaces them with a new one.
+    fn compact(&mut self) {
         if self.machine.applied < self.saved_index + SNAPSHOT_EVERY {
             return;
         }
-        self.save();
-        let mut batch = Batch::new();
-        self.store.put_compaction(&mut batch, self.machine.applied, self.machine.term);
-        log.write(batch).expect("compacted");
-        log.purge().expect("purged");
+        let mut snapshot = Snapshot::default();
+        snapshot.set_data(serde_json::to_vec(&self.machine).expect("encoded").into());
+        let metadata = snapshot.mut_metadata();
+        (metadata.index, metadata.term) = (self.machine.applied, self.machine.term);
+        metadata.set_conf_state(self.store.initial_state().expect("reads").conf_state);
+        self.store.compact(&snapshot).expect("compacted");
+        self.saved_index = self.machine.applied;
     }
 }
 
 struct Node {
     id: u64,
     dir: PathBuf,
-    options: Options,
-    log: Arc<FastLog>,
+    level: Durability,
     groups: Vec<Group>,
 }
 
 impl Node {
-    fn open(id: u64, dir: PathBuf, options: Options) -> Node {
-        let (fs, clock) = (Arc::new(OsFs), Arc::new(OsClock));
-        let log = FastLog::open_or_create(fs, clock, &dir.join("log"), &options).expect("opens");
-        let log = Arc::new(log);
-        let groups = (0..GROUPS).map(|number| Group::open(id, number, &log, &dir)).collect();
-        Node { id, dir, options, log, groups }
+    fn open(id: u64, dir: PathBuf, level: Durability) -> Node {
+        let builder = LogStore::builder(dir.join("log")).options(|options| {
+            (options.level, options.segment_bytes) = (Some(level), Some(32 << 10));
+        });
+        let log = builder.open_groups().expect("opens");
+        let groups = (0..GROUPS).map(|number| Group::open(id, number, &log)).collect();
+        Node { id, dir, level, groups }
     }
 
-    /// Restarts the node without calling [`FastLog::close`], so the log has to be recovered.
     fn restart(self) -> Node {
-        let Node { id, dir, options, log, groups } = self;
+        let Node { id, dir, level, groups } = self;
         drop(groups);
-        drop(Arc::into_inner(log).expect("nobody else has the log"));
-        Node::open(id, dir, options)
+        Node::open(id, dir, level)
     }
 
-    /// Handles the `Ready` of each group: submits a batch for each, waits until all batches are
-    /// durable, and then applies entries. Adds the messages to `out`.
+    /// Handles the `Ready` of each group: submits each, waits until all are durable, and then
+    /// applies entries. Adds the messages to `out`.
     fn handle_readys(&mut self, out: &mut VecDeque<(usize, Message)>) {
         let mut readys = Vec::new();
         for (number, group) in self.groups.iter_mut().enumerate() {
@@ -175,36 +158,26 @@ impl Node {
             }
             let mut ready = group.raw.ready();
             out.extend(ready.take_messages().into_iter().map(|message| (number, message)));
-            let mut batch = Batch::new();
+            let persisting = group.store.submit(&ready).expect("accepted");
+            readys.push((number, ready, persisting));
+        }
+        for (number, mut ready, persisting) in readys {
+            persisting.wait().expect("durable");
+            let group = &mut self.groups[number];
             if !ready.snapshot().is_empty() {
                 group.install(ready.snapshot());
-                group.store.put_snapshot(&mut batch, ready.snapshot()).expect("fits");
             }
-            group.store.put_entries(&mut batch, ready.entries(), ready.hs()).expect("fits");
-            let submit = |batch| self.log.submit(batch).expect("accepted");
-            let ticket: Option<Ticket> = (!batch.is_empty()).then(|| submit(batch));
-            readys.push((number, ready, ticket));
-        }
-        for (_, _, ticket) in &readys {
-            ticket.iter().for_each(|ticket| ticket.wait_for(Ack::Durable).expect("durable"));
-        }
-        for (number, mut ready, _) in readys {
-            let Some(group) = self.groups.get_mut(number) else { continue };
             let persisted = ready.take_persisted_messages();
             out.extend(persisted.into_iter().map(|message| (number, message)));
             group.apply(&ready.take_committed_entries());
             let mut light = group.raw.advance(ready);
+            if let Some(commit) = light.commit_index() {
+                group.store.set_commit(commit).expect("accepted");
+            }
             out.extend(light.take_messages().into_iter().map(|message| (number, message)));
             group.apply(&light.take_committed_entries());
-            if let Some(commit) = light.commit_index() {
-                let mut hard = group.raw.raft.hard_state();
-                hard.commit = commit;
-                let mut batch = Batch::new();
-                group.store.put_entries(&mut batch, &[], Some(&hard)).expect("fits");
-                self.log.submit(batch).expect("accepted");
-            }
             group.raw.advance_apply();
-            group.compact(&self.log);
+            group.compact();
         }
     }
 }
@@ -220,11 +193,11 @@ struct Cluster {
 }
 
 impl Cluster {
-    fn new(dir: &Path, options: Options) -> Cluster {
+    fn new(dir: &Path, level: Durability) -> Cluster {
         let node = |id| {
             let dir = dir.join(format!("node-{id}"));
             std::fs::create_dir(&dir).expect("a directory");
-            Node::open(id, dir, options)
+            Node::open(id, dir, level)
         };
         let (network, rng) = (VecDeque::new(), Rng(88_172_645_463_325_252));
         let nodes = (1..=NODES).map(node).collect();
@@ -269,6 +242,12 @@ impl Cluster {
             for (number, group) in node.groups.iter_mut().enumerate() {
                 if group.raw.raft.state != StateRole::Leader {
                     continue;
+                }
+                // The new member cannot replay a log that does not name the first members.
+                if group.saved_index > 0 && group.raw.raft.prs().get(NODES).is_none() {
+                    let mut change = ConfChange { node_id: NODES, ..ConfChange::default() };
+                    change.set_change_type(ConfChangeType::AddNode);
+                    group.raw.propose_conf_change(Vec::new(), change).ok();
                 }
                 for _ in 0..self.rng.below(4) {
                     let len = self.rng.below(600) as usize;
@@ -327,9 +306,9 @@ impl Cluster {
     }
 }
 
-fn run(options: Options) {
+fn run(level: Durability) {
     let dir = tempfile::tempdir().expect("a directory");
-    let mut cluster = Cluster::new(dir.path(), options);
+    let mut cluster = Cluster::new(dir.path(), level);
     // Restarts use a separate generator, so that they do not depend on the number of proposals.
     let mut outages = Rng(0x9e37_79b9_7f4a_7c15);
     for round in 0..300 {
@@ -340,7 +319,7 @@ fn run(options: Options) {
             let at = outages.below(NODES) as usize;
             cluster.restart(at);
         }
-        if round % 75 == 50 {
+        if round > 100 && round % 75 == 50 {
             // One node is down for so long that it needs a snapshot afterwards.
             let away = cluster.nodes.remove(0);
             cluster.lose(|message| message.to == away.id);
@@ -367,6 +346,12 @@ fn run(options: Options) {
         let commands = cluster.nodes[0].groups[number].machine.commands;
         assert!(commands > 100, "group {number}: {commands}");
         assert_equal_logs(&cluster, number);
+        for node in &cluster.nodes {
+            let mut voters =
+                node.groups[number].store.initial_state().expect("reads").conf_state.voters;
+            voters.sort_unstable();
+            assert_eq!(voters, [1, 2, 3], "node {}", node.id);
+        }
     }
     // After a restart of all nodes, the state can only come from the disk.
     let before: Vec<Machine> =
@@ -387,17 +372,16 @@ fn run(options: Options) {
 /// Checks that committed entries with the same index are equal in all logs. Not every log has every
 /// index, because each node compacts its log separately.
 fn assert_equal_logs(cluster: &Cluster, number: usize) {
-    let read = |node: &Node| -> Vec<StoredEntry> {
-        let group = node.log.group(&GroupId::named(&format!("group {number}"))).expect("there");
-        node.log
-            .entries(group, IndexRange::ALL)
-            .map(|placed| placed.expect("reads").entry)
-            .collect()
+    let read = |node: &Node| -> Vec<Entry> {
+        let store = &node.groups[number].store;
+        let (first, last) =
+            (store.first_index().expect("known"), store.last_index().expect("known"));
+        store.entries(first, last + 1, None, GetEntriesContext::empty(false)).expect("reads")
     };
     let commit = cluster.nodes[0].groups[number].machine.applied;
-    let logs: Vec<Vec<StoredEntry>> = cluster.nodes.iter().map(read).collect();
+    let logs: Vec<Vec<Entry>> = cluster.nodes.iter().map(read).collect();
     let mut compared = 0;
-    for entry in logs[0].iter().filter(|entry| entry.index.0 <= commit) {
+    for entry in logs[0].iter().filter(|entry| entry.index <= commit) {
         for other in &logs[1..] {
             if let Some(same) = other.iter().find(|other| other.index == entry.index) {
                 assert_eq!(same, entry);
@@ -409,22 +393,12 @@ fn assert_equal_logs(cluster: &Cluster, number: usize) {
     assert!(compared > 0 || first > commit, "nothing to compare in group {number}");
 }
 
-fn options() -> Options {
-    Options { segment_bytes: Some(32 << 10), ..Options::default() }
-}
-
 #[test]
 fn nodes_restarted_under_load_converge() {
-    run(options());
-}
-
-#[test]
-fn nodes_restarted_under_load_converge_with_memory_first() {
-    let flush = Some(Flush::Immediate);
-    run(Options { strategy: Some(Strategy::MemFirst), flush, ..options() });
+    run(Durability::High);
 }
 
 #[test]
 fn nodes_restarted_under_load_converge_at_level_0() {
-    run(Options { level: Some(Durability::Mid), ..options() });
+    run(Durability::Mid);
 }

@@ -1,0 +1,121 @@
+//! Moves a redb log to FastLog at the first start.
+//!
+//! At no moment can both the old and the new program start:
+//!
+//! 1. The copies are written and compared, and wait under names that end in `.importing`. Only the
+//!    old program can start. A later import discards them, because the old log may have changed.
+//! 2. A placeholder replaces the old file in one step. From now on the copies are the truth.
+//! 3. The copies get their names. If the power fails first, the next start does that.
+
+mod copy;
+mod files;
+
+use std::path::Path;
+
+use crate::builder::Settings;
+use crate::import::copy::Source;
+use crate::import::files::{Files, IMPORTED, IMPORTING, OldLog};
+use crate::{Error, Program};
+use raftlog_store::redb::other_tables::has_other_tables;
+use raftlog_store::with_suffix;
+
+/// Makes the FastLog hold the log that is at `old`, if there is one.
+pub(crate) fn take_over(settings: &Settings, program: &Program, old: &Path) -> Result<(), Error> {
+    let (files, new) = (Files(&settings.fs), settings.path.as_path());
+    let refused = |path: &Path, what: String| Err(Error::Import { path: path.to_owned(), what });
+    let state = files.old_log(old)?;
+    if state == OldLog::Present {
+        import(settings, program, old)?;
+    }
+    if state != OldLog::Missing {
+        for path in settings.other_tables.as_deref().into_iter().chain([new]) {
+            files.finish(path)?;
+        }
+    }
+    let was_imported = state != OldLog::Missing || files.exists(&with_suffix(old, IMPORTED))?;
+    if was_imported && !files.holds_data(new)? {
+        return refused(
+            new,
+            format!(
+                "expected the log that has moved here from {}, found nothing. Mount its disk or restore a \
+             backup. If it is lost, remove this node from the cluster and add it with an empty \
+             directory: with an old or empty log it could vote twice",
+                old.display()
+            ),
+        );
+    }
+    Ok(())
+}
+
+/// Keeps the old program from starting on a node whose log was never at `old`, or was removed.
+pub(crate) fn occupy(settings: &Settings, old: &Path) -> Result<(), Error> {
+    let files = Files(&settings.fs);
+    match files.old_log(old)? {
+        OldLog::Missing => files.write_placeholder(old, old, &settings.path),
+        OldLog::Present | OldLog::Placeholder => Ok(()),
+    }
+}
+
+fn import(settings: &Settings, program: &Program, old: &Path) -> Result<(), Error> {
+    let (files, new) = (Files(&settings.fs), settings.path.as_path());
+    let refused = |path: &Path, what: String| Err(Error::Import { path: path.to_owned(), what });
+    // The source stays locked against the old program until the placeholder is in its place.
+    let source = Source::open(settings, program, old)?;
+    let other_tables = match (has_other_tables(source.store())?, &settings.other_tables) {
+        (false, _) => None,
+        (true, Some(path)) => Some(path.as_path()),
+        (true, None) => {
+            return refused(
+                old,
+                format!(
+                    "expected only a Raft log, found also {}. Name a new file for them with \
+                 `other_tables_to`, and let the state machine open that file",
+                    source.others()?.join(", ")
+                ),
+            );
+        }
+    };
+    // `raftlog migrate` has made the copies already, or one of the two logs is stale.
+    let is_copied = files.holds_data(new)?;
+    if is_copied && let Some(difference) = source.difference(new)? {
+        return refused(
+            old,
+            format!(
+                "expected one log, but {} is another, and they differ in {difference}. Move away the one \
+             that the node did not use last; `raftlog inspect` shows the term and last entry of each",
+                new.display()
+            ),
+        );
+    }
+    let unsplit = match other_tables {
+        Some(path) if files.holds_data(path)? && is_copied => None,
+        Some(path) if files.holds_data(path)? => {
+            return refused(
+                path,
+                format!(
+                    "expected no file, because the other tables of {} go here. Open the log before the \
+                 state machine, and move this file away",
+                    old.display()
+                ),
+            );
+        }
+        path => path,
+    };
+    let lock = files.lock(new)?;
+    // Another process may have imported the log meanwhile.
+    if files.old_log(old)? == OldLog::Present {
+        #[cfg(feature = "tracing")]
+        tracing::info!(from = %old.display(), to = %new.display(), "importing the redb log");
+        for path in settings.other_tables.as_deref().into_iter().chain([new]) {
+            files.discard(&with_suffix(path, IMPORTING))?;
+        }
+        if !is_copied {
+            source.copy_log(files.target(new, old)?, other_tables.is_some())?;
+        }
+        if let Some(path) = unsplit {
+            source.copy_other_tables(files.target(path, old)?)?;
+        }
+        files.retire(old, new)?;
+    }
+    lock.release()
+}

@@ -1,0 +1,17 @@
+#![doc = include_str!("../README.md")]
+#![deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)]
+
+mod codec;
+#[cfg(any(feature = "v0_9", feature = "v0_10"))]
+mod store;
+#[cfg(feature = "v0_10")]
+pub mod v0_10;
+#[cfg(feature = "v0_9")]
+pub mod v0_9;
+
+pub use codec::*;
+pub use raftlog_embed::{Builder, Error, Groups};
+pub use raftlog_fastlog::policy::Durability;
+pub use raftlog_fastlog::{Counters, Options};
+#[cfg(feature = "v0_9")]
+pub use v0_9::LogStore;

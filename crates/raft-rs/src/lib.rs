@@ -1,0 +1,94 @@
+#![doc = include_str!("../README.md")]
+#![deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)]
+
+mod read;
+mod write;
+
+use std::fmt;
+use std::path::PathBuf;
+
+use protobuf::Message;
+use raft::eraftpb::{Entry, HardState};
+
+use raftlog_embed::{Adapter, Group, Program};
+pub use raftlog_embed::{Builder, Error, Groups};
+pub use raftlog_fastlog::policy::Durability;
+pub use raftlog_fastlog::{Counters, Options};
+use raftlog_model::{LogId, LogIndex, Term};
+use raftlog_store::codec::{Flavor, ValueCodec, raft_hard_state};
+pub use write::Persisting;
+
+/// The log of one Raft group. Clones share the group; one of them may write at a time.
+#[derive(Clone)]
+pub struct LogStore {
+    group: Group,
+}
+
+impl LogStore {
+    /// Opens the log in the directory `path`, or creates it.
+    ///
+    /// # Errors
+    /// As [`Builder::open`].
+    pub fn open(path: impl Into<PathBuf>) -> Result<LogStore, Error> {
+        LogStore::builder(path).open()
+    }
+
+    /// Opens the log in the directory `path` with an import, with many groups, or with other options.
+    pub fn builder(path: impl Into<PathBuf>) -> Builder<LogStore> {
+        Builder::new(path)
+    }
+
+    /// Syncs, their time, entries, queue and segments of the whole log, for monitoring.
+    pub fn counters(&self) -> Counters {
+        self.group.engine().counters()
+    }
+}
+
+impl fmt::Debug for LogStore {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("LogStore").finish_non_exhaustive()
+    }
+}
+
+impl From<Group> for LogStore {
+    fn from(group: Group) -> LogStore {
+        LogStore { group }
+    }
+}
+
+fn log_id(index: u64, term: u64) -> LogId {
+    LogId { index: LogIndex(index), term: Term(term) }
+}
+
+/// Decodes a message. Protobuf reads many other bytes as unknown fields, so these are refused.
+fn decode<M: Message>(bytes: &[u8]) -> Result<M, String> {
+    let message = M::parse_from_bytes(bytes).map_err(|error| error.to_string())?;
+    match message.get_unknown_fields().iter().next() {
+        Some((number, _)) => Err(format!("it has the unknown field {number}")),
+        None => Ok(message),
+    }
+}
+
+impl Adapter for LogStore {
+    type Outcome<T: Send + 'static> = Result<T, Error>;
+
+    fn program() -> Program {
+        Program {
+            name: "eraftpb",
+            encoding: None,
+            codec: ValueCodec::Protobuf(Flavor::Eraftpb),
+            entry: |row| decode::<Entry>(row).map(|entry| log_id(entry.index, entry.term)),
+            vote: |bytes| {
+                decode::<HardState>(bytes)
+                    .map(|hard| raft_hard_state(hard.term, hard.vote, Some(hard.commit)))
+            },
+            purged: |_| Err("raft-rs has no such record".to_owned()),
+        }
+    }
+
+    fn run<T: Send + 'static>(
+        work: impl FnOnce() -> Result<T, Error> + Send + 'static,
+    ) -> Result<T, Error> {
+        work()
+    }
+}

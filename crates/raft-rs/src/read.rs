@@ -1,0 +1,141 @@
+//! Implements the trait through which raft-rs reads.
+
+use protobuf::Message;
+use raft::eraftpb::{ConfState, Entry, HardState, Snapshot, SnapshotMetadata};
+use raft::{GetEntriesContext, RaftState, Storage, StorageError};
+
+use crate::{Error, LogStore, decode, log_id};
+use raftlog_model::{IndexRange, LogId, LogIndex, LogState};
+use raftlog_store::embedded::Record;
+
+fn failed(error: impl Into<Error>) -> raft::Error {
+    match error.into() {
+        Error::Log(raftlog_fastlog::Error::Gone { .. }) => StorageError::Compacted.into(),
+        error => StorageError::Other(Box::new(error)).into(),
+    }
+}
+
+impl LogStore {
+    fn decoded<M: Message>(&self, what: &str, bytes: &[u8]) -> Result<M, Error> {
+        decode(bytes)
+            .map_err(|why| self.group.codec_error(&format!("{what} does not decode: {why}")))
+    }
+
+    fn message<M: Message>(&self, what: &str, record: Record) -> Result<Option<M>, Error> {
+        self.group.record(record)?.map(|bytes| self.decoded(what, &bytes)).transpose()
+    }
+
+    /// The fields of the engine, without the cost of looking at the records.
+    fn engine_state(&self) -> LogState {
+        self.group.engine().state(self.group.number()).unwrap_or_default()
+    }
+
+    /// The entry before the first one that raft-rs may read; it needs its term. A log from redb may
+    /// begin without such a mark. Its first entry then serves as one, as in `MemStorage` of etcd.
+    pub(crate) fn base(&self) -> LogId {
+        let state = self.engine_state();
+        let mark = state.compacted.or(state.snapshot_id()).unwrap_or(log_id(0, 0));
+        match state.bounds.map(IndexRange::first) {
+            Some(LogIndex(1)) => log_id(0, 0),
+            Some(index) if mark.index.next() != Some(index) => {
+                let term = self.group.engine().term(self.group.number(), index);
+                LogId { index, term: term.unwrap_or_default() }
+            }
+            _ => mark,
+        }
+    }
+
+    /// The stored snapshot. A log from redb may have only its metadata.
+    pub(crate) fn stored_snapshot(&self) -> Result<Snapshot, Error> {
+        let bytes = self.group.record(Record::Snapshot)?.unwrap_or_default();
+        let Ok(metadata) = decode::<SnapshotMetadata>(&bytes) else {
+            return self.decoded("the snapshot", &bytes);
+        };
+        let mut snapshot = Snapshot::default();
+        snapshot.set_metadata(metadata);
+        Ok(snapshot)
+    }
+}
+
+impl Storage for LogStore {
+    fn initial_state(&self) -> raft::Result<RaftState> {
+        let hard: Option<HardState> =
+            self.message("the HardState", Record::Vote).map_err(failed)?;
+        let members: ConfState =
+            match self.message("the ConfState", Record::Members).map_err(failed)? {
+                Some(members) => members,
+                None => self.stored_snapshot().map_err(failed)?.take_metadata().take_conf_state(),
+            };
+        Ok(RaftState::new(hard.unwrap_or_default(), members))
+    }
+
+    fn entries(
+        &self,
+        low: u64,
+        high: u64,
+        max_size: impl Into<Option<u64>>,
+        _context: GetEntriesContext,
+    ) -> raft::Result<Vec<Entry>> {
+        if low < self.first_index()? {
+            return Err(StorageError::Compacted.into());
+        }
+        if high > self.last_index()?.saturating_add(1) {
+            return Err(StorageError::Unavailable.into());
+        }
+        let range = IndexRange::new(LogIndex(low), LogIndex(high.saturating_sub(1)));
+        let stored = range
+            .into_iter()
+            .flat_map(|range| self.group.engine().entries(self.group.number(), range));
+        let (limit, mut size) = (max_size.into().unwrap_or(u64::MAX), 0);
+        let mut entries: Vec<Entry> = Vec::new();
+        for placed in stored {
+            let entry = placed.map_err(failed)?.entry;
+            let row = self.group.row(&entry).map_err(failed)?;
+            size += row.len() as u64;
+            // raft-rs wants at least one entry, however large it is.
+            if size > limit && !entries.is_empty() {
+                break;
+            }
+            entries.push(self.decoded("an entry", &row).map_err(failed)?);
+        }
+        // Another thread may have compacted the log since the check above.
+        match entries.first() {
+            Some(first) if first.index != low => Err(StorageError::Compacted.into()),
+            _ => Ok(entries),
+        }
+    }
+
+    fn term(&self, index: u64) -> raft::Result<u64> {
+        if let Some(term) = self.group.engine().term(self.group.number(), LogIndex(index)) {
+            return Ok(term.0);
+        }
+        let base = self.base();
+        match index.cmp(&base.index.0) {
+            std::cmp::Ordering::Less => Err(StorageError::Compacted.into()),
+            std::cmp::Ordering::Equal => Ok(base.term.0),
+            std::cmp::Ordering::Greater => Err(StorageError::Unavailable.into()),
+        }
+    }
+
+    fn first_index(&self) -> raft::Result<u64> {
+        Ok(self.base().index.0.saturating_add(1))
+    }
+
+    fn last_index(&self) -> raft::Result<u64> {
+        Ok(self.engine_state().bounds.map_or_else(|| self.base().index, IndexRange::last).0)
+    }
+
+    fn snapshot(&self, request_index: u64, to: u64) -> raft::Result<Snapshot> {
+        let snapshot = self.stored_snapshot().map_err(failed)?;
+        let metadata = snapshot.get_metadata();
+        let members = metadata.get_conf_state();
+        let lists =
+            [&members.voters, &members.learners, &members.voters_outgoing, &members.learners_next];
+        // A node ignores a snapshot that does not list it, so it has to wait for a newer one.
+        let is_for_node = to == 0 || lists.iter().any(|list| list.contains(&to));
+        match metadata.index >= request_index.max(self.base().index.0).max(1) && is_for_node {
+            true => Ok(snapshot),
+            false => Err(StorageError::SnapshotTemporarilyUnavailable.into()),
+        }
+    }
+}

@@ -1,0 +1,148 @@
+//! Writes what raft-rs hands out.
+
+use protobuf::Message;
+use raft::Ready;
+use raft::eraftpb::{ConfState, Snapshot};
+
+use crate::{Error, LogStore, log_id};
+use raftlog_fastlog::policy::Ack;
+use raftlog_fastlog::{AppliedAndSynced, Batch, Ticket};
+use raftlog_model::{LogIndex, SharedBytes, SnapshotNote};
+use raftlog_store::codec::raft_hard_state;
+use raftlog_store::embedded::Record;
+
+/// A `Ready` that the log has accepted. raft-rs can read it, but it may not be durable yet.
+#[must_use = "wait for it before you send the persisted messages of the Ready"]
+pub struct Persisting(Option<(Ticket, Ack)>);
+
+impl Persisting {
+    /// Waits until the `Ready` is durable. One that only moves the commit index is not waited for.
+    ///
+    /// # Errors
+    /// If the write or the sync fails. The log must then be opened again.
+    pub fn wait(self) -> Result<(), Error> {
+        Ok(self.0.map_or(Ok(()), |(ticket, mark)| ticket.wait_for(mark))?)
+    }
+
+    /// Like [`Persisting::wait`], for any async runtime.
+    ///
+    /// # Errors
+    /// As [`Persisting::wait`].
+    pub async fn done(self) -> Result<(), Error> {
+        let Some((ticket, mark)) = self.0 else { return Ok(()) };
+        Ok(ticket.reaching(mark).await?)
+    }
+}
+
+impl LogStore {
+    fn encoded(&self, message: &impl Message) -> Result<Vec<u8>, Error> {
+        message.write_to_bytes().map_err(|why| self.group.codec_error(&why.to_string()))
+    }
+
+    /// Stores the snapshot, the entries and the HardState of `ready`, and waits until they are
+    /// durable. A crash keeps all of them or none.
+    ///
+    /// # Errors
+    /// As [`LogStore::submit`] and [`Persisting::wait`].
+    pub fn persist(&self, ready: &Ready) -> Result<(), Error> {
+        self.submit(ready)?.wait()
+    }
+
+    /// Like [`LogStore::persist`], but waits only while too much data is queued for the disk.
+    ///
+    /// # Errors
+    /// If the entries do not continue the log, or the log has failed.
+    pub fn submit(&self, ready: &Ready) -> Result<Persisting, Error> {
+        let (group, mut batch) = (&self.group, Batch::new());
+        let has_snapshot = !ready.snapshot().is_empty();
+        if has_snapshot {
+            // raft-rs hands out a snapshot only if it replaces the whole log.
+            group.truncate(&mut batch, LogIndex(0));
+            self.add_snapshot(&mut batch, ready.snapshot())?;
+            let members = self.encoded(ready.snapshot().get_metadata().get_conf_state())?;
+            group.set_record(&mut batch, Record::Members, &members)?;
+        }
+        let entry = |entry: &raft::eraftpb::Entry| {
+            Ok::<_, Error>(
+                group.layout().entry(log_id(entry.index, entry.term), self.encoded(entry)?),
+            )
+        };
+        batch.append(
+            group.number(),
+            &ready.entries().iter().map(entry).collect::<Result<Vec<_>, _>>()?,
+        )?;
+        let mut has_vote = false;
+        if let Some(new) = ready.hs() {
+            let (old, hard) =
+                (group.state().hard, raft_hard_state(new.term, new.vote, Some(new.commit)));
+            has_vote = (old.term, &old.vote) != (hard.term, &hard.vote);
+            group.set_vote(&mut batch, hard, &self.encoded(new)?)?;
+        }
+        if batch.is_empty() {
+            return Ok(Persisting(None));
+        }
+        let mark = match has_vote || has_snapshot {
+            true => Some(Ack::Durable),
+            false => (!ready.entries().is_empty()).then(|| group.append_mark()),
+        };
+        let ticket = group.engine().submit(batch)?;
+        Ok(Persisting(mark.map(|mark| (ticket, mark))))
+    }
+
+    /// Raises the commit index, as a `LightReady` asks. This rides on the next sync.
+    ///
+    /// # Errors
+    /// If the log has failed.
+    pub fn set_commit(&self, index: u64) -> Result<(), Error> {
+        let (commit, mut batch) = (Some(LogIndex(index)), Batch::new());
+        if commit > self.group.state().hard.commit {
+            self.group.set_commit(&mut batch, commit)?;
+            self.group.engine().submit(batch)?;
+        }
+        Ok(())
+    }
+
+    /// Stores the members, at the first start and after `apply_conf_change`. Waits until they are
+    /// durable.
+    ///
+    /// # Errors
+    /// If the write or the sync fails.
+    pub fn set_conf_state(&self, members: &ConfState) -> Result<(), Error> {
+        let mut batch = Batch::new();
+        self.group.set_record(&mut batch, Record::Members, &self.encoded(members)?)?;
+        Ok(self.group.engine().submit(batch)?.wait_for(Ack::Durable)?)
+    }
+
+    /// Replaces the entries through the index of `snapshot` with it, and frees their space. Nodes that
+    /// need these entries get the snapshot. Does nothing if the log begins after that index.
+    ///
+    /// # Errors
+    /// If the entry at that index has another term, or the write or the sync fails.
+    pub fn compact(&self, snapshot: &Snapshot) -> Result<(), Error> {
+        let mut batch = Batch::new();
+        if snapshot.get_metadata().index >= self.base().index.0 {
+            self.add_snapshot(&mut batch, snapshot)?;
+            self.group.engine().submit(batch)?.wait_for(Ack::Durable)?;
+        }
+        Ok(self.group.engine().purge().map(drop)?)
+    }
+
+    fn add_snapshot(&self, batch: &mut Batch, snapshot: &Snapshot) -> Result<(), Error> {
+        let (group, metadata) = (&self.group, snapshot.get_metadata());
+        let (id, state) = (log_id(metadata.index, metadata.term), group.state());
+        if state.compacted.is_none_or(|known| known.index < id.index) {
+            let note = SharedBytes::from(self.encoded(metadata.get_conf_state())?);
+            let marker = SnapshotNote { index: id.index, term: id.term, id: None, note };
+            batch.snapshot_marker(group.number(), &marker, AppliedAndSynced::through(id.index))?;
+        }
+        // A program that keeps only the metadata in redb finds it in that form again.
+        let stored = group.layout().whole_record(&state, Record::Snapshot);
+        let is_metadata = stored
+            .is_some_and(|bytes| crate::decode::<raft::eraftpb::SnapshotMetadata>(bytes).is_ok());
+        let bytes = match is_metadata && snapshot.data.is_empty() {
+            true => self.encoded(metadata)?,
+            false => self.encoded(snapshot)?,
+        };
+        group.set_record(batch, Record::Snapshot, &bytes)
+    }
+}
