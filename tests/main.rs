@@ -13,6 +13,7 @@ mod data_dir;
 mod dgraph;
 mod docs;
 mod dual;
+mod embedding;
 mod engine;
 mod etcd;
 mod fastlog;

@@ -18,6 +18,7 @@ use crate::migrate::{self, Migration, Options, Outcome, RealTargets};
 use crate::model::{Fault, GroupId, Severity, TimeForm};
 use crate::report::{Exit, findings, migration};
 use crate::store::detect::product_of_commands;
+use crate::store::embedded::WayBack;
 use crate::store::open::with_newest_commit;
 use crate::store::redb::{Names, name_pattern_of, origin, schemas};
 use crate::store::{
@@ -224,11 +225,18 @@ fn sink_options(
     group: Option<&GroupId>,
 ) -> Result<SinkOptions, StoreError> {
     let is_from_redb = opened.store.format() == Format::Redb;
-    let origin = match arguments.to == Format::Redb {
-        true => origin(opened.store.as_ref(), group)?,
-        false => None,
-    };
     let schema = target_schema(session, arguments, is_from_redb);
+    let origin = match (opened.store.format(), arguments.to) {
+        (Format::FastLog, Format::Redb) => {
+            let (redb_schema, redb) = (schema.clone(), session.flags.redb.schema());
+            let given = SinkOptions { redb_schema, redb, ..SinkOptions::default() };
+            let way_back = WayBack::new(opened.store.as_ref(), &given);
+            way_back.refuse_unknown_tables(group)?;
+            origin(&way_back, group)?
+        }
+        (_, Format::Redb) => origin(opened.store.as_ref(), group)?,
+        _ => None,
+    };
     let schema = schema.or(origin.as_ref().map(|origin| origin.schema.clone()));
     // Inherit the source's tables, file format and file names only if the schema stays the same.
     let origin = origin.filter(|origin| Some(&origin.schema) == schema.as_ref());

@@ -14,6 +14,7 @@ use crate::compare::fields::ComparedFields;
 use crate::compare::group::{GroupState, Side, Sides};
 use crate::event::{EntryCount, Meter, Observer, Phase, Stopped};
 use crate::model::{Findings, GroupId, IndexRange, LogIndex, Selection};
+use crate::store::embedded::WayBack;
 use crate::store::{Store, StoreError};
 
 /// What is compared.
@@ -138,6 +139,9 @@ pub fn diff(
     options: &Options,
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Error> {
+    let (way_back_a, way_back_b) = (WayBack::beside(a, b)?, WayBack::beside(b, a)?);
+    let a = way_back_a.as_ref().map_or(a, |view| view);
+    let b = way_back_b.as_ref().map_or(b, |view| view);
     let fields = ComparedFields::new(a.profile(), b.profile(), &options.ignore)?;
     let (mut side_a, mut side_b) = (Side::new(a), Side::new(b));
     let (mut present, groups_b) = (a.groups()?, b.groups()?);

@@ -47,7 +47,8 @@ impl Fit {
     /// Calls `lose` for each part of `entry` that is lost.
     pub(super) fn entry_losses(&self, entry: &Entry, mut lose: impl FnMut(LossName)) {
         let holds = &self.target.holds;
-        if !holds.terms {
+        // A row in a codec that raftlog cannot read has its term inside.
+        if !holds.terms && !self.keeps_encoding {
             lose(LossName::Term);
         }
         if !holds.appended_at && entry.extra.appended_at.instant().is_some() {

@@ -16,6 +16,7 @@ use crate::event::{Observer, Stopped};
 use crate::migrate::prepare::{Prepared, prepare};
 use crate::model::{Code, Findings, GroupId, TimeForm};
 use crate::node::describe_group;
+use crate::store::embedded::WayBack;
 use crate::store::target::Target;
 use crate::store::{Format, Opened, Product, SinkOptions, Snapshots, Store, StoreError};
 use crate::vfs::{Clock, Metadata};
@@ -234,6 +235,9 @@ pub fn run(
     clock: &dyn Clock,
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Error> {
+    let way_back = WayBack::new(source.store, &options.sink);
+    let is_way_back = source.store.format() == Format::FastLog && options.to == Format::Redb;
+    let source = if is_way_back { Source { store: &way_back, ..source } } else { source };
     target.refuse_overlap(source.path)?;
     let target = target.with_permissions_of(source.path)?;
     let source_files = SourceFiles::read(source.store, &target);

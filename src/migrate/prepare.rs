@@ -13,10 +13,11 @@ use crate::migrate::{
 use crate::model::{Code, Findings, IndexRange, LogState};
 use crate::node::{self, EntryVisitor, Reader};
 use crate::rules::Surroundings;
+use crate::store::embedded::fold_records;
 use crate::store::open::note_in_target;
 use crate::store::target::Target;
 use crate::store::{
-    ENCRYPTED_PAYLOADS, Level, Profile, SUPERSEDED_RECORDS, SpaceEstimator, StoreError,
+    ENCRYPTED_PAYLOADS, Format, Level, Profile, SUPERSEDED_RECORDS, SpaceEstimator, StoreError,
 };
 use crate::vfs::parent_of;
 
@@ -91,7 +92,11 @@ impl<'p> Planner<'p> {
         let mut groups = Vec::new();
         for id in chosen {
             let state = match store.state(&id) {
-                Ok(state) => {
+                Ok(mut state) => {
+                    // A copy of a FastLog stays as its program has written it.
+                    if options.to == Format::FastLog && store.format() != Format::FastLog {
+                        fold_records(&mut state, store, &id);
+                    }
                     let note = note_in_target(options.to, &options.sink, &state);
                     LogState { note, ..state }
                 }

@@ -9,7 +9,9 @@
 
 use crate::codec::framed::{ParsedEntry, range_in};
 use raftlog_model::bytes::{Field, fields, put_varint};
-use raftlog_model::{Candidate, Entry, EntryKind, FaultKind, HardState, LogId, LogIndex, Term, Vote};
+use raftlog_model::{
+    Candidate, Entry, EntryKind, FaultKind, HardState, LogId, LogIndex, Term, Vote,
+};
 
 /// The library that wrote an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

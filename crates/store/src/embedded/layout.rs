@@ -2,10 +2,10 @@
 
 use crate::codec::ValueCodec;
 use crate::embedded::rows::entry_at;
+use crate::redb::StateRecord;
 use crate::redb::layout::{KeyForm, Layout, Names, RecordTables, ValueForm};
 use crate::redb::note::RedbNote;
 use crate::redb::schemas::{self, Schema};
-use crate::redb::StateRecord;
 use crate::{LogSource, RedbFormat};
 use raftlog_model::{GroupId, LogState, SharedBytes};
 
@@ -105,7 +105,8 @@ impl GroupLayout {
         let is_vote = |key: &[u8]| Record::of(key, &[]) == Some(Record::Vote);
         let (_, vote) = state.stable.iter().find(|(key, _)| is_vote(key))?;
         let ends = state.bounds.into_iter().flat_map(|bounds| [bounds.first(), bounds.last()]);
-        let ends: Vec<_> = ends.map(|index| entry_at(store, group, index)).collect::<Option<_>>()?;
+        let ends: Vec<_> =
+            ends.map(|index| entry_at(store, group, index)).collect::<Option<_>>()?;
         let codecs = ValueCodec::IN_REDB.iter().filter(|codec| codec.is_of_openraft());
         codecs.map(|codec| GroupLayout::in_codec(*codec)).find(|layout| {
             layout.codec().hard_state(&vote.bytes).is_some()
@@ -132,7 +133,10 @@ impl GroupLayout {
     ///
     /// # Errors
     /// Says why, if `tables` names a schema that does not exist or has another codec.
-    pub fn describe(codec: ValueCodec, tables: &RedbTables) -> Result<(String, SharedBytes), String> {
+    pub fn describe(
+        codec: ValueCodec,
+        tables: &RedbTables,
+    ) -> Result<(String, SharedBytes), String> {
         let schema = match tables.schema.as_deref().map(|name| (name, schemas::named(name))) {
             None => schemas::of_codec(codec),
             Some((_, Some(schema))) if schema.codec == codec => schema,

@@ -125,7 +125,8 @@ impl GroupLayout {
             return;
         }
         let codec = self.codec();
-        let vote = self.whole_record(state, Record::Vote).and_then(|bytes| codec.hard_state(bytes)?);
+        let vote =
+            self.whole_record(state, Record::Vote).and_then(|bytes| codec.hard_state(bytes)?);
         let committed = self.whole_record(state, Record::Committed);
         let committed = committed.and_then(|bytes| codec.log_id(bytes)?).map(|id| id.index);
         let commit = committed.max(vote.as_ref().and_then(|vote| vote.commit));
@@ -160,7 +161,8 @@ impl GroupLayout {
         bytes: &[u8],
         lookup: Lookup<'_>,
     ) -> StableValue {
-        let builds_same = |rest: &Rest| self.build(state, record, rest, lookup).as_deref() == Some(bytes);
+        let builds_same =
+            |rest: &Rest| self.build(state, record, rest, lookup).as_deref() == Some(bytes);
         let rest = self.rest_of(record, bytes).filter(builds_same);
         rest.map_or_else(|| StableValue::bytes(bytes), |rest| rest.write())
     }
@@ -194,12 +196,18 @@ impl GroupLayout {
 
     fn rest(&self, state: &LogState, record: Record) -> Rest {
         let stored = self.stored(state, record);
-        let rest = stored.and_then(|bytes| Rest::read(bytes).or_else(|| self.rest_of(record, bytes)));
+        let rest =
+            stored.and_then(|bytes| Rest::read(bytes).or_else(|| self.rest_of(record, bytes)));
         rest.unwrap_or_else(|| Rest::new(record, self.usually_wraps(record)))
     }
 
     /// The node that led `term`, as far as the records of a group and its first entry tell.
-    pub(super) fn leader_in(&self, term: Term, state: &LogState, lookup: Lookup<'_>) -> Option<Candidate> {
+    pub(super) fn leader_in(
+        &self,
+        term: Term,
+        state: &LogState,
+        lookup: Lookup<'_>,
+    ) -> Option<Candidate> {
         let purged = self.rest(state, Record::Purged).leader;
         let purged = purged.filter(|(known, _)| *known == term.0).map(|(_, node)| node.candidate());
         let first = || lookup(state.bounds?.first()).filter(|entry| entry.term == term);
@@ -210,7 +218,13 @@ impl GroupLayout {
 
     /// Builds a record from the fields of `state`. `None` if they have no value for it, or one that
     /// the codec cannot hold.
-    fn build(&self, state: &LogState, record: Record, rest: &Rest, lookup: Lookup<'_>) -> Option<Vec<u8>> {
+    fn build(
+        &self,
+        state: &LogState,
+        record: Record,
+        rest: &Rest,
+        lookup: Lookup<'_>,
+    ) -> Option<Vec<u8>> {
         let (hard, node) = (&state.hard, current_candidate(&state.hard));
         let mut writer = match (self.codec(), record) {
             (ValueCodec::Openraft(encoding, form), _) => Writer::new(encoding, form),
@@ -282,7 +296,8 @@ impl GroupLayout {
             Record::Purged => state.compacted.map(|id| id.index) > whole.and_then(index),
             Record::Members | Record::Snapshot => false,
         };
-        let built = is_outdated.then(|| self.build(state, record, &self.rest(state, record), lookup));
+        let built =
+            is_outdated.then(|| self.build(state, record, &self.rest(state, record), lookup));
         match (built, record) {
             (Some(Some(built)), _) => Ok(Some(built)),
             (Some(None), Record::Vote) => {

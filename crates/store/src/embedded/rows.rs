@@ -3,12 +3,14 @@
 use std::borrow::Cow;
 
 use crate::LogSource;
-use crate::codec::openraft::write::Writer;
 use crate::codec::openraft::node_of_entry;
+use crate::codec::openraft::write::Writer;
 use crate::codec::raft_protobuf::write_entry;
 use crate::codec::{Encoding, LeaderIdForm, ValueCodec};
 use crate::embedded::GroupLayout;
-use raftlog_model::{Candidate, Entry, EntryKind, GroupId, IndexRange, LogId, LogIndex, SharedBytes};
+use raftlog_model::{
+    Candidate, Entry, EntryKind, GroupId, IndexRange, LogId, LogIndex, SharedBytes,
+};
 
 impl GroupLayout {
     /// The entry to store for a row. The payload is the command, and the note holds the bytes around
@@ -16,7 +18,10 @@ impl GroupLayout {
     pub fn entry(&self, id: LogId, row: Vec<u8>) -> Entry {
         let row = SharedBytes::from(row);
         let parts = self.decode(&row, id).filter(|_| self.codec() != ValueCodec::Raw);
-        parts.unwrap_or_else(|| Entry { payload: Some(row), ..Entry::command(id.index, id.term, &[]) })
+        parts.unwrap_or_else(|| Entry {
+            payload: Some(row),
+            ..Entry::command(id.index, id.term, &[])
+        })
     }
 
     /// The entry that a redb reader finds in `row`, if it is the entry `id`.
@@ -75,7 +80,11 @@ pub fn sample_rows(encoding: Encoding, id: LogId) -> Vec<(ValueCodec, Vec<u8>)> 
     use LeaderIdForm::{Term, TermAndName, TermAndNode};
     let name = Candidate::Bytes(SharedBytes::from(&b"node"[..]));
     // JSON and msgpack record the type of an id, so they need no form for names.
-    let named = if matches!(encoding, Encoding::Json | Encoding::Msgpack) { TermAndNode } else { TermAndName };
+    let named = if matches!(encoding, Encoding::Json | Encoding::Msgpack) {
+        TermAndNode
+    } else {
+        TermAndName
+    };
     let forms = [(TermAndNode, Candidate::Id(1000)), (named, name), (Term, Candidate::Id(0))];
     let mut rows = Vec::new();
     for (form, node) in forms {

@@ -8,7 +8,7 @@ use crate::codec::{Flavor, ValueCodec, stable_to_store, stable_value};
 use crate::embedded::rows::entry_at;
 use crate::embedded::{GroupLayout, Record, RedbTables};
 use crate::redb::note::RedbNote;
-use crate::redb::{describe_group, interpret, schemas};
+use crate::redb::{describe_group, interpret, origin, schemas};
 use crate::{
     Checked, Entries, Format, Heads, Level, Located, LogSource, Profile, RecordScan, SinkOptions,
     Space, Store, StoreError, StoreFile,
@@ -28,6 +28,8 @@ const RECORDS: [Record; 5] =
 pub struct WayBack<'s> {
     store: &'s dyn Store,
     tables: RedbTables,
+    /// Whether an entry without a row is an error. Otherwise it is shown as it is.
+    is_strict: bool,
 }
 
 /// A group, and the layout that it will have in redb.
@@ -65,7 +67,32 @@ impl<'s> WayBack<'s> {
             records: given.conf_table.clone(),
             format: target.redb_format,
         };
-        WayBack { store, tables }
+        WayBack { store, tables, is_strict: true }
+    }
+
+    /// Shows `store` so that it can be compared with `other`. `None` unless `store` is a FastLog and
+    /// `other` is not, or if `store` cannot go back to redb.
+    ///
+    /// # Errors
+    /// If the groups of a store cannot be listed.
+    pub fn beside(
+        store: &'s dyn Store,
+        other: &dyn Store,
+    ) -> Result<Option<WayBack<'s>>, StoreError> {
+        if store.format() != Format::FastLog || other.format() == Format::FastLog {
+            return Ok(None);
+        }
+        let origin = origin(other, None)?.filter(|_| other.format() == Format::Redb);
+        let target = origin.map(|origin| SinkOptions {
+            redb_schema: Some(origin.schema),
+            redb_format: origin.format,
+            redb: origin.tables,
+            ..SinkOptions::default()
+        });
+        let view = WayBack::new(store, &target.unwrap_or_default());
+        let is_refused = |group| matches!(view.state(group), Err(StoreError::Refused { .. }));
+        let can_go_back = !store.groups()?.iter().any(is_refused);
+        Ok(can_go_back.then_some(WayBack { is_strict: false, ..view }))
     }
 
     /// Refuses a log of a program whose tables neither the log nor the options name. Guessed tables
@@ -98,7 +125,10 @@ impl<'s> WayBack<'s> {
 
     fn refusals(&self, group: &GroupId) -> Refusals {
         let file = self.store.files().first().map(|file| file.path.as_path());
-        Refusals { dir: file.map(parent_of).map(Into::into).unwrap_or_default(), group: group.clone() }
+        Refusals {
+            dir: file.map(parent_of).map(Into::into).unwrap_or_default(),
+            group: group.clone(),
+        }
     }
 
     /// Chooses the layout of a group. `Err` holds the state of a group that has none.
@@ -119,7 +149,8 @@ impl<'s> WayBack<'s> {
         }
         let schema = Some(layout.schema.name().to_owned());
         let format = is_own.then(|| RedbNote::read(&state.note).format(layout.schema));
-        let tables = RedbTables { schema, format: self.tables.format.or(format), ..self.tables.clone() };
+        let tables =
+            RedbTables { schema, format: self.tables.format.or(format), ..self.tables.clone() };
         let described = GroupLayout::describe(layout.codec(), &tables);
         let (schema, note) = described.map_err(|what| self.refusals(group).unwritable(&what))?;
         let layout = GroupLayout::new(layout.schema, &note);
@@ -161,10 +192,15 @@ impl Returning {
             ValueCodec::Openraft(..) | ValueCodec::Raw => {}
             _ if (found.hard.term, &found.hard.vote) != (state.hard.term, &state.hard.vote) => {
                 let codec = codec.as_str();
-                return Err(format!("term or vote have changed, and raftlog cannot write them in {codec}"));
+                return Err(format!(
+                    "term or vote have changed, and raftlog cannot write them in {codec}"
+                ));
             }
             _ if found.snapshot_id().map(|id| id.index) < state.compacted.map(|id| id.index) => {
-                return Err(format!("the log was compacted, and raftlog cannot record that in {}", codec.as_str()));
+                return Err(format!(
+                    "the log was compacted, and raftlog cannot record that in {}",
+                    codec.as_str()
+                ));
             }
             _ => {}
         }
@@ -220,7 +256,7 @@ struct Rows {
 }
 
 impl Rows {
-    fn convert(&mut self, entry: Entry) -> Result<Entry, String> {
+    fn convert(&mut self, entry: &Entry) -> Result<Entry, String> {
         let codec = self.layout.codec();
         let is_in_parts = !entry.extra.note.is_empty();
         let leader = || {
@@ -230,20 +266,29 @@ impl Rows {
             own.or_else(|| recorded.map(|(_, node)| node.clone()))
         };
         let leader = if is_in_parts { None } else { leader() };
-        let row = self.layout.row(&entry, leader.as_ref()).map(|row| SharedBytes::from(row.into_owned()));
+        let row =
+            self.layout.row(entry, leader.as_ref()).map(|row| SharedBytes::from(row.into_owned()));
         let found = row.and_then(|row| codec.decode_in(&row, 0..row.len(), entry.index).ok());
-        let Some(mut found) = found.filter(|found| is_in_parts || found.trailing_bytes == 0).map(|found| found.entry) else {
+        let Some(mut found) =
+            found.filter(|found| is_in_parts || found.trailing_bytes == 0).map(|found| found.entry)
+        else {
             let (index, term, codec) = (entry.index, entry.term, codec.as_str());
-            return Err(match self.layout.codec().is_of_openraft() && !is_in_parts && leader.is_none() {
-                true => format!("entry {index} is not a whole entry in {codec}, and nothing records the leader of its term {term}"),
-                false => format!("entry {index} is neither a whole entry nor a command in {codec}"),
-            });
+            return Err(
+                match self.layout.codec().is_of_openraft() && !is_in_parts && leader.is_none() {
+                    true => format!(
+                        "entry {index} is not a whole entry in {codec}, and nothing records the leader of its term {term}"
+                    ),
+                    false => {
+                        format!("entry {index} is neither a whole entry nor a command in {codec}")
+                    }
+                },
+            );
         };
         // The plan lists these as losses, if the row has no place for them.
         if codec != ValueCodec::RaftLog {
             found.extra.appended_at = entry.extra.appended_at;
             let is_context = codec == ValueCodec::Protobuf(Flavor::Eraftpb) && !is_in_parts;
-            found.extra.extensions = entry.extra.extensions.filter(|_| !is_context);
+            found.extra.extensions = entry.extra.extensions.clone().filter(|_| !is_context);
         }
         self.previous = Some(found.clone());
         Ok(found)
@@ -261,7 +306,9 @@ impl LogSource for WayBack<'_> {
 
     fn state(&self, group: &GroupId) -> Result<LogState, StoreError> {
         match self.returning(group)? {
-            Ok(returning) => returning.state_in_redb(self.store, group).map_err(|what| self.refusals(group).unwritable(&what)),
+            Ok(returning) => returning
+                .state_in_redb(self.store, group)
+                .map_err(|what| self.refusals(group).unwritable(&what)),
             Err(state) => Ok(state),
         }
     }
@@ -271,14 +318,19 @@ impl LogSource for WayBack<'_> {
         let Ok(Returning { state, layout }) = self.returning(group)? else { return Ok(entries) };
         let lookup = |index| entry_at(self.store, group, index);
         let terms = [state.compacted.map(|id| id.term), state.hard.term].into_iter().flatten();
-        let recorded = terms.filter_map(|term| Some((term, layout.leader_in(term, &state, &lookup)?))).collect();
+        let recorded = terms
+            .filter_map(|term| Some((term, layout.leader_in(term, &state, &lookup)?)))
+            .collect();
         let previous = range.first().previous().and_then(lookup);
         let mut rows = Rows { layout, recorded, previous };
-        let refusals = self.refusals(group);
+        let (refusals, is_strict) = (self.refusals(group), self.is_strict);
         Ok(Box::new(entries.map(move |located| {
             let located = located?;
-            let entry = rows.convert(located.entry).map_err(|what| refusals.unwritable(&what))?;
-            Ok(Located { entry, ..located })
+            match rows.convert(&located.entry) {
+                Ok(entry) => Ok(Located { entry, ..located }),
+                Err(what) if is_strict => Err(refusals.unwritable(&what)),
+                Err(_) => Ok(located),
+            }
         })))
     }
 
@@ -288,7 +340,10 @@ impl LogSource for WayBack<'_> {
 }
 
 impl RecordScan for WayBack<'_> {
-    fn scan(&self, visit: &mut dyn FnMut(crate::Record) -> ControlFlow<()>) -> Result<(), StoreError> {
+    fn scan(
+        &self,
+        visit: &mut dyn FnMut(crate::Record) -> ControlFlow<()>,
+    ) -> Result<(), StoreError> {
         self.store.scan(visit)
     }
 }

@@ -1,0 +1,225 @@
+//! Logs that the adapters write are sound, and go back to redb.
+
+use std::path::Path;
+
+use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
+use raft::Storage;
+use raftlog::fastlog::{FastLog, Options};
+use raftlog_openraft::{
+    Bincode, Bincode2, Codec, CodecError, Error, Json, LogStore, Msgpack, MsgpackNamed, Postcard,
+};
+
+use super::field::go_back;
+use super::{Contents, Types, block_on, lead, log_id};
+use crate::support::raftlog_in;
+
+/// A codec that raftlog cannot read: JSON behind a version byte.
+pub(super) struct Versioned;
+
+impl Codec for Versioned {
+    const NAME: &'static str = "versioned";
+
+    fn encode<T: serde::Serialize>(value: &T) -> Result<Vec<u8>, CodecError> {
+        Ok([&[7][..], &Json::encode(value)?].concat())
+    }
+
+    fn decode<T: serde::de::DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {
+        Json::decode(bytes.strip_prefix(&[7]).ok_or("another version")?)
+    }
+}
+
+/// Creates a log in `dir`, with numbers that differ in every codec.
+fn born<K: Codec>(dir: &Path) -> Contents {
+    let builder = LogStore::<Types, K>::builder(dir.join("log")).redb_tables("rows", "state");
+    let mut store = block_on(builder.open()).unwrap();
+    lead(&mut store, 1, 200);
+    lead(&mut store, 300, 200);
+    Contents::of_store(&mut store)
+}
+
+fn goes_there_and_back<K: Codec>() {
+    let dir = tempfile::tempdir().unwrap();
+    let expected = born::<K>(dir.path());
+    assert_eq!((expected.entries.len(), expected.purged), (99, Some(log_id(2, 300, 300))));
+    let (code, out, _) = raftlog_in(dir.path(), &["verify", "--strict", "log"]);
+    assert_eq!(code, 0, "{out}");
+    go_back(dir.path(), "log", "log.redb", &[]);
+    assert_eq!(Contents::of_redb::<K>(&dir.path().join("log.redb"), "rows", "state"), expected);
+    assert_eq!(raftlog_in(dir.path(), &["migrate", "log.redb", "again", "--to", "fastlog"]).0, 0);
+    let mut store = block_on(LogStore::<Types, K>::open(dir.path().join("again"))).unwrap();
+    assert_eq!(Contents::of_store(&mut store), expected);
+    drop(store);
+    // Both the adapter and `migrate` leave the facts of a record out of its key.
+    for log in ["log", "again"] {
+        let log = FastLog::on_disk(dir.path().join(log), &Options::default()).unwrap();
+        let state = log.state(log.groups()[0].1).unwrap();
+        assert!(state.schema.is_some_and(|schema| schema.starts_with("openraft-")));
+        assert!(
+            state.stable.values().all(|value| value.bytes.starts_with(b"{\"in\":")),
+            "{:?}",
+            state.stable
+        );
+    }
+}
+
+#[test]
+fn a_log_that_was_born_on_fastlog_goes_to_redb_and_returns_in_every_codec() {
+    goes_there_and_back::<Json>();
+    goes_there_and_back::<Postcard>();
+    goes_there_and_back::<Msgpack>();
+    goes_there_and_back::<MsgpackNamed>();
+    goes_there_and_back::<Bincode>();
+    goes_there_and_back::<Bincode2>();
+}
+
+#[test]
+fn a_log_in_a_codec_of_the_program_goes_to_redb_and_returns() {
+    let dir = tempfile::tempdir().unwrap();
+    // raftlog cannot write the commit index in this codec, and openraft does not need it.
+    let expected = Contents { committed: None, ..born::<Versioned>(dir.path()) };
+    for command in
+        [&["verify", "--strict", "log"][..], &["migrate", "log", "log.redb", "--to", "redb"]]
+    {
+        let (code, out, errors) = raftlog_in(dir.path(), command);
+        assert_eq!(code, 0, "{out}{errors}");
+    }
+    let old = dir.path().join("log.redb");
+    assert_eq!(Contents::of_redb::<Versioned>(&old, "rows", "state"), expected);
+    let builder = LogStore::<Types, Versioned>::builder(dir.path().join("again"));
+    let mut store = block_on(builder.redb_tables("rows", "state").import_redb(old).open()).unwrap();
+    assert_eq!(Contents::of_store(&mut store), expected);
+    lead(&mut store, 2, 10);
+}
+
+#[test]
+fn a_log_in_another_codec_is_refused_even_while_the_bytes_are_the_same() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("log");
+    lead(&mut block_on(LogStore::<Types, Postcard>::open(&path)).unwrap(), 1, 4);
+    assert!(matches!(
+        block_on(LogStore::<Types, Bincode2>::open(&path)),
+        Err(Error::OtherCodec { .. })
+    ));
+    assert!(matches!(
+        block_on(LogStore::<Types, Versioned>::open(&path)),
+        Err(Error::OtherCodec { .. })
+    ));
+    assert!(matches!(raftlog_raft_rs::LogStore::open(&path), Err(Error::OtherCodec { .. })));
+    block_on(LogStore::<Types, Postcard>::open(&path)).unwrap();
+}
+
+#[test]
+fn many_groups_go_back_to_their_tables_with_the_programs_keys() {
+    let dir = tempfile::tempdir().unwrap();
+    let builder = || LogStore::<Types, Bincode>::builder(dir.path().join("log"));
+    let groups =
+        builder().redb_tables("log-{}", "meta-{}").redb_optional_key("purged").open_groups();
+    let groups = block_on(groups).unwrap();
+    for name in ["7", "8"] {
+        lead(&mut block_on(groups.create(name)).unwrap(), 1, 6);
+    }
+    assert!(matches!(block_on(groups.create("7")), Err(Error::Groups { .. })));
+    drop(groups);
+    assert!(matches!(block_on(builder().open()), Err(Error::Groups { .. })));
+    go_back(dir.path(), "log", "log.redb", &[]);
+    let found = Contents::of_redb::<Bincode>(&dir.path().join("log.redb"), "log-8", "meta-8");
+    assert_eq!((found.entries.len(), found.purged), (2, None));
+    let database = redb::Database::open(dir.path().join("log.redb")).unwrap();
+    let read = redb::ReadableDatabase::begin_read(&database).unwrap();
+    let records = read.open_table(redb::TableDefinition::<&str, &[u8]>::new("meta-8")).unwrap();
+    let purged =
+        Bincode::decode(redb::ReadableTable::get(&records, "purged").unwrap().unwrap().value());
+    assert_eq!(purged.ok(), Some(Some(log_id(1, 1, 3))));
+}
+
+#[test]
+fn a_node_that_has_only_a_snapshot_goes_back() {
+    let dir = tempfile::tempdir().unwrap();
+    let builder = LogStore::<Types, Msgpack>::builder(dir.path().join("log")).redb_schema("mocra");
+    let mut store = block_on(builder.open()).unwrap();
+    block_on(async {
+        store.save_vote(&openraft::Vote::new_committed(9, 2)).await.unwrap();
+        store.purge(log_id(5, 3, 1000)).await.unwrap();
+    });
+    let expected = Contents::of_store(&mut store);
+    drop(store);
+    go_back(dir.path(), "log", "log.redb", &[]);
+    assert_eq!(
+        Contents::of_redb::<Msgpack>(&dir.path().join("log.redb"), "raft_logs", "raft_meta"),
+        expected
+    );
+}
+
+#[test]
+fn an_append_and_its_commit_index_cost_one_sync() {
+    use raftlog::vfs::sim::{Profile, SimClock, SimFs};
+    // The simulated clock stands still, so the log never counts as idle.
+    let (fs, clock) = (SimFs::new(Profile::StrictPosix).into(), SimClock::new().into());
+    let (fs, clock): (std::sync::Arc<SimFs>, std::sync::Arc<SimClock>) = (fs, clock);
+    let mut store =
+        block_on(LogStore::<Types, Postcard>::builder("/log").on(fs, clock).open()).unwrap();
+    block_on(store.save_vote(&openraft::Vote::new_committed(1, 1))).unwrap();
+    let before = store.counters().syncs;
+    for id in (0..50).map(|index| log_id(1, 1, index)) {
+        block_on(async {
+            store
+                .blocking_append([openraft::Entry {
+                    log_id: id,
+                    payload: openraft::EntryPayload::Blank,
+                }])
+                .await
+                .unwrap();
+            store.save_committed(Some(id)).await.unwrap();
+        });
+    }
+    assert_eq!(store.counters().syncs - before, 50);
+}
+
+#[test]
+fn a_log_of_raft_rs_goes_back_with_its_members_and_its_snapshot() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = raftlog_raft_rs::LogStore::builder(dir.path().join("log"))
+        .redb_schema("arrow")
+        .open()
+        .unwrap();
+    let members = raft::eraftpb::ConfState::from((vec![1], vec![2]));
+    store.set_conf_state(&members).unwrap();
+    let quiet = slog::Logger::root(slog::Discard, slog::o!());
+    let mut node = raft::RawNode::new(&raft::Config::new(1), store.clone(), &quiet).unwrap();
+    node.campaign().unwrap();
+    for number in 0..10 {
+        node.propose(b"context".to_vec(), vec![number]).unwrap();
+        let ready = node.ready();
+        store.persist(&ready).unwrap();
+        store.set_commit(node.advance(ready).commit_index().unwrap()).unwrap();
+    }
+    let mut snapshot =
+        raft::eraftpb::Snapshot { data: b"state".to_vec().into(), ..Default::default() };
+    let metadata = snapshot.mut_metadata();
+    (metadata.index, metadata.term) = (5, 1);
+    metadata.set_conf_state(members.clone());
+    store.compact(&snapshot).unwrap();
+    let contents = |store: &raftlog_raft_rs::LogStore| {
+        let state = store.initial_state().unwrap();
+        let entries = store.entries(
+            store.first_index().unwrap(),
+            12,
+            None,
+            raft::GetEntriesContext::empty(false),
+        );
+        (state.hard_state, state.conf_state, store.snapshot(0, 2).unwrap(), entries.unwrap())
+    };
+    let expected = contents(&store);
+    assert_eq!(
+        (expected.0.commit, &expected.1, &expected.2, expected.3.len()),
+        (11, &members, &snapshot, 6)
+    );
+    drop((node, store));
+    assert_eq!(raftlog_in(dir.path(), &["verify", "--strict", "log"]).0, 0);
+    go_back(dir.path(), "log", "log.redb", &[]);
+    let builder = raftlog_raft_rs::LogStore::builder(dir.path().join("again"));
+    assert_eq!(
+        contents(&builder.import_redb(dir.path().join("log.redb")).open().unwrap()),
+        expected
+    );
+}

@@ -1,0 +1,101 @@
+//! A program uses FastLog as its guide shows, and then goes back to redb.
+
+use std::path::Path;
+
+use raft::Storage;
+use raftlog::fastlog::{AppliedAndSynced, Batch, FastLog, Options};
+use raftlog::model::{Candidate, Entry, HardState, LogId, LogIndex, Term, Vote};
+use raftlog_openraft::{Codec, Postcard};
+
+use super::field::go_back;
+use super::{Contents, log_id, unpacked};
+use crate::support::{self, fixtures, inspect_states, migrate, names_in, raftlog_in};
+
+/// Votes for `node` in the next term, and appends and commits one command. Returns its id.
+fn write_command(path: &Path, node: Option<Candidate>, command: &[u8]) -> LogId {
+    let log = FastLog::on_disk(path, &Options::default()).unwrap();
+    let (_, group) = log.groups().remove(0);
+    let state = log.state(group).unwrap();
+    let (term, index) =
+        (Term(state.hard.term.unwrap().0 + 1), LogIndex(state.bounds.unwrap().last().0 + 1));
+    let vote = node.map(|node| Vote { term: Some(term), candidate: Some(node) });
+    let mut batch = Batch::new();
+    batch.append(group, &[Entry::command(index, term, command)]).unwrap();
+    let commit = state.hard.commit.map(|_| index);
+    batch.hard_state(group, &HardState { term: Some(term), vote, commit }).unwrap();
+    log.write(batch).unwrap();
+    log.close().unwrap();
+    LogId { index, term }
+}
+
+#[test]
+fn a_bare_command_goes_back_as_an_entry_of_openraft() {
+    let dir = unpacked("2-stale-keys");
+    let command = Postcard::encode(&"new".to_owned()).unwrap();
+    write_command(&dir.path().join("log.redb.fastlog"), Some(Candidate::Id(7)), &command);
+    go_back(dir.path(), "log.redb.fastlog", "log.redb", &[]);
+    let found = Contents::of_redb::<Postcard>(&dir.path().join("log.redb"), "log_entries", "meta");
+    let last = found.entries.last().unwrap();
+    assert_eq!(
+        (last.log_id, &last.payload),
+        (log_id(4, 7, 182), &openraft::EntryPayload::Normal("new".to_owned()))
+    );
+    assert_eq!((found.vote, found.committed), (Some(openraft::Vote::new(4, 7)), Some(last.log_id)));
+}
+
+#[test]
+fn an_entry_whose_leader_is_unknown_is_refused_by_the_dry_run_too() {
+    let dir = unpacked("2-stale-keys");
+    write_command(&dir.path().join("log.redb.fastlog"), None, b"\x01x");
+    for dry_run in [&["--dry-run"][..], &[]] {
+        let command =
+            [&["migrate", "log.redb.fastlog", "log.redb", "--to", "redb"], dry_run].concat();
+        let (code, _, errors) = raftlog_in(dir.path(), &command);
+        assert_eq!(code, 12, "{errors}");
+        assert!(errors.contains("entry 182") && !errors.contains("backup"), "{errors}");
+    }
+    assert_eq!(names_in(dir.path()), ["log.redb.fastlog"]);
+}
+
+#[test]
+fn a_protobuf_log_goes_back_after_an_append_a_vote_and_a_compaction() {
+    for name in ["protobuf-tikv", "protobuf-etcd"] {
+        let dir = tempfile::tempdir().unwrap();
+        let log =
+            migrate(&support::redb("redb-schema", name), dir.path().join("log"), "fastlog", &[]);
+        let last = write_command(&log, Some(Candidate::Id(2)), b"new");
+        let engine = FastLog::on_disk(&log, &Options::default()).unwrap();
+        let (group, index, mut batch) = (engine.groups()[0].1, LogIndex(50), Batch::new());
+        let through = LogId { index, term: engine.term(group, index).unwrap() };
+        batch.compact(group, through, AppliedAndSynced::through(index));
+        engine.write(batch).unwrap();
+        engine.close().unwrap();
+        go_back(dir.path(), "log", "log.redb", &[]);
+        // raft-rs decodes every row during the import.
+        let builder = raftlog_raft_rs::LogStore::builder(dir.path().join("again"));
+        let store = builder.import_redb(dir.path().join("log.redb")).open().unwrap();
+        let hard = store.initial_state().unwrap().hard_state;
+        assert_eq!((hard.term, hard.vote, hard.commit), (last.term.0, 2, last.index.0), "{name}");
+        assert_eq!((store.first_index().unwrap(), store.term(50).unwrap()), (51, through.term.0));
+        let read = store.entries(
+            last.index.0,
+            last.index.0 + 1,
+            None,
+            raft::GetEntriesContext::empty(false),
+        );
+        assert_eq!(&*read.unwrap()[0].data, b"new");
+    }
+}
+
+#[test]
+fn a_log_of_hashicorp_goes_back_after_an_append_and_a_vote() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = migrate(&fixtures().join("dkron/raft.redb"), dir.path().join("log"), "fastlog", &[]);
+    let last = write_command(&log, Some(Candidate::Bytes(b"10.0.0.9:6868"[..].into())), b"new");
+    go_back(dir.path(), "log", "log.redb", &[]);
+    let state = inspect_states(&dir.path().join("log.redb"), &[], &[0]).remove(0).to_string();
+    assert!(
+        state.contains("10.0.0.9:6868") && state.contains(&format!("\"term\":{}", last.term)),
+        "{state}"
+    );
+}

@@ -1,0 +1,110 @@
+//! A program moves from redb to FastLog and back: with the adapters, or with FastLog as its guide
+//! shows.
+
+mod adapter;
+mod field;
+mod guide;
+mod import;
+
+use std::fs::File;
+use std::io::Cursor;
+use std::path::Path;
+
+use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
+use openraft::{CommittedLeaderId, Entry, EntryPayload, LogId, RaftLogReader, Vote};
+use raftlog_openraft::{Codec, LogStore};
+use redb::{ReadableDatabase, ReadableTable};
+use redb2::ReadableTable as _;
+
+use crate::support::fixtures;
+
+openraft::declare_raft_types!(pub Types: D = String, R = String);
+
+/// Unpacks an archive of `fixtures/embedding`.
+fn unpacked(name: &str) -> tempfile::TempDir {
+    let dir = tempfile::tempdir().unwrap();
+    let packed = File::open(fixtures().join(format!("embedding/{name}.tar.gz"))).unwrap();
+    let mut archive = tar::Archive::new(flate2::read::GzDecoder::new(packed));
+    archive.set_preserve_ownerships(false);
+    archive.unpack(dir.path()).unwrap();
+    dir
+}
+
+fn block_on<T>(future: impl Future<Output = T>) -> T {
+    tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(future)
+}
+
+fn log_id(term: u64, node: u64, index: u64) -> LogId<u64> {
+    LogId::new(CommittedLeaderId::new(term, node), index)
+}
+
+/// Everything that openraft reads from a log.
+#[derive(Debug, PartialEq)]
+struct Contents {
+    vote: Option<Vote<u64>>,
+    committed: Option<LogId<u64>>,
+    purged: Option<LogId<u64>>,
+    entries: Vec<Entry<Types>>,
+}
+
+impl Contents {
+    fn of_store<K: Codec>(store: &mut LogStore<Types, K>) -> Contents {
+        block_on(async {
+            Contents {
+                vote: store.read_vote().await.unwrap(),
+                committed: store.read_committed().await.unwrap(),
+                purged: store.get_log_state().await.unwrap().last_purged_log_id,
+                entries: store.try_get_log_entries(..).await.unwrap(),
+            }
+        })
+    }
+
+    /// Reads a redb file as a program does: with redb, and with serde on openraft's types.
+    fn of_redb<K: Codec>(path: &Path, logs: &str, records: &str) -> Contents {
+        macro_rules! read {
+            ($redb:ident, $database:expr) => {{
+                let read = $database.begin_read().unwrap();
+                let logs =
+                    read.open_table($redb::TableDefinition::<u64, &[u8]>::new(logs)).unwrap();
+                let records =
+                    read.open_table($redb::TableDefinition::<&str, &[u8]>::new(records)).unwrap();
+                let record = |key| records.get(key).unwrap().map(|value| value.value().to_vec());
+                Contents {
+                    vote: record("vote").map(|bytes| K::decode(&bytes).unwrap()),
+                    committed: record("committed").map(|bytes| K::decode(&bytes).unwrap()),
+                    purged: record("last_purged").map(|bytes| K::decode(&bytes).unwrap()),
+                    entries: logs
+                        .iter()
+                        .unwrap()
+                        .map(|row| K::decode(row.unwrap().1.value()).unwrap())
+                        .collect(),
+                }
+            }};
+        }
+        match redb::Database::open(path) {
+            Ok(database) => read!(redb, database),
+            Err(_) => read!(redb2, redb2::Database::open(path).unwrap()),
+        }
+    }
+}
+
+/// Lets node `node` win the next term, and append `count` entries. Commits all but the last, and
+/// purges half of them.
+fn lead<K: Codec>(store: &mut LogStore<Types, K>, node: u64, count: u64) {
+    block_on(async {
+        let term = store.read_vote().await.unwrap().map_or(1, |vote| vote.leader_id.term + 1);
+        let first = store.get_log_state().await.unwrap().last_log_id.map_or(0, |id| id.index + 1);
+        store.save_vote(&Vote::new_committed(term, node)).await.unwrap();
+        let entry = |index| {
+            let payload = if index == first {
+                EntryPayload::Blank
+            } else {
+                EntryPayload::Normal(format!("k{index}=v"))
+            };
+            Entry { log_id: log_id(term, node, index), payload }
+        };
+        store.blocking_append((first..first + count).map(entry).collect::<Vec<_>>()).await.unwrap();
+        store.save_committed(Some(log_id(term, node, first + count - 2))).await.unwrap();
+        store.purge(log_id(term, node, first + count / 2)).await.unwrap();
+    });
+}
