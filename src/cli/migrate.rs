@@ -111,7 +111,7 @@ pub fn copy(
 ) -> Result<()> {
     session.print_evidence(&source_of(&opened.description));
     refuse_unreadable_format(arguments, opened, target_path)?;
-    let target = session.target(target_path, arguments.target_args.yes)?;
+    let target = session.log_target(target_path, arguments.to, arguments.target_args.yes)?;
     let options = options(session, arguments, opened)
         .map_err(|error| advice::for_store(error, &session.context(path)))?;
     let targets = RealTargets { fs: &session.fs, clock: &session.clock };
@@ -126,6 +126,7 @@ pub fn copy(
     })?;
     let notes = &mut outcome.migration.plan.notes;
     notes.extend(note_about_fastlog(arguments, opened));
+    notes.extend(opened.store.encoding_doubt());
     // The plan also lists errors outside this log, because the server may use another log in the
     // same data directory.
     let Description { faults, store, .. } = &opened.description;

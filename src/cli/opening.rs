@@ -17,10 +17,10 @@ use crate::store::detect::detect;
 use crate::store::open::{open_watched, open_with_archive};
 use crate::store::target::Target;
 use crate::store::{
-    Description, Detected, NO_LOG_LEFT, OpenOptions, Opened, OpeningWatch, Product, StoreError,
-    StoreFile,
+    Description, Detected, Format, NO_LOG_LEFT, OpenOptions, Opened, OpeningWatch, Product,
+    StoreError, StoreFile,
 };
-use crate::vfs::OpenMode;
+use crate::vfs::{Fs, OpenMode};
 
 impl Session {
     /// Opens the store at `path`, and waits for its lock for up to `--lock-timeout`.
@@ -95,7 +95,22 @@ impl Session {
     /// Checks that a target can be written at `path`. An unfinished target left by an interrupted
     /// run is replaced if `replace_partial` is true, or if the operator agrees.
     pub fn target(&self, path: &Path, replace_partial: bool) -> Result<Target> {
-        let check = |replace_partial| Target::check(Arc::clone(&self.fs), path, replace_partial);
+        self.checked_target(path, replace_partial, Target::check)
+    }
+
+    /// Like [`Session::target`], for a log in `format`. A redb log may replace a placeholder.
+    pub fn log_target(&self, path: &Path, format: Format, replace_partial: bool) -> Result<Target> {
+        let check = if format == Format::Redb { Target::check_for_redb } else { Target::check };
+        self.checked_target(path, replace_partial, check)
+    }
+
+    fn checked_target(
+        &self,
+        path: &Path,
+        replace_partial: bool,
+        check: impl Fn(Arc<dyn Fs>, &Path, bool) -> Result<Target, StoreError>,
+    ) -> Result<Target> {
+        let check = |replace_partial| check(Arc::clone(&self.fs), path, replace_partial);
         let checked = match check(replace_partial) {
             Err(error) if self.may_replace(&error, path) => check(true),
             checked => checked,

@@ -1,5 +1,5 @@
 //! `runbook`: prints a cluster procedure as a script or a playbook. The printed scripts call this
-//! command again, with `--in-use` and `--strays`, to check a node's logs.
+//! command again, with `--in-use` and `--strays` to check a node's logs, and with `--placeholder`.
 
 use std::path::Path;
 
@@ -12,6 +12,7 @@ use crate::report::Exit;
 use crate::runbook::strays::{self, Places, Verdict};
 use crate::runbook::{self, Render, first_duplicate_name as first_duplicate};
 use crate::store::OpenOptions;
+use crate::store::redb::placeholder;
 
 pub fn run(session: &Session, arguments: &Runbook) -> Result<Exit> {
     if let Some(log) = &arguments.in_use {
@@ -23,6 +24,13 @@ pub fn run(session: &Session, arguments: &Runbook) -> Result<Exit> {
     }
     if let [log, new_log, kept] = arguments.strays.as_slice() {
         return list_strays(session, arguments, Places { log, new_log, kept });
+    }
+    if let [log, new_log] = arguments.placeholder.as_slice() {
+        let replace_partial = true;
+        return match placeholder::create(session.target(log, replace_partial)?, new_log) {
+            Ok(()) => Ok(Exit::Ok),
+            Err(error) => Err(advice::for_store(error, &session.context(log))),
+        };
     }
     let render = arguments.render.unwrap_or(Render::Sh);
     if let Some(name) = first_duplicate(&arguments.nodes) {

@@ -10,6 +10,14 @@ raft:
     # The first lines of the script say what each setting is for.
     settings:
       DATA: "{{ data }}"
+<!-- redb -->
+      LOG: [[log]]
+      # Empty: the same as LOG.
+      NEW_LOG: ""
+      STATE: ""
+      SCHEMA: ""
+      REDB_FORMAT: ""
+<!-- all -->
       BACKUPS: /var/backups/[[name]]
       STOP: systemctl stop [[service]]
       START: systemctl --no-block start [[service]]

@@ -2,6 +2,9 @@
 //! during a maintenance window. All runbooks come from one template, `switch.md`, which contains
 //! explanations and blocks of shell code. The script is extracted from these blocks, so that it
 //! always matches the explanations.
+//!
+//! In a template, the lines after `<!-- redb -->` are only for the procedure that starts from redb,
+//! and those after `<!-- others -->` only for the other procedures. `<!-- all -->` ends both.
 
 mod procedure;
 pub mod strays;
@@ -103,7 +106,9 @@ pub fn first_duplicate_name(nodes: &[Node]) -> Option<&str> {
 /// `command` is the raftlog command line, which the output repeats.
 pub fn render(name: Name, nodes: &[Node], form: Render, command: &str) -> String {
     match form {
-        Render::Md => fill(TEMPLATE, ["{{", "}}"], &placeholders(name, nodes, command)),
+        Render::Md => {
+            fill(&lines_for(name, TEMPLATE), ["{{", "}}"], &placeholders(name, nodes, command))
+        }
         Render::Sh => shell_code(&render(name, nodes, Render::Md, command)),
         Render::Ansible => {
             let mut placeholders = placeholders(name, nodes, command);
@@ -114,7 +119,7 @@ pub fn render(name: Name, nodes: &[Node], form: Render, command: &str) -> String
             };
             let lines: Vec<String> = script.lines().map(indented).collect();
             placeholders.push(("script", lines.join("\n")));
-            fill(PLAYBOOK, ["[[", "]]"], &placeholders)
+            fill(&lines_for(name, PLAYBOOK), ["[[", "]]"], &placeholders)
         }
         Render::Inventory => {
             let mut placeholders = placeholders(name, nodes, command);
@@ -130,9 +135,24 @@ pub fn render(name: Name, nodes: &[Node], form: Render, command: &str) -> String
             };
             let hosts: Vec<String> = nodes.iter().map(host).collect();
             placeholders.push(("hosts", hosts.join("\n")));
-            fill(INVENTORY, ["[[", "]]"], &placeholders)
+            fill(&lines_for(name, INVENTORY), ["[[", "]]"], &placeholders)
         }
     }
+}
+
+/// The lines of `template` that are meant for the procedure `name`.
+fn lines_for(name: Name, template: &str) -> String {
+    let (mut text, mut is_meant) = (String::new(), true);
+    for line in template.split_inclusive('\n') {
+        match line.trim_end() {
+            "<!-- redb -->" => is_meant = name == Name::RedbToFastlog,
+            "<!-- others -->" => is_meant = name != Name::RedbToFastlog,
+            "<!-- all -->" => is_meant = true,
+            _ if is_meant => text.push_str(line),
+            _ => {}
+        }
+    }
+    text
 }
 
 /// The placeholders of the template and their values.
@@ -168,7 +188,8 @@ fn placeholders(name: Name, nodes: &[Node], command: &str) -> Vec<(&'static str,
         };
         format!("    \"$1\" {} \"$DATA_{number}\"{address}", quoted(&node.name))
     };
-    let paths: Vec<String> = (1..=nodes.len()).map(|at| format!("\"$DATA_{at}\"")).collect();
+    let paths: Vec<String> =
+        (1..=nodes.len()).map(|at| format!("\"$(path_of \"$DATA_{at}\")\"")).collect();
     let joined = |lines: Vec<String>| lines.join("\n");
     placeholders.push(("data", joined(nodes.iter().enumerate().map(settings).collect())));
     placeholders.push(("each", joined(nodes.iter().enumerate().map(call).collect())));

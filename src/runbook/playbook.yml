@@ -60,6 +60,13 @@
             paths: "{{ settings.BACKUPS }}"
             patterns: "*.tar.gz"
           register: backups
+<!-- redb -->
+        - name: Find the log in the data directory
+          ansible.builtin.command:
+            argv: [sh, "{{ script }}", where]
+          register: where
+          changed_when: false
+<!-- all -->
         - name: Make a directory on this machine
           ansible.builtin.tempfile:
             state: directory
@@ -80,11 +87,17 @@
               - --quiet
               - "{{ here.path }}/{{ inventory_hostname }}.tar.gz"
               - "{{ here.path }}/{{ inventory_hostname }}"
+          register: unpacked
+          failed_when: unpacked.rc not in [0, 3]
           delegate_to: localhost
           become: false
         - name: Compare them
           ansible.builtin.command:
+<!-- redb -->
+            argv: "{{ ['raftlog', 'compare'] + (ansible_play_hosts | zip(ansible_play_hosts | map('extract', hostvars, ['where', 'stdout'])) | map('join') | map('regex_replace', '^', here.path ~ '/') | list) }}"
+<!-- others -->
             argv: "{{ ['raftlog', 'compare'] + (ansible_play_hosts | map('regex_replace', '^', here.path ~ '/') | list) }}"
+<!-- all -->
           register: compared
           changed_when: false
           failed_when: compared.rc not in [0, 3]
@@ -154,6 +167,12 @@
   environment: "{{ settings }}"
   tags: [never, rollback]
   tasks:
+<!-- redb -->
+    - name: Check the settings before a server is stopped
+      ansible.builtin.command:
+        argv: [sh, "{{ script }}", plan-back]
+      changed_when: false
+<!-- all -->
     - name: Stop every server
       ansible.builtin.command:
         argv: [sh, "{{ script }}", freeze]

@@ -289,7 +289,8 @@ For programs that keep their Raft log in redb and can open a FastLog instead. En
 votes, membership and snapshots stay, and the cluster sees an ordinary restart.",
     preparations: "\
 Prepare the options with which the servers open a FastLog, so that START can apply them.
-If the log has another name, set LOG. Set HEALTH to a command that reads data from the server.",
+If the log has another name, set LOG. Set HEALTH to a command that reads data from the server.
+If the state machine is in the same file as the log, set STATE to the name of a new file for it.",
     losses: "nothing",
     rollback_losses: "nothing else is lost either",
     configure: "From now on the server must open a FastLog: `START` has to make sure of that.",

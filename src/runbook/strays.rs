@@ -18,6 +18,7 @@ use crate::model::{
     AppendInstant, Entry, EntryKind, GroupId, IndexRange, IoError, LogId, LogIndex,
 };
 use crate::runbook::Name;
+use crate::store::redb::placeholder;
 use crate::store::{Entries, Opened, Snapshot, StoreError};
 use crate::vfs::{FileKind, Fs, Holder, LockState, Writers};
 
@@ -86,10 +87,18 @@ impl FoundLog {
         Ok(self.opened.store.state(group)?.bounds)
     }
 
-    /// Whether no group has entries.
+    /// The last entry that the log itself records as purged from `group`.
+    fn purged_in(&self, group: &GroupId) -> Result<Option<LogIndex>, StoreError> {
+        if !self.groups.contains(group) {
+            return Ok(None);
+        }
+        Ok(self.opened.store.state(group)?.compacted.map(|id| id.index))
+    }
+
+    /// Whether no group has ever had entries.
     fn is_empty(&self) -> Result<bool, StoreError> {
         for group in &self.groups {
-            if self.bounds_of(group)?.is_some() {
+            if self.bounds_of(group)?.is_some() || self.purged_in(group)?.is_some() {
                 return Ok(false);
             }
         }
@@ -203,6 +212,9 @@ pub fn strays(
             }
             Contents::Something => {}
         }
+        if placeholder::read(fs, path)?.is_some() {
+            return Ok(None);
+        }
         let name = path.file_name().unwrap_or(path.as_os_str()).to_string_lossy().into_owned();
         match open(path) {
             Ok(opened) => {
@@ -242,9 +254,10 @@ pub fn strays(
         for group in &kept.groups {
             // If the current log starts after the old log ends, the old entries were compacted, not
             // lost.
+            let old_end = kept.bounds_of(group)?.map(IndexRange::last);
             let continues_old = own_may_be_new_log
-                && own.bounds_of(group)?.map(IndexRange::first)
-                    > kept.bounds_of(group)?.map(IndexRange::last);
+                && (own.bounds_of(group)?.map(IndexRange::first) > old_end
+                    || own.purged_in(group)? >= old_end);
             if !continues_old {
                 lost += count_unique_commands(&own, &kept, group)?[1];
             }
@@ -497,7 +510,10 @@ fn check_server_can_start(own: &FoundLog, foreign: &[Snapshot]) -> Result<(), St
         )));
     }
     let before = LogIndex(bounds.first().0.saturating_sub(1));
-    if before.0 > 0 && !own_snapshots.any(|snapshot| snapshot.index >= before) {
+    // A program that records what it purged keeps its snapshots where raftlog does not look.
+    let is_purged =
+        own.opened.snapshots.is_none() && own.purged_in(&own.first_group())? >= Some(before);
+    if before.0 > 0 && !is_purged && !own_snapshots.any(|snapshot| snapshot.index >= before) {
         return Err(refused(format!(
             "it begins at {}, and none of its own snapshots covers the earlier entries",
             bounds.first()

@@ -154,7 +154,11 @@ fn backup_copies_and_unrelated_files_are_reported_and_left_out() {
         let (out, err) = run(&[3], command);
         for name in ["group-7.redb.bak", "group-7.bak", "state.redb"] {
             let reports = out.matches(&format!("{name}: ")).count();
-            assert_eq!(reports, 1, "{name} in {command:?}: {out}{err}");
+            assert_eq!(
+                reports,
+                usize::from(name != "state.redb"),
+                "{name} in {command:?}: {out}{err}"
+            );
         }
     }
     assert_eq!(contents(&into), contents(&repaired));

@@ -183,13 +183,10 @@ fn group_and_string_tuple_keys_are_read_from_both_redb_versions() {
     write_broker!(redb2, &older);
     write_broker!(redb, &newer);
     for path in [older, newer] {
-        // raftlog does not know the encoding, so it refuses the file and lists its tables, unless
-        // flags name the log.
+        // raftlog does not know the encoding, so it refuses the file unless flags name the log.
         let (code, _, err) = support::result_of(&support::raftlog(["inspect", text(&path)]));
-        assert_eq!(code, 10, "{err}");
-        for table in ["raft_log: (u64,u64)", "raft_meta: (u64,&str)", "raft_groups: &str"] {
-            assert!(err.contains(table), "{table}: {err}");
-        }
+        assert_eq!(code, 15, "{err}");
+        assert!(err.contains("unknown encoding in table raft_log: (u64,u64)"), "{err}");
         let flags = ["--redb-logs-table", "raft_log", "--redb-codec", "raw"];
         let flags = [&flags[..], &["--redb-conf-table", "raft_meta"]].concat();
         let back = round_trip(&path, &flags);

@@ -11,6 +11,7 @@ mod health;
 mod lost_entries;
 mod raft_wal;
 mod scripts;
+mod state_machines;
 
 use std::fs;
 use std::io::Write;

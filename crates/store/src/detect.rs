@@ -5,13 +5,14 @@
 //!
 //! `content` recognises a file, and `directory` finds the log in a directory.
 //! `missing` explains why a server finds no log, and `neighbours` reports other files and logs next
-//! to a store. `description` has the types that describe the result.
+//! to a store. `moved` follows a log from redb to FastLog. `description` has the types that describe the result.
 
 mod content;
 mod description;
 mod directory;
 mod layout;
 mod missing;
+mod moved;
 mod neighbours;
 mod product;
 mod redb_files;
@@ -111,6 +112,9 @@ fn detect_file(
         });
     }
     let fs = fs.as_ref();
+    if let Content::Placeholder(fastlog) = &found {
+        return Err(moved::error(fs, path, fastlog));
+    }
     let recognised = file_candidate(path, size_bytes, &found);
     let candidate = match (recognised, options.format) {
         (Some(candidate), None) => candidate,
@@ -199,7 +203,7 @@ fn describe(
     };
     let mut other_logs = Vec::new();
     if store == path && !options.alone {
-        for (other, fault) in other_logs_beside(fs, driver, &place)? {
+        for (other, fault) in other_logs_beside(fs, driver, &place, &options.redb)? {
             other_logs.extend(other);
             faults.push(fault);
         }

@@ -544,6 +544,11 @@ pub trait Store: LogSource + RecordScan {
     fn is_of_redb_2_in_format_3(&self) -> bool {
         false
     }
+    /// If a second encoding fits the log as well as the one in which it is read, a sentence that
+    /// says so.
+    fn encoding_doubt(&self) -> Option<String> {
+        None
+    }
     /// The indexes of compacted entries that are read from an archive next to the log, if any.
     fn history(&self, _group: &GroupId) -> Option<IndexRange> {
         None

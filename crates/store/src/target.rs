@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::ownership::Ownership;
+use crate::redb::placeholder;
 use crate::{StoreError, io_error};
 use raftlog_vfs::{FileKind, Fs, Metadata, OpenMode, VfsFile, parent_of};
 
@@ -36,6 +37,8 @@ pub struct Target {
     replace_partial: bool,
     /// Owner, group and mode of the store that this target replaces, if there is one.
     ownership: Option<Ownership>,
+    /// Whether the target may take the place of a [`placeholder`].
+    replace_placeholder: bool,
 }
 
 impl Target {
@@ -50,7 +53,30 @@ impl Target {
         path: &Path,
         replace_partial: bool,
     ) -> Result<Target, StoreError> {
-        let target = Target { fs, path: path.to_owned(), replace_partial, ownership: None };
+        Target::unchecked(fs, path, replace_partial).checked()
+    }
+
+    /// Like [`Target::check`], for a redb log. `path` may also be a [`placeholder`]. The log then
+    /// replaces it in one step, so that the old program never finds the name free.
+    ///
+    /// # Errors
+    /// As for [`Target::check`].
+    pub fn check_for_redb(
+        fs: Arc<dyn Fs>,
+        path: &Path,
+        replace_partial: bool,
+    ) -> Result<Target, StoreError> {
+        Target { replace_placeholder: true, ..Target::unchecked(fs, path, replace_partial) }
+            .checked()
+    }
+
+    fn unchecked(fs: Arc<dyn Fs>, path: &Path, replace_partial: bool) -> Target {
+        let path = path.to_owned();
+        Target { fs, path, replace_partial, ownership: None, replace_placeholder: false }
+    }
+
+    fn checked(self) -> Result<Target, StoreError> {
+        let target = self;
         let parent = parent_of(&target.path);
         match target.fs.metadata(parent) {
             Ok(found) if found.kind == FileKind::Dir => {}
@@ -60,9 +86,11 @@ impl Target {
             }
             Err(error) => return Err(io_error("access", parent)(error)),
         }
-        target.refuse_unless_empty()?;
+        if !target.replaces_placeholder()? {
+            target.refuse_unless_empty()?;
+        }
         let partial = target.partial();
-        if !replace_partial && target.exists(&partial)? {
+        if !target.replace_partial && target.exists(&partial)? {
             return Err(StoreError::Refused {
                 path: partial,
                 what: "this already exists; an interrupted run may have left it".to_owned(),
@@ -169,6 +197,14 @@ impl Target {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
             Err(error) => Err(io_error("access", path)(error)),
         }
+    }
+
+    /// Whether there is a placeholder at the final path that this target may replace.
+    fn replaces_placeholder(&self) -> Result<bool, StoreError> {
+        let is_file = |found: Metadata| found.kind == FileKind::File;
+        Ok(self.replace_placeholder
+            && self.fs.symlink_metadata(&self.path).is_ok_and(is_file)
+            && placeholder::read(self.fs.as_ref(), &self.path)?.is_some())
     }
 
     /// Refuses to overwrite anything other than an empty file or directory.
@@ -333,8 +369,14 @@ impl Sealed {
         if let Some(ownership) = &self.target.ownership {
             ownership.apply(self.target.fs.as_ref(), &self.partial())?;
         }
-        self.target.remove_empty()?;
-        self.target.rename_partial(&self.target.path)?;
+        if self.target.replaces_placeholder()? {
+            let (Target { fs, path, .. }, parent) = (&self.target, parent_of(&self.target.path));
+            fs.rename(&self.partial(), path).map_err(io_error("rename to", path))?;
+            fs.sync_dir(parent).map_err(io_error("sync", parent))?;
+        } else {
+            self.target.remove_empty()?;
+            self.target.rename_partial(&self.target.path)?;
+        }
         Ok(self.target.path.clone())
     }
 

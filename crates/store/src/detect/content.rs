@@ -1,7 +1,7 @@
 //! Recognises a file by its content.
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::driver::FileStart;
@@ -23,6 +23,8 @@ pub(crate) enum Content {
     Unreadable(Format, String),
     /// The database of Vault or OpenBao that holds the applied entries.
     VaultState,
+    /// The placeholder of a redb log that has moved to this FastLog.
+    Placeholder(PathBuf),
     /// An archive or compressed data, and its description.
     Archive(String),
     /// Something else, and its description.
@@ -39,6 +41,9 @@ impl Content {
             }
             Content::Unreadable(_, text) | Content::Archive(text) | Content::Other(text) => {
                 text.clone()
+            }
+            Content::Placeholder(fastlog) => {
+                format!("the placeholder of a log that has moved to {}", fastlog.display())
             }
             Content::VaultState => "the state machine of Vault or OpenBao".to_owned(),
         }

@@ -8,12 +8,14 @@ use crate::detect::missing::{
     compressed_log_fault, empty_raft_db_fault, misplaced_log_fault, missing_log_fault,
     nested_folder_fault, place_before_rename,
 };
+use crate::detect::moved::take_old_logs;
 use crate::detect::neighbours::{
     describe_unrelated, describe_when_opened, faults_for_interrupted_runs, leftover_fault,
     link_fault, run_leftover_fault, skipped_fault, total_bytes, unused_log_fault,
 };
 use crate::detect::redb_files::{
-    SortedFiles, common_pattern, is_copy_beside, is_in_copied_folder, sort_files,
+    SortedFiles, Unrelated, common_pattern, is_copy_beside, is_database, is_in_copied_folder,
+    sort_files, take_databases,
 };
 use crate::detect::walk::{Candidate, DirectoryContents, OtherFile, directory_store};
 use crate::detect::{
@@ -45,6 +47,7 @@ pub(super) fn detect_directory(
     // A running server may be in the middle of creating its log.
     let missing_at = place_without_log(&contents).filter(|_| !options.live);
     let mut candidates = mem::take(&mut contents.candidates);
+    let old_logs = take_old_logs(fs, &mut candidates, &contents.placeholders)?;
     if let Some(requested) = options.format {
         let (matching, others): (Vec<_>, Vec<_>) =
             candidates.into_iter().partition(|one| one.format == requested);
@@ -66,11 +69,13 @@ pub(super) fn detect_directory(
         unsupported.truncate(1);
         candidates = unsupported;
     }
-    let Chosen { log, other_logs, unrelated } =
+    let Chosen { log, mut other_logs, mut unrelated } =
         choose_log(fs, path, candidates, &mut contents, options)?;
     let Some(mut log) = log else {
         return Err(no_log_error(shared, path, contents, missing_at, &unrelated));
     };
+    other_logs.extend(old_logs.copies);
+    unrelated.extend(old_logs.imported.into_iter().map(|old| (old, Unrelated::Imported)));
     log.evidence.extend(describe_unrelated(&unrelated));
     // An Alpha that is started with the Dgraph flag `--wal` keeps its log elsewhere. So if there is
     // another Dgraph log here, it may be the log that the Alpha seems to have lost.
@@ -120,15 +125,15 @@ struct Chosen {
     log: Option<Candidate>,
     /// Logs that no server opens, such as copies.
     other_logs: Vec<Candidate>,
-    /// Files that do not belong to a log, each with a description.
-    unrelated: Vec<(Candidate, &'static str)>,
+    /// Files that do not belong to a log, and what each is.
+    unrelated: Vec<(Candidate, Unrelated)>,
 }
 
 /// Chooses the log that a server would open. Returns an error if there are several.
 fn choose_log(
     fs: &dyn Fs,
     path: &Path,
-    candidates: Vec<Candidate>,
+    mut candidates: Vec<Candidate>,
     contents: &mut DirectoryContents,
     options: &OpenOptions,
 ) -> Result<Chosen, StoreError> {
@@ -142,6 +147,7 @@ fn choose_log(
     {
         return Err(error);
     }
+    let mut databases = take_databases(fs, &mut candidates, &options.redb)?;
     let (copies, candidates): (Vec<_>, Vec<_>) = candidates
         .into_iter()
         .partition(|one| in_place.iter().any(|log| log.has_unused_copy_in_data_dir(one)));
@@ -149,16 +155,29 @@ fn choose_log(
     let (mut logs, mut other_logs): (Vec<_>, Vec<_>) =
         candidates.into_iter().partition(|one| !found_usual_name || one.has_usual_name());
     other_logs.extend(copies);
-    if let Some(original) = position_of_original(&logs) {
-        let original = logs.swap_remove(original);
-        other_logs.extend(mem::replace(&mut logs, vec![original]));
-    }
-    let SortedFiles { stores: mut logs, unrelated } =
+    other_logs.extend(take_copies(&mut logs));
+    let SortedFiles { stores: mut logs, mut unrelated } =
         sort_files(fs, logs, (&contents.other_files, &options.redb))?;
+    // Numbered databases may have hidden the original until now.
+    other_logs.extend(take_copies(&mut logs));
+    for other in mem::take(&mut other_logs) {
+        match is_database(fs, &other, &options.redb)? {
+            true => databases.push(other),
+            false => other_logs.push(other),
+        }
+    }
+    unrelated.extend(databases.into_iter().map(|database| (database, Unrelated::Database)));
     if logs.len() > 1 {
         return Err(ambiguous_error(fs, path, (&logs, &contents.other_files), &options.redb));
     }
     Ok(Chosen { log: logs.pop(), other_logs, unrelated })
+}
+
+/// Leaves only the original in `logs`, if all others are copies of it. Returns the copies.
+fn take_copies(logs: &mut Vec<Candidate>) -> Vec<Candidate> {
+    let Some(original) = position_of_original(logs) else { return Vec::new() };
+    let original = logs.swap_remove(original);
+    mem::replace(logs, vec![original])
 }
 
 /// The position of the original log, if the names suggest that all other candidates are copies of
@@ -229,7 +248,7 @@ fn no_log_error(
     path: &Path,
     contents: DirectoryContents,
     missing_at: Option<PathBuf>,
-    unrelated: &[(Candidate, &str)],
+    unrelated: &[(Candidate, Unrelated)],
 ) -> StoreError {
     let fs = shared.as_ref();
     if !contents.renamed_segments.is_empty() {
@@ -251,7 +270,7 @@ fn no_log_error(
     }
     let unrelated = unrelated
         .iter()
-        .map(|(file, description)| format!("{}: {description}", file.path.display()));
+        .map(|(file, kind)| format!("{}: {}", file.path.display(), kind.describe()));
     let seen = contents.seen.into_iter().chain(unrelated).collect();
     not_found(path, "no Raft log in this directory", seen)
 }
@@ -289,12 +308,22 @@ fn faults_beside(
     place_fault: Option<Fault>,
     contents: DirectoryContents,
     other_logs: Vec<Candidate>,
-    unrelated: Vec<(Candidate, &'static str)>,
+    unrelated: Vec<(Candidate, Unrelated)>,
     schema: &RedbSchema,
 ) -> Vec<Fault> {
     let mut faults = Vec::new();
-    for (file, description) in unrelated {
-        faults.push(leftover_fault(&file.path, total_bytes(&file.files), description));
+    // With one file for each group the whole directory is the log, and a copy of the log lacks the
+    // databases in it. `UnrelatedFiles` turns their findings into a list of tables.
+    let is_whole_directory = log.format == Format::Redb && log.files.len() > 1;
+    for (file, kind) in unrelated {
+        let fault = leftover_fault(&file.path, total_bytes(&file.files), kind.describe());
+        match kind {
+            Unrelated::Copy | Unrelated::OtherName => faults.push(fault),
+            Unrelated::Database if is_whole_directory && file.path.starts_with(&log.path) => {
+                faults.push(fault.as_severity(Severity::Info));
+            }
+            Unrelated::Database | Unrelated::Imported => {}
+        }
     }
     for (link, description) in &contents.broken_links {
         faults.push(link_fault(log, (link, description), schema));

@@ -18,7 +18,7 @@ use raftlog_model::{Code, Fault, FaultKind, Place, Severity};
 use raftlog_vfs::{FileKind, Fs, parent_of};
 
 /// The fault for a path at which a server finds no usable log.
-fn no_log_fault(log: &Path, found: String) -> Fault {
+pub(super) fn no_log_fault(log: &Path, found: String) -> Fault {
     let kind = FaultKind::Rule { expected: "a Raft log".to_owned(), found };
     Fault::new(Code::R119, kind).at(Place { file: Arc::from(log), offset_bytes: 0, len_bytes: 0 })
 }

@@ -4,14 +4,15 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::detect::redb_files::is_lost_group;
+use crate::detect::moved::is_imported;
+use crate::detect::redb_files::{Unrelated, is_database, is_lost_group};
 use crate::detect::walk::{
     Candidate, directory_store, file_candidate, is_left_by_nomad_migration, is_leftover,
 };
 use crate::detect::{Product, content, path_with_data_dir};
 use crate::driver::Driver;
 use crate::open::reads;
-use crate::{RedbSchema, StoreError, StoreFile, io_error};
+use crate::{Format, RedbSchema, StoreError, StoreFile, io_error};
 use raftlog_model::{Code, Fault, FaultKind, Place, Severity};
 use raftlog_vfs::{FileKind, Fs, parent_of};
 
@@ -90,6 +91,7 @@ pub(super) fn other_logs_beside(
     fs: &dyn Fs,
     driver: &dyn Driver,
     store: &Path,
+    schema: &RedbSchema,
 ) -> Result<Vec<(Option<PathBuf>, Fault)>, StoreError> {
     let Some(parent) = store.parent().filter(|_| driver.data_dir(store).is_some()) else {
         return Ok(Vec::new());
@@ -104,6 +106,10 @@ pub(super) fn other_logs_beside(
             None
         });
         let Some(other) = found.filter(|other| reads(other.format)) else { continue };
+        let is_replaced = driver.id() == Format::FastLog.driver().id() && is_imported(&other);
+        if is_replaced || is_database(fs, &other, schema)? {
+            continue;
+        }
         if !other.has_usual_name() {
             found_beside.push((None, unused_log_fault(&other)));
             continue;
@@ -155,11 +161,11 @@ pub(super) fn describe_when_opened(fs: &dyn Fs, log: &Candidate) -> &'static str
 }
 
 /// Lists, in one line, the files in a store's directory that are not part of the store.
-pub(super) fn describe_unrelated(unrelated: &[(Candidate, &str)]) -> Option<String> {
+pub(super) fn describe_unrelated(unrelated: &[(Candidate, Unrelated)]) -> Option<String> {
     const SHOWN: usize = 4;
-    let name = |(file, description): &(Candidate, &str)| {
+    let name = |(file, kind): &(Candidate, Unrelated)| {
         let name = file.path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        format!("{} ({description})", name.escape_debug())
+        format!("{} ({})", name.escape_debug(), kind.describe())
     };
     let mut names: Vec<String> = unrelated.iter().take(SHOWN).map(name).collect();
     names.extend((unrelated.len() > SHOWN).then(|| "and others".to_owned()));

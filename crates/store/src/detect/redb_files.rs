@@ -20,12 +20,33 @@ const COPY_SUFFIXES: [&str; 7] = ["bak", "backup", "copy", "old", "orig", "save"
 /// Longer forms of these suffixes, which people use in folder names.
 const LONGER_COPY_SUFFIXES: [&str; 5] = ["backups", "older", "oldest", "original", "saved"];
 
+/// Why a file does not belong to the log.
+#[derive(Clone, Copy)]
+pub(super) enum Unrelated {
+    Copy,
+    OtherName,
+    /// Usually the state machine.
+    Database,
+    Imported,
+}
+
+impl Unrelated {
+    pub(super) fn describe(self) -> &'static str {
+        match self {
+            Unrelated::Copy => "a copy of one of the log's files",
+            Unrelated::OtherName => "its name does not match --redb-file-pattern",
+            Unrelated::Database => "a redb database without a Raft log",
+            Unrelated::Imported => "the log as it was before its import into FastLog",
+        }
+    }
+}
+
 /// The redb files of a directory, sorted into stores and other files.
 pub(super) struct SortedFiles {
     /// The stores. If there are several, the operator has to choose.
     pub(super) stores: Vec<Candidate>,
-    /// Files that do not belong to a store, each with a description.
-    pub(super) unrelated: Vec<(Candidate, &'static str)>,
+    /// Files that do not belong to a store, and what each is.
+    pub(super) unrelated: Vec<(Candidate, Unrelated)>,
 }
 
 /// Combines the files that belong to one store, and separates files without a log. `other_files`
@@ -47,23 +68,64 @@ pub(super) fn sort_files(
     if sorted.stores.len() > 1 {
         let stores = std::mem::take(&mut sorted.stores);
         for store in stores {
-            match store.format != Format::Redb || may_hold_log(fs, &store, schema)? {
-                true => sorted.stores.push(store),
-                false => sorted.unrelated.push((store, "a redb database without a Raft log")),
+            match is_database(fs, &store, schema)? {
+                true => sorted.unrelated.push((store, Unrelated::Database)),
+                false => sorted.stores.push(store),
             }
         }
     }
     Ok(sorted)
 }
 
-/// Whether any file of a store holds a log, or is damaged and may hold one.
-fn may_hold_log(fs: &dyn Fs, store: &Candidate, schema: &RedbSchema) -> Result<bool, StoreError> {
-    for file in store.files.iter().filter(|file| file.size_bytes > 0) {
-        if holds_log(fs, &file.path, schema)? {
-            return Ok(true);
+/// Takes the databases without a log out of `candidates`, before their names make them look like
+/// the original or a copy of the log. A file that may be a group stays, and so does a file that is
+/// alone, because the error from opening it says most.
+///
+/// # Errors
+/// When a file cannot be read.
+pub(super) fn take_databases(
+    fs: &dyn Fs,
+    candidates: &mut Vec<Candidate>,
+    schema: &RedbSchema,
+) -> Result<Vec<Candidate>, StoreError> {
+    let mut databases = Vec::new();
+    if candidates.len() < 2 {
+        return Ok(databases);
+    }
+    let given = schema.file_pattern.as_deref().map(Names::of_pattern);
+    let mut family_sizes: BTreeMap<String, usize> = BTreeMap::new();
+    for names in candidates.iter().filter_map(|one| name_pattern_of(&one.path)) {
+        *family_sizes.entry(names.pattern()).or_default() += 1;
+    }
+    for one in std::mem::take(candidates) {
+        let may_be_group = match &given {
+            Some(names) => group_of(names, &one.path).is_some(),
+            None => name_pattern_of(&one.path)
+                .is_some_and(|names| family_sizes.get(&names.pattern()) > Some(&1)),
+        };
+        match !may_be_group && is_database(fs, &one, schema)? {
+            true => databases.push(one),
+            false => candidates.push(one),
         }
     }
-    Ok(false)
+    Ok(databases)
+}
+
+/// Whether `store` is in redb, and none of its files holds a log or is damaged and may hold one.
+pub(super) fn is_database(
+    fs: &dyn Fs,
+    store: &Candidate,
+    schema: &RedbSchema,
+) -> Result<bool, StoreError> {
+    if store.format != Format::Redb {
+        return Ok(false);
+    }
+    for file in store.files.iter().filter(|file| file.size_bytes > 0) {
+        if holds_log(fs, &file.path, schema)? {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 /// The files of each family, keyed by directory and pattern.
@@ -94,7 +156,7 @@ fn sort_by_family(
     families.retain(|(_, pattern), (_, files)| {
         let is_copy = is_copy_pattern(pattern, &patterns);
         if is_copy {
-            let copies = files.drain(..).map(|copy| (copy, "a copy of one of the log's files"));
+            let copies = files.drain(..).map(|copy| (copy, Unrelated::Copy));
             sorted.unrelated.extend(copies);
         }
         !is_copy
@@ -105,7 +167,7 @@ fn sort_by_family(
         members.iter().any(|member| is_copy_beside(member, &one.path, &['.', '~', '-', '_']))
     };
     let copies = sorted.stores.extract_if(.., |one| is_copy(one));
-    sorted.unrelated.extend(copies.map(|copy| (copy, "a copy of one of the log's files")));
+    sorted.unrelated.extend(copies.map(|copy| (copy, Unrelated::Copy)));
     for ((parent, _), (names, files)) in families {
         match files.len() == 1 || may_be_groups(fs, &files, schema)? {
             true => sorted.stores.push(family_store(&parent, &names, files, other_files)),
@@ -298,7 +360,7 @@ fn sort_by_pattern(
             candidate.format == Format::Redb && group_of(names, &candidate.path).is_some();
         match candidate.path.parent().filter(|_| is_member) {
             Some(dir) => dirs.entry(dir.to_owned()).or_default().push(candidate),
-            None => unrelated.push((candidate, "its name does not match --redb-file-pattern")),
+            None => unrelated.push((candidate, Unrelated::OtherName)),
         }
     }
     let stores = dirs.into_iter().map(|(dir, files)| {

@@ -73,6 +73,8 @@ pub(super) struct DirectoryContents {
     pub(super) leftovers: Vec<(PathBuf, u64)>,
     /// Descriptions of everything that is not a store, one line each. Printed if no store is found.
     pub(super) seen: Vec<String>,
+    /// Placeholders of redb logs, each with the FastLog to which it points.
+    pub(super) placeholders: Vec<(PathBuf, PathBuf)>,
     /// Broken links, and what is wrong with each.
     pub(super) broken_links: Vec<(PathBuf, &'static str)>,
     /// The first file or directory that could not be read, and the error.
@@ -95,7 +97,9 @@ pub(super) fn is_leftover(path: &Path) -> bool {
         number.bytes().all(|byte| byte.is_ascii_digit())
     });
     failed
-        || [".partial", ".shrink", ".broken"].iter().any(|suffix| name.ends_with(suffix))
+        || [".partial", ".importing", ".shrink", ".broken"]
+            .iter()
+            .any(|suffix| name.ends_with(suffix))
         || is_left_by_nomad_migration(path)
 }
 
@@ -274,6 +278,7 @@ impl DirectoryContents {
                     Content::VaultState => {
                         self.expected_log_paths.push(parent_of(&path).join("raft/raft.db"));
                     }
+                    Content::Placeholder(fastlog) => self.placeholders.push((path, fastlog)),
                     Content::Other(_) => self.other_files.push(OtherFile { path, size_bytes }),
                     Content::Part(Format::EtcdWal, _) => self.renamed_segments.push(path),
                     _ => {}

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use crate::redb::layout::Names;
 use crate::redb::schemas;
-use crate::redb::source::{FileLayout, RedbStore, describe_group, tables_without_log};
+use crate::redb::source::{FileLayout, RedbStore, describe_group, holds_log, tables_without_log};
 use crate::{
     Checked, Choice, Entries, Format, HeadRuns, Heads, Level, LogSource, Profile, Record,
     RecordScan, RedbSchema, Space, Store, StoreError, StoreFile, fault_with_message,
@@ -63,7 +63,7 @@ pub struct RedbDirectory {
 /// The files in the log directory that belong to no group.
 #[derive(Default)]
 pub struct UnrelatedFiles {
-    /// A finding (R117) for each of these files.
+    /// A finding (R117) for each of these files that is not a database without a log.
     pub faults: Vec<Fault>,
     /// Table names and row counts from any of these files that are redb databases without a log.
     pub tables: Vec<(String, u64)>,
@@ -71,20 +71,26 @@ pub struct UnrelatedFiles {
 
 impl UnrelatedFiles {
     /// Lists the tables in the files that belong to no group. `faults` has one finding per file.
+    /// A database without a log is only listed, and loses its finding.
     pub fn new(
         fs: &dyn Fs,
         faults: Vec<Fault>,
         given: &RedbSchema,
     ) -> Result<UnrelatedFiles, StoreError> {
-        let mut tables = Vec::new();
-        for path in faults.iter().filter_map(|fault| Some(&*fault.place.as_ref()?.file)) {
-            if fs.metadata(path).is_ok_and(|found| found.kind == FileKind::File) {
+        let (mut tables, mut kept) = (Vec::new(), Vec::new());
+        let is_file = |path: &&Path| fs.metadata(path).is_ok_and(|one| one.kind == FileKind::File);
+        for fault in faults {
+            if let Some(path) = fault.place.as_ref().map(|place| &*place.file).filter(is_file) {
                 let file = path.file_name().unwrap_or_default().to_string_lossy();
                 let named = |(table, rows)| (format!("{file}/{table}"), rows);
                 tables.extend(tables_without_log(fs, path, given)?.into_iter().map(named));
+                if fault.severity == Severity::Info && !holds_log(fs, path, given)? {
+                    continue;
+                }
             }
+            kept.push(fault);
         }
-        Ok(UnrelatedFiles { faults, tables })
+        Ok(UnrelatedFiles { faults: kept, tables })
     }
 }
 
@@ -226,6 +232,7 @@ impl MemberReader<'_> {
                 Err(error) => return Err(error),
             }
         }
+        self.settle_encoding(&mut members)?;
         let layout = members.values().find_map(Contents::store).map(RedbStore::file_layout);
         for (file, group, error) in unproven {
             let contents = self.read_unproven(file, &group, layout.as_ref(), error)?;
@@ -237,6 +244,29 @@ impl MemberReader<'_> {
             }
             _ => Ok(members),
         }
+    }
+
+    /// Reads the files that fit two encodings again, if an older file has proven one of them.
+    fn settle_encoding(&self, members: &mut BTreeMap<GroupId, Contents>) -> Result<(), StoreError> {
+        let mut stores = members.values().filter_map(Contents::store);
+        let proven = stores.find(|store| store.encoding_doubt().is_none());
+        let Some(FileLayout { schema, .. }) = proven.map(RedbStore::file_layout) else {
+            return Ok(());
+        };
+        for (group, contents) in members {
+            let Some(store) = contents.store() else { continue };
+            let (mut own, Some(file)) = (store.file_layout(), store.files().first()) else {
+                continue;
+            };
+            if store.encoding_doubt().is_none() {
+                continue;
+            }
+            if own.schema.codec.look_alike() == Some(schema.codec) {
+                own.schema = schema;
+            }
+            *contents = Contents::Store(Box::new(self.open_store(file, group, Some(&own))?));
+        }
+        Ok(())
     }
 
     fn open_store(
@@ -391,6 +421,10 @@ impl Store for RedbDirectory {
 
     fn is_of_redb_2_in_format_3(&self) -> bool {
         self.members.values().filter_map(Contents::store).any(Store::is_of_redb_2_in_format_3)
+    }
+
+    fn encoding_doubt(&self) -> Option<String> {
+        self.members.values().filter_map(Contents::store).find_map(Store::encoding_doubt)
     }
 
     fn other_contents(&self) -> Vec<(String, u64)> {

@@ -13,6 +13,7 @@ mod look_alike;
 mod names;
 mod proof;
 mod records;
+mod unknown;
 
 pub use proof::{as_log, has_vote, is_log};
 
@@ -45,8 +46,8 @@ const GROUPS_MAX: usize = 1 << 20;
 /// prove that they are a log.
 ///
 /// # Errors
-/// `NotFound` if there is no log, `Ambiguous` if there is more than one, `Unsupported` if there
-/// are too many groups.
+/// `NotFound` if there is no log, `Ambiguous` if there is more than one, `Unsupported` if the
+/// encoding is unknown or there are too many groups.
 pub fn discover(
     pages: &Pages,
     tables: &[Table],
@@ -59,6 +60,7 @@ pub fn discover(
     if given.codec.is_none() && given.schema.is_none() {
         look_alike::settle(pages, &mut assigned)?;
     }
+    unknown::refuse_partly_unknown(pages, &assigned)?;
     if assigned.has_shared_tables() {
         split_groups(pages, &mut assigned, &PageBuffer::default())?;
     }
@@ -95,7 +97,10 @@ fn find_by_contents(pages: &Pages, tables: &[Table]) -> Result<AssignedTables, S
         }
     }
     look_alike::unify(&mut logs);
-    let not_found = || Err(log_not_found_error(pages.path(), tables, advice(&maybe_logs)));
+    let not_found = || {
+        unknown::refuse_wholly_unknown(pages, tables)?;
+        Err(log_not_found_error(pages.path(), tables, advice(&maybe_logs)))
+    };
     if logs.is_empty() {
         // Several projects may use the same table names. While all tables are empty, it does not
         // matter which of these projects wrote them, so take the first. But if the matching
@@ -187,6 +192,7 @@ fn advice(maybe_logs: &[(Table, ValueCodec, Doubt)]) -> Vec<String> {
         "to specify the log: --redb-schema, or --redb-logs-table, --redb-conf-table, \
          --redb-codec, --redb-group-pattern"
             .to_owned(),
+        "for a log in an unknown encoding: --redb-logs-table TABLE --redb-codec raw".to_owned(),
     ];
     maybe_logs.chain(options).collect()
 }

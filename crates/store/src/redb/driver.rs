@@ -7,7 +7,7 @@ use crate::driver::{Driver, FileStart, LogRules, Opening};
 use crate::redb::lock::lock;
 use crate::redb::{
     RedbDirectory, RedbDirectorySalvage, RedbDirectorySink, RedbSalvage, RedbSink, RedbStore,
-    UnrelatedFiles, name_pattern_of, origin, recognise, refuse_group, schemas,
+    UnrelatedFiles, name_pattern_of, origin, placeholder, recognise, refuse_group, schemas,
 };
 use crate::salvage::Salvage;
 use crate::target::Target;
@@ -73,6 +73,10 @@ impl Driver for RedbDriver {
     }
 
     fn recognise_file(&self, file: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
+        if let Some(written) = placeholder::moved_to(file.head) {
+            let fastlog = placeholder::locate(file.fs, file.path, &written);
+            return Ok(Some(Content::Placeholder(fastlog)));
+        }
         Ok(recognise(file.head).map(|evidence| Content::Store(Format::Redb, evidence)))
     }
 

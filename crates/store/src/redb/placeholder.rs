@@ -13,7 +13,11 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::detect::bytes_at;
 use crate::redb::format::MAGIC;
+use crate::target::{PartialTarget, Target};
+use crate::{StoreError, io_error};
+use raftlog_vfs::{Fs, parent_of};
 
 /// The size of a placeholder, unless the path in it is too long for that.
 pub const BYTES: usize = 4096;
@@ -38,4 +42,48 @@ pub fn moved_to(head: &[u8]) -> Option<PathBuf> {
     let rest = text.strip_prefix(FIRST_LINE.as_bytes())?;
     let line = rest.split(|byte| *byte == b'\n').next()?;
     Some(PathBuf::from(String::from_utf8_lossy(line).into_owned()))
+}
+
+/// The FastLog to which the file at `path` points; `None` unless that file is a placeholder. The
+/// FastLog may be missing.
+///
+/// # Errors
+/// When the file cannot be read.
+pub fn read(fs: &dyn Fs, path: &Path) -> Result<Option<PathBuf>, StoreError> {
+    let head = bytes_at(fs, path, 0, BYTES)?.unwrap_or_default();
+    Ok(moved_to(&head).map(|written| locate(fs, path, &written)))
+}
+
+/// Where the FastLog is whose path is `written` in the placeholder at `path`. In a restored or
+/// copied data directory an absolute path still names the original, so a log of the same name
+/// beside the placeholder comes first.
+pub(crate) fn locate(fs: &dyn Fs, path: &Path, written: &Path) -> PathBuf {
+    let named = path.with_file_name(written);
+    let beside = written.file_name().map(|name| path.with_file_name(name));
+    let exists = |path: &PathBuf| fs.metadata(path).is_ok();
+    beside
+        .filter(|beside| exists(beside) && (written.is_absolute() || !exists(&named)))
+        .unwrap_or(named)
+}
+
+/// Writes a placeholder for the existing FastLog at `fastlog`.
+///
+/// # Errors
+/// When a path cannot be resolved, or the file cannot be written.
+pub fn create(target: Target, fastlog: &Path) -> Result<(), StoreError> {
+    let resolve = |path: &Path| target.fs().canonicalize(path).map_err(io_error("resolve", path));
+    let (dir, fastlog) = (resolve(parent_of(target.path()))?, resolve(fastlog)?);
+    let mut relative = PathBuf::new();
+    for ancestor in dir.ancestors() {
+        if let Ok(below) = fastlog.strip_prefix(ancestor) {
+            relative.push(below);
+            break;
+        }
+        relative.push("..");
+    }
+    let bytes = bytes(&relative);
+    let (partial, file) = PartialTarget::file(target.with_permissions_of(&fastlog)?)?;
+    file.write_at(0, &bytes).map_err(io_error("write", partial.path()))?;
+    file.sync().map_err(io_error("sync", partial.path()))?;
+    partial.seal(1, bytes.len() as u64)?.publish().map(drop)
 }

@@ -156,6 +156,15 @@ impl AssignedTables {
         logs.for_each(|log| log.codec = codec);
     }
 
+    /// A sentence for the operator, if another encoding fits the log as well.
+    pub fn encoding_doubt(&self) -> Option<String> {
+        let (own, other) = (self.schema.codec.as_str(), self.look_alike?.as_str());
+        Some(format!(
+            "the log is too young to tell {own} from {other}, and is read as {own}; if the \
+             program uses the other one, add --redb-codec {other}"
+        ))
+    }
+
     /// Creates a group for each of `numbers`, the group numbers found in the keys of shared tables.
     /// If the groups share the log table, then any record table whose keys contain no group number
     /// is moved to the tables that belong to no log.

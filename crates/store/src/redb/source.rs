@@ -205,7 +205,11 @@ pub fn holds_log(fs: &dyn Fs, path: &Path, given: &RedbSchema) -> Result<bool, S
     match RedbStore::open(fs, path, given, None) {
         Err(StoreError::NotFound { .. }) => Ok(false),
         Err(error @ StoreError::Io(_)) => Err(error),
-        Ok(_) | Err(_) => Ok(true),
+        // An empty table with the name of some project's record table proves nothing.
+        Ok(store) => Ok(store.holds_something()
+            || store.assigned.logs().next().is_some()
+            || !store.faults.is_empty()),
+        Err(_) => Ok(true),
     }
 }
 
@@ -288,6 +292,7 @@ fn evidence(commit: &Slot, close_status: String, assigned: &AssignedTables) -> V
             false => format!("entries are encoded in {} and keyed by their index", schema.name()),
         });
     }
+    lines.extend(assigned.encoding_doubt());
     // Several groups may share one table, which is listed once.
     let mut tables: Vec<String> = Vec::new();
     for table in assigned.tables().map(Table::describe) {
@@ -469,6 +474,10 @@ impl Store for RedbStore {
 
     fn is_of_redb_2_in_format_3(&self) -> bool {
         self.commit.version == 3 && self.header.geometry.region_header_pages > 0
+    }
+
+    fn encoding_doubt(&self) -> Option<String> {
+        self.assigned.encoding_doubt()
     }
 
     fn other_contents(&self) -> Vec<(String, u64)> {

@@ -11,6 +11,7 @@ use crate::redb::discover::proof::{
     Contents, Examiner, as_log, as_record_tables, index_key, sample_rows,
 };
 use crate::redb::discover::records::find_record_tables;
+use crate::redb::discover::unknown::tables_named_like_logs;
 use crate::redb::discover::{find_by_contents, several_logs};
 use crate::redb::layout::{KeyForm, Layout, Names, RecordTables, ValueForm};
 use crate::redb::page_reader::Pages;
@@ -195,10 +196,14 @@ impl Given<'_> {
 
     /// The names of the tables in which more than half of the sampled rows are entries in this
     /// encoding. Returns `None` if there is no such table, and fails if the tables do not belong to
-    /// one store.
+    /// one store. Every table fits the raw encoding, so there the names of the tables decide.
     fn find_names(&self, codec: ValueCodec) -> Result<Option<Names>, StoreError> {
         let (mut logs, buffer) = (Vec::new(), PageBuffer::default());
-        for table in self.tables.iter().filter(|_| codec != ValueCodec::Raw) {
+        let tables: Vec<&Table> = match codec {
+            ValueCodec::Raw => tables_named_like_logs(self.tables).collect(),
+            _ => self.tables.iter().collect(),
+        };
+        for table in tables {
             let Some(log) = as_log(table, codec) else { continue };
             let sample = sample_rows(self.pages, &log, buffer.clone())?;
             if sample.entries * 2 > sample.rows {

@@ -98,7 +98,7 @@ impl Sample {
     }
 
     /// Whether all rows are entries, except for a few that may be damaged.
-    fn is_mostly_entries(self) -> bool {
+    pub(super) fn is_mostly_entries(self) -> bool {
         self.may_be_damage(self.rows - self.entries)
     }
 
@@ -273,7 +273,7 @@ pub(super) fn is_raft_name(name: &str) -> bool {
     words.contains("raft") || words.contains("ballot")
 }
 
-fn words(name: &str) -> BTreeSet<String> {
+pub(super) fn words(name: &str) -> BTreeSet<String> {
     name.split(|c: char| !c.is_ascii_alphanumeric()).map(str::to_ascii_lowercase).collect()
 }
 
@@ -306,6 +306,8 @@ pub(super) struct Votes {
     /// The lowest term in any purge mark.
     lowest_purged_term: Option<Term>,
     has_record: bool,
+    /// Whether a key names a vote or hard state, whatever its value is.
+    pub(super) has_vote_key: bool,
     /// Names of the damaged tables.
     damaged: Vec<String>,
 }
@@ -327,9 +329,11 @@ impl Votes {
                     votes.lowest_purged_term.into_iter().chain(purged_term).min();
             }
             let (records, table) = record_table;
-            let is_record =
-                |key: &Vec<u8>| StateRecord::of(key, std::slice::from_ref(records)).is_some();
-            votes.has_record |= state.stable.keys().any(is_record);
+            let record_of = |key: &Vec<u8>| StateRecord::of(key, std::slice::from_ref(records));
+            for record in state.stable.keys().filter_map(record_of) {
+                votes.has_record = true;
+                votes.has_vote_key |= record == StateRecord::HardState;
+            }
             if faults.iter().any(|fault| fault.code == Code::R119) {
                 votes.damaged.push(table.name.clone());
             }

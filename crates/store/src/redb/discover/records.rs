@@ -26,6 +26,8 @@ pub(super) fn has_record(
 ) -> bool {
     stable.iter().any(|(key, value)| match StateRecord::of(key, record_tables) {
         _ if codec == ValueCodec::RaftLog => value.as_u64().is_some(),
+        // The values cannot be checked, so the name has to do.
+        Some(record) if codec == ValueCodec::Raw => record != StateRecord::Snapshot,
         Some(record) => record.is_valid(codec, &value.bytes),
         None => false,
     })
@@ -93,6 +95,12 @@ pub(super) fn find_record_tables(
     let is_group = |part: &str| groups.contains(part);
     let with_record = with_record.map(|one| (one, pattern_around_group(&one.table.name, is_group)));
     let mut with_record: Vec<_> = with_record.collect();
+    // The name of a key is too little to add an unnamed group to the named ones.
+    if codec == ValueCodec::Raw && logs.bare.is_none() {
+        with_record.retain(|(one, pattern)| {
+            pattern.is_some() || one.records.key.contains_group() || one.table.name == "conf"
+        });
+    }
     // Handle the tables whose name contains the name of a group first. Each of them yields a name
     // pattern. That pattern also matches the record tables of groups that have no log, so these
     // tables are not added separately.

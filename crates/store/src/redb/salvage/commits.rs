@@ -182,6 +182,8 @@ fn find_log(
 ) -> Result<Result<AssignedTables, StoreError>, StoreError> {
     match discover(pages, tables, given) {
         Err(error @ (StoreError::Io(_) | StoreError::Ambiguous { .. })) => Err(error),
+        // An older commit may decode, but it is a shorter log.
+        Err(error @ StoreError::Unsupported { .. }) => Err(error),
         found => Ok(found),
     }
 }

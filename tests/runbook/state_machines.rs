@@ -1,0 +1,296 @@
+//! Moves openraft nodes from redb to FastLog and back, with the script of `runbook redb-to-fastlog`
+//! and with those of `docs/migrate.md`. The state machine is beside the log or inside its file.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use raftlog::fastlog::{Batch, FastLog, Options};
+use raftlog::model::{Entry, EntryExtra, EntryKind, GroupId, LogId, LogIndex, Term};
+use raftlog::store::redb::{placeholder, schemas};
+use redb2::{ReadableTable, TableDefinition, TableHandle};
+
+use super::{Cluster, Failing, NODES};
+use crate::support::archives::unpack;
+use crate::support::{self, ci_or_deep, migrate, names_in, result_of, succeed, text};
+
+const NAME: &str = "redb-to-fastlog";
+const LOG: (&str, &str) = ("LOG", "log.redb");
+const NEW_LOG: (&str, &str) = ("NEW_LOG", "raft.fastlog");
+const STATE: (&str, &str) = ("STATE", "state.redb");
+/// The last index of every log in the fixtures.
+const LAST: u64 = 155;
+
+type Variables<'v> = &'v [(&'v str, &'v str)];
+
+/// The table, key and value of each row of a file of zlayer, as redb itself reads them.
+fn rows(path: &Path) -> Vec<(String, Vec<u8>, Vec<u8>)> {
+    // redb writes to the file that it opens.
+    let temp = tempfile::tempdir().expect("directory");
+    let copy = temp.path().join("copy");
+    fs::copy(path, &copy).expect("copied");
+    let database = redb2::Database::open(&copy).expect("opens");
+    let read = database.begin_read().expect("begins");
+    let mut rows = Vec::new();
+    for table in read.list_tables().expect("tables") {
+        let name = table.name();
+        if let Ok(table) = read.open_table(TableDefinition::<u64, &[u8]>::new(name)) {
+            for (key, value) in table.iter().expect("rows").map(|row| row.expect("row")) {
+                rows.push((name.into(), key.value().to_be_bytes().into(), value.value().into()));
+            }
+            continue;
+        }
+        let table = read.open_table(TableDefinition::<&str, &[u8]>::new(name)).expect("text keys");
+        for (key, value) in table.iter().expect("rows").map(|row| row.expect("row")) {
+            rows.push((name.into(), key.value().into(), value.value().into()));
+        }
+    }
+    rows
+}
+
+/// Appends one command to the FastLog at `path`, as a node that runs on it does.
+fn write_to(path: &Path) {
+    let log = FastLog::on_disk(path, &Options::default()).expect("opens");
+    let (index, term) = (LogIndex(LAST + 1), Term(2));
+    let codec = schemas::named("zlayer").expect("a schema").codec;
+    let (note, payload) = codec.encoded_command(LogId { index, term }, "k=v").expect("encoded");
+    let (payload, extra) = (Some(payload), EntryExtra { note, ..EntryExtra::default() });
+    let entry = Entry { index, term, kind: EntryKind::Command, kind_code: Some(1), payload, extra };
+    let mut batch = Batch::new();
+    batch.append(log.group(&GroupId::Unnamed).expect("a group"), &[entry]).expect("appended");
+    log.write(batch).expect("written");
+    log.close().expect("closed");
+}
+
+/// Three nodes of zlayer, and the names and rows that the first one had at the start.
+struct Nodes {
+    cluster: Cluster,
+    names: Vec<String>,
+    rows: Vec<(String, Vec<u8>, Vec<u8>)>,
+}
+
+impl Nodes {
+    /// With `STATE` among the `variables`, the state machine is inside the log's file.
+    fn new(variables: Variables<'_>) -> Nodes {
+        let cluster = Cluster::new(Vec::new());
+        if variables.contains(&STATE) {
+            unpack("1-shared-file", cluster.temp.path());
+            for node in &NODES[1..] {
+                support::copy_tree(&cluster.data("n1"), &cluster.data(node));
+            }
+        } else {
+            unpack("4-log-and-sm", cluster.temp.path());
+        }
+        let data = cluster.data("n1");
+        Nodes { names: names_in(&data), rows: rows(&data.join(LOG.1)), cluster }
+    }
+
+    #[track_caller]
+    fn run(&self, code: i32, steps: &[&str], variables: Variables<'_>) -> String {
+        let (found, out, err) = self.cluster.run(NAME, steps, variables);
+        assert_eq!(found, code, "{steps:?} {variables:?}\n{out}\n{err}");
+        err
+    }
+
+    /// Runs script `number` of `docs/migrate.md` on the first node.
+    #[track_caller]
+    fn run_page(&self, code: i32, number: usize, variables: Variables<'_>) -> String {
+        let page = include_str!("../../docs/migrate.md");
+        let script = page.split("```sh\n").nth(number).and_then(|rest| rest.split("```").next());
+        let (data, backups) = (self.cluster.data("n1"), self.cluster.temp.path().join("backups"));
+        fs::create_dir_all(&backups).expect("directory");
+        let raftlog = format!("raftlog() {{ '{}' \"$@\"; }}", env!("CARGO_BIN_EXE_raftlog"));
+        let value = |name: &str, value: &str| match name {
+            "SCHEMA" => value.into(),
+            _ => data.join(value),
+        };
+        let output = Command::new("sh")
+            .args(["-c", &format!("{raftlog}\n{}", script.expect("a script"))])
+            .envs([("DATA", &data), ("BACKUPS", &backups)])
+            .envs(variables.iter().map(|(name, given)| (name, value(name, given))))
+            .output();
+        let (found, out, err) = result_of(&output.expect("sh runs"));
+        assert_eq!(found, code, "{number} {variables:?}\n{out}\n{err}");
+        err
+    }
+
+    /// Checks that the first node has its old files and rows again, and `written` more entries.
+    #[track_caller]
+    fn assert_back(&self, written: usize) {
+        let data = self.cluster.data("n1");
+        let names: Vec<String> = names_in(&data).into_iter().filter(|name| name != "up").collect();
+        assert_eq!(names, self.names);
+        let mut rows = rows(&data.join(LOG.1));
+        let before = rows.len();
+        rows.retain(|(_, key, _)| *key != (LAST + 1).to_be_bytes());
+        assert!(rows == self.rows && before == rows.len() + written, "{before} rows");
+        succeed(&["verify", "--strict", text(&data)]);
+    }
+
+    /// Leaves `node` as a program does that imports its log.
+    fn import(&self, node: &str, variables: Variables<'_>) {
+        let data = self.cluster.data(node);
+        let (log, state) = (data.join(LOG.1), data.join(STATE.1));
+        let split = ["--other-tables-to", text(&state)];
+        let flags = if variables.contains(&STATE) { &split[..] } else { &[] };
+        migrate(&log, data.join(NEW_LOG.1), "fastlog", flags);
+        fs::rename(&log, data.join("log.redb.imported")).expect("renamed");
+        fs::write(&log, placeholder::bytes(Path::new(NEW_LOG.1))).expect("written");
+    }
+
+    /// Leaves `node` with a FastLog and no trace of a redb log.
+    fn join_on_fastlog(&self, node: &str, variables: Variables<'_>) {
+        self.import(node, variables);
+        for name in [LOG.1, "log.redb.imported"] {
+            fs::remove_file(self.cluster.data(node).join(name)).expect("removed");
+        }
+    }
+}
+
+fn new_log_in<'v>(variables: Variables<'v>, default: &'v str) -> &'v str {
+    variables.iter().find(|(name, _)| *name == NEW_LOG.0).map_or(default, |(_, path)| path)
+}
+
+#[test]
+fn the_runbook_runs_through_and_rolls_back_with_what_was_written() {
+    let settings: [Variables<'_>; 5] = [
+        &[LOG, NEW_LOG, STATE],
+        &[LOG],
+        &[LOG, NEW_LOG],
+        &[LOG, ("NEW_LOG", "log.redb.fastlog")],
+        &[LOG, STATE],
+    ];
+    for variables in settings.into_iter().take(support::quick_or_ci(2, 5)) {
+        let nodes = Nodes::new(variables);
+        nodes.run(0, &[], variables);
+        nodes.cluster.assert_logs("fastlog", LAST);
+        let before = nodes.cluster.files();
+        nodes.run(0, &[], variables);
+        assert!(nodes.cluster.files() == before, "a second run changes nothing");
+        write_to(&nodes.cluster.data("n1").join(new_log_in(variables, LOG.1)));
+        nodes.run(0, &["rollback"], variables);
+        nodes.assert_back(1);
+        assert_eq!(nodes.cluster.log_ends()[1], ("redb".to_owned(), LAST));
+    }
+}
+
+#[test]
+fn a_missing_setting_stops_the_runbook_before_it_changes_anything() {
+    let all = &[LOG, NEW_LOG, STATE];
+    let nodes = Nodes::new(all);
+    let before = nodes.cluster.files();
+    for steps in [&[][..], &["convert"]] {
+        assert!(nodes.run(12, steps, &[LOG, NEW_LOG]).contains("set STATE"));
+    }
+    assert!(nodes.run(12, &[], &[LOG, ("STATE", LOG.1)]).contains("STATE names a new file"));
+    assert!(nodes.cluster.files() == before);
+    nodes.run(0, &["convert"], all);
+    assert!(nodes.run(12, &["switch"], &[LOG, NEW_LOG]).contains("set STATE"));
+    nodes.run(0, &["switch", "start"], all);
+    let before = nodes.cluster.files();
+    assert!(nodes.run(12, &["rollback"], &[LOG, NEW_LOG]).contains("Set STATE"));
+    assert!(nodes.run(10, &["rollback"], &[LOG, STATE]).contains("Set NEW_LOG"));
+    assert!(nodes.cluster.files() == before, "the servers still run");
+    nodes.run(0, &["clean"], all);
+    succeed(&["verify", "--strict", text(&nodes.cluster.data("n1"))]);
+    nodes.run(12, &["rollback"], &[LOG, NEW_LOG]);
+    nodes.run(0, &["rollback"], all);
+    nodes.assert_back(0);
+}
+
+#[test]
+fn the_runbook_rolls_back_nodes_that_it_did_not_switch() {
+    let schema = ("SCHEMA", "zlayer");
+    for variables in [&[LOG, NEW_LOG, schema][..], &[LOG, NEW_LOG, schema, STATE]] {
+        let nodes = Nodes::new(variables);
+        nodes.import("n1", variables);
+        write_to(&nodes.cluster.data("n1").join(NEW_LOG.1));
+        nodes.join_on_fastlog("n2", variables);
+        let old = fs::read(nodes.cluster.data("n3").join(LOG.1)).expect("read");
+        nodes.run(0, &["rollback"], variables);
+        nodes.assert_back(1);
+        assert_eq!(nodes.cluster.log_ends()[1], ("redb".to_owned(), LAST));
+        assert!(fs::read(nodes.cluster.data("n3").join(LOG.1)).expect("read") == old);
+    }
+}
+
+/// Makes a command of `step` fail, and then goes back or on. At the `deep` level every command for
+/// the first node fails, before and after it does its work; otherwise a few do.
+fn fail_in(step: &str, earlier: &[&str], variables: Variables<'_>) {
+    let prepared = || {
+        let nodes = Nodes::new(variables);
+        nodes.run(0, earlier, variables);
+        nodes
+    };
+    let whole = prepared();
+    whole.run(0, &[step], variables);
+    let commands = whole.cluster.commands_run();
+    // `back` first stops and checks all nodes.
+    let end = if step == "back" { commands * 2 / 3 } else { commands / 3 };
+    for (at, after) in (1..=end).flat_map(|at| [(at, false), (at, true)]).step_by(ci_or_deep(9, 1))
+    {
+        let nodes = prepared();
+        let (code, _, err) =
+            nodes.cluster.run_failing(NAME, &[step], Failing { at, after }, variables);
+        assert!(code == 0 || code == 14, "{at}: {err}");
+        if after && at % 2 == 0 {
+            nodes.run(0, &[], variables);
+            nodes.cluster.assert_logs("fastlog", LAST);
+        }
+        nodes.run(0, &["rollback"], variables);
+        nodes.assert_back(0);
+    }
+}
+
+#[test]
+fn the_runbook_rolls_back_after_a_failure_in_switch() {
+    if support::skip_if_quick() {
+        return;
+    }
+    fail_in("switch", &["convert"], &[LOG]);
+    fail_in("switch", &["convert"], &[LOG, NEW_LOG, STATE]);
+}
+
+#[test]
+fn a_failed_rollback_can_be_run_again() {
+    if support::skip_if_quick() {
+        return;
+    }
+    fail_in("back", &["convert", "switch"], &[LOG, NEW_LOG, STATE]);
+}
+
+#[test]
+fn the_scripts_of_the_page_run_through_and_back() {
+    for variables in [&[LOG][..], &[LOG, NEW_LOG], &[LOG, STATE]] {
+        let nodes = Nodes::new(variables);
+        let refuses_without_state = |number| {
+            let before = nodes.cluster.files();
+            assert!(nodes.run_page(12, number, &[LOG]).contains("set STATE"));
+            assert!(nodes.cluster.files() == before);
+        };
+        if variables.contains(&STATE) {
+            refuses_without_state(1);
+        }
+        nodes.run_page(0, 1, variables);
+        let data = nodes.cluster.data("n1");
+        succeed(&["verify", "--strict", text(&data)]);
+        write_to(&data.join(new_log_in(variables, "log.redb.fastlog")));
+        if variables.contains(&STATE) {
+            refuses_without_state(2);
+        }
+        nodes.run_page(0, 2, variables);
+        nodes.assert_back(1);
+    }
+}
+
+#[test]
+fn the_page_takes_back_a_node_that_imported_its_log_or_never_had_one() {
+    for prepare in [Nodes::import, Nodes::join_on_fastlog] {
+        for variables in [&[LOG, NEW_LOG, ("SCHEMA", "zlayer")][..], &[LOG, NEW_LOG, STATE]] {
+            let nodes = Nodes::new(variables);
+            prepare(&nodes, "n1", variables);
+            nodes.run_page(0, 2, variables);
+            nodes.assert_back(0);
+        }
+    }
+}
