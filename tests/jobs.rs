@@ -8,10 +8,11 @@ use std::fs;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use raftlog::backup::{self, BackupOptions, Compression, Destination, RestoreOptions, Verdict};
 use raftlog::event::{Observer, Unobserved};
-use raftlog::migrate::{self, RealTargets};
+use raftlog::migrate::{self, OtherTables, RealTargets};
 use raftlog::model::{Entry, Findings, GroupId, IndexRange, LogState};
 use raftlog::repair;
 use raftlog::simulate::{JobPaths, copy_file_tree, cut_power_at_every_moment, moments_of_job};
@@ -22,10 +23,12 @@ use raftlog::store::{
     Damaged, Format, Level, OpenOptions, Opened, RedbFormat, RedbSchema, StoreError, unwatched,
 };
 use raftlog::vfs::sim::{
-    CallNo, Disk, Fault, FaultPlan, ImageSampling, Profile, ReadNo, Refusal, SimClock, SimFs,
+    CallNo, Choice, Disk, Fault, FaultPlan, ImageNo, ImageSampling, Profile, ReadNo, Refusal,
+    SimClock, SimFs,
 };
 use raftlog::vfs::{Fs, OpenMode, Vfs};
 
+use crate::support::redb_builder::{openraft_json, openraft_vote, write_redb};
 use crate::support::{self, bolt, ci_or_deep, etcd, raft_wal};
 
 struct Job {
@@ -52,6 +55,9 @@ const ARCHIVE: &str = "/source/node.tar.gz";
 /// All files that a job writes are under this directory.
 const OUTPUT_DIR: &str = "/made";
 const TARGET: &str = "/made/log";
+/// The second target of a split. It gets its name before [`TARGET`] does.
+const STATE: &str = "/made/state";
+const SOURCE_STATE: &str = "/source/state";
 /// Whether a job may remove the leftovers of an interrupted run.
 const REPLACE_PARTIAL: bool = false;
 
@@ -63,7 +69,7 @@ const fn repair(name: &'static str, start: fn(Profile) -> Disk) -> Job {
     Job { name, start, run: repair_log, target: TARGET }
 }
 
-const JOBS: [Job; 19] = [
+const JOBS: [Job; 22] = [
     migration("migrate to FastLog", |fs| migrate_to(fs, Format::FastLog, RedbFormat::V3)),
     migration("migrate to redb", |fs| migrate_to(fs, Format::Redb, RedbFormat::V3)),
     migration("migrate to redb 2", |fs| migrate_to(fs, Format::Redb, RedbFormat::V2)),
@@ -72,6 +78,9 @@ const JOBS: [Job; 19] = [
     migration("migrate to raft-fastlog", |fs| migrate_with_losses(fs, Format::RaftFastlog)),
     migration("migrate to raft-engine", |fs| migrate_with_losses(fs, Format::RaftEngine)),
     Job { start: two_files, ..migration("migrate a directory", migrate_directory) },
+    Job { start: shared_file, ..migration("split: the log", split) },
+    Job { name: "split: the other tables", start: shared_file, run: split, target: STATE },
+    Job { start: split_files, ..migration("join", join) },
     repair("repair redb", |profile| {
         let damaged = support::redb("redb-damaged", "dmg-leaf-value");
         disk(profile, vec![(LOG.into(), fs::read(damaged).unwrap())])
@@ -144,6 +153,26 @@ fn a_power_cut_leaves_all_or_nothing_under_the_final_name() {
     }
 }
 
+#[test]
+fn a_power_cut_never_leaves_a_split_log_without_its_other_tables() {
+    let fs = SimFs::on(shared_file(Profile::StrictPosix));
+    let moments = moments_of_job(&fs, &split).unwrap_or_else(|failed| panic!("{}", failed.message));
+    let mut logs = 0;
+    for moment in &moments {
+        let sampling = ImageSampling { samples: ci_or_deep(8, 512), ..ImageSampling::default() };
+        let (mut images, mut choice) = (moment.disk.images(sampling), Choice::default());
+        for number in (0..images.len()).map(ImageNo) {
+            images.choose(number, &mut choice);
+            let image = images.build(&choice);
+            if copy_file_tree(&image, Path::new(TARGET)).is_some() {
+                logs += 1;
+                assert!(copy_file_tree(&image, Path::new(STATE)).is_some(), "{}", moment.before);
+            }
+        }
+    }
+    assert!(logs > 0);
+}
+
 /// Picks the next call or read to fail. The `deep` test level tries each one in turn. Other levels
 /// double the step each time.
 fn next_number(number: u64) -> u64 {
@@ -155,7 +184,8 @@ fn a_failed_call_is_reported_and_leaves_nothing() {
     if support::skip_if_quick() {
         return;
     }
-    for job in &JOBS {
+    // A failed split must leave both targets or none, so the job with the log covers both.
+    for job in JOBS.iter().filter(|job| job.target != STATE) {
         let start = (job.start)(Profile::StrictPosix);
         let first = SimFs::on(start.clone()).calls().0;
         let refusals = [Refusal::Enospc, Refusal::Eio].into_iter().take(ci_or_deep(1, 2));
@@ -204,6 +234,9 @@ fn fail_everywhere(job: &Job, start: &Disk, fault: &dyn Fn(u64) -> FaultPlan) ->
                 let mut left = copy_file_tree(&disk, output_dir).expect("the output directory");
                 if is_complete(&disk) {
                     left.retain(|path, _| !output_dir.join(path).starts_with(target));
+                    let state = |disk| copy_file_tree(disk, Path::new(STATE));
+                    assert!(state(&disk) == state(&complete), "{case}: a log without its state");
+                    left.retain(|path, _| output_dir.join(path) != Path::new(STATE));
                 }
                 let before = copy_file_tree(start, output_dir).expect("the output directory");
                 assert!(left == before, "{case} leaves {:?}", left.keys());
@@ -256,6 +289,26 @@ fn redb_log() -> Vec<u8> {
 
 fn one_file(profile: Profile) -> Disk {
     disk(profile, vec![(LOG.into(), redb_log())])
+}
+
+/// A redb file with a log and a state machine.
+fn shared_file(profile: Profile) -> Disk {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let tables = [("raft_log", openraft_json(20)), ("kv", vec![(1, b"one".to_vec())])];
+    let keys = vec![("vote", openraft_vote(3, 1)), ("last_applied", b"20".to_vec())];
+    write_redb(file.path(), &tables, &[("raft_meta", keys)]);
+    disk(profile, vec![(LOG.into(), fs::read(file).unwrap())])
+}
+
+/// The two targets of a split, as sources.
+fn split_files(profile: Profile) -> Disk {
+    let fs = SimFs::on(shared_file(profile));
+    split(&fs).unwrap_or_else(|failed| panic!("{}", failed.message));
+    let made = copy_file_tree(&fs.disk(), Path::new(OUTPUT_DIR)).unwrap().into_iter();
+    disk(
+        profile,
+        made.filter_map(|(name, bytes)| Some((Path::new(SOURCE).join(name), bytes?))).collect(),
+    )
 }
 
 /// A directory of redb files. Each file is a group.
@@ -349,14 +402,46 @@ fn migrate_directory(fs: &SimFs) -> Result<(), Failed> {
     migrate(fs, &options)
 }
 
+fn split(fs: &SimFs) -> Result<(), Failed> {
+    migrate_shared(fs, &migrate::Options::to(Format::FastLog), |fs| {
+        Ok(Some(OtherTables::To(Target::check(Arc::clone(fs), Path::new(STATE), REPLACE_PARTIAL)?)))
+    })
+}
+
+fn join(fs: &SimFs) -> Result<(), Failed> {
+    let mut options = migrate::Options::to(Format::Redb);
+    options.sink.redb_schema = Some("tatara".to_owned());
+    migrate_shared(fs, &options, |_| {
+        Ok(Some(OtherTables::From(Path::new(SOURCE_STATE), Duration::ZERO)))
+    })
+}
+
 fn migrate(fs: &SimFs, options: &migrate::Options) -> Result<(), Failed> {
+    migrate_shared(fs, options, |_| Ok(None))
+}
+
+type SecondFile = fn(&Arc<dyn Fs>) -> Result<Option<OtherTables<'static>>, StoreError>;
+
+fn migrate_shared(fs: &SimFs, options: &migrate::Options, file: SecondFile) -> Result<(), Failed> {
     let (fs, clock, path) = (shared_fs(fs), SimClock::default(), Path::new(LOG));
     let run = || {
         let opened = open(&fs, &clock, path, &with_groups_in_names())?;
         let target = Target::check(Arc::clone(&fs), Path::new(TARGET), REPLACE_PARTIAL)?;
         let source = migrate::Source { store: opened.store.as_ref(), path, snapshots: None };
         let targets = RealTargets { fs: &fs, clock: &clock };
-        migrate::run(source, target, options, &targets, &clock, &mut Unobserved).map(drop)
+        let observer = &mut Unobserved;
+        match file(&fs)? {
+            None => migrate::run(source, target, options, &targets, &clock, observer),
+            Some(file) => migrate::run_with_other_tables(
+                source,
+                (target, file),
+                options,
+                &targets,
+                &clock,
+                observer,
+            ),
+        }
+        .map(drop)
     };
     run().map_err(|error: migrate::Error| Failed {
         is_io: matches!(error, migrate::Error::Store(StoreError::Io(_))),

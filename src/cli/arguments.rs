@@ -227,6 +227,20 @@ pub struct Migrate {
     pub group: GroupArgs,
     #[command(flatten)]
     pub consent: ConsentArgs,
+    /// Write everything in a redb source that is not the log into the new redb file FILE
+    ///
+    /// FILE gets the other tables, and keys such as last_applied. It is the store of the state
+    /// machine from then on. Needs --to fastlog.
+    #[arg(long, value_name = "FILE")]
+    #[arg(conflicts_with_all = ["group_of", "group", "unnamed", "other_tables_from"])]
+    pub other_tables_to: Option<PathBuf>,
+    /// Write everything in the redb file FILE that is not a log into DST too
+    ///
+    /// FILE is only read. A log that it still holds is left out, and DST gets its file format.
+    /// Needs --to redb.
+    #[arg(long, value_name = "FILE")]
+    #[arg(conflicts_with_all = ["group_of", "group", "unnamed", "redb_format"])]
+    pub other_tables_from: Option<PathBuf>,
     /// Durability that a fastlog target opens with: -1 (low), 0 (mid), 1 (high)
     #[arg(long, value_name = "LEVEL", allow_negative_numbers = true)]
     #[arg(value_parser = durability())]

@@ -46,6 +46,8 @@ fn compact(session: &Session, arguments: &Compact, answer: &mut Answer<Migration
 /// The equivalent `migrate` arguments. `compact` is a migration to the same format.
 fn as_migrate(arguments: &Compact, format: Format) -> Migrate {
     Migrate {
+        other_tables_to: None,
+        other_tables_from: None,
         source: Some(arguments.source.clone()),
         target: arguments.out.clone(),
         group_of: Vec::new(),

@@ -4,6 +4,7 @@
 //! and how the log's entries are encoded.
 
 mod grouped;
+mod other_tables;
 
 use std::path::Path;
 
@@ -90,6 +91,8 @@ fn replaces_source(arguments: &Migrate, opened: &Opened, answer: &Answer<Migrati
 fn check_flags(arguments: &Migrate) -> Result<()> {
     let flags = [
         ("--durability", arguments.durability.is_some(), Format::FastLog),
+        ("--other-tables-to", arguments.other_tables_to.is_some(), Format::FastLog),
+        ("--other-tables-from", arguments.other_tables_from.is_some(), Format::Redb),
         ("--redb-format", arguments.redb_format.is_some(), Format::Redb),
         ("--to-redb-schema", arguments.to_redb_schema.is_some(), Format::Redb),
         ("--time-form", arguments.time_form.is_some(), Format::BoltDb),
@@ -115,11 +118,23 @@ pub fn copy(
     let options = options(session, arguments, opened)
         .map_err(|error| advice::for_store(error, &session.context(path)))?;
     let targets = RealTargets { fs: &session.fs, clock: &session.clock };
-    let watch = &mut session.watch();
-    let migrated = migrate::run(opened.into(), target, &options, &targets, &session.clock, watch);
+    let file = other_tables::chosen(session, arguments)?;
+    let (source, clock, watch) = (opened.into(), &session.clock, &mut session.watch());
+    let migrated = match file {
+        None => migrate::run(source, target, &options, &targets, clock, watch),
+        Some(file) => {
+            migrate::run_with_other_tables(source, (target, file), &options, &targets, clock, watch)
+        }
+    };
     let mut outcome = migrated.map_err(|error| {
-        let (failure, outcome) = advice::for_migrate(error, &session.context(path));
+        let context =
+            session.context(other_tables::path_of_error(&error, arguments).unwrap_or(path));
+        let (mut failure, outcome) = advice::for_migrate(error, &context);
         if let Some(outcome) = outcome {
+            if failure.kind == Kind::Loss {
+                let plan = &outcome.migration.plan;
+                failure.hints.splice(..0, other_tables::hints(&context, (opened, arguments), plan));
+            }
             report(session, arguments, *outcome, Some(&failure), answer);
         }
         failure
@@ -146,7 +161,8 @@ pub fn copy(
         let path = if is_inside { &opened.description.store } else { path };
         answer.next =
             next_commands(session, arguments, (path, target_path), (&options.sink, &groups));
-        answer.chown = session.chown_hint(&opened.description.store, target_path);
+        answer.chown =
+            other_tables::chown_hint(session, arguments, (&opened.description.store, target_path));
     }
     // If the source is damaged, `repair` may recover entries that the copy lacks.
     let from = Some(opened.description.format.as_str());

@@ -6,6 +6,9 @@ mod fields;
 mod group;
 pub mod nodes;
 pub mod recover;
+mod state_machine;
+
+use std::collections::BTreeSet;
 
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -55,7 +58,8 @@ pub struct Difference {
     pub first_difference: Option<FirstDifference>,
     /// The counts for each group of either store.
     pub groups: Vec<GroupDifference>,
-    /// Fields that one of the formats cannot hold.
+    /// Fields that one of the formats cannot hold, and keys of a state machine that only one of the
+    /// stores holds.
     pub not_comparable: Vec<String>,
     /// Fields that the operator chose to ignore.
     pub ignored: Vec<String>,
@@ -154,8 +158,10 @@ pub fn diff(
         side_b.ignore_group_name()?;
     }
     let (mut entries_total, mut parts) = (0u64, Vec::new());
+    let (is_in_one_only, mut left_out) = (state_machine::is_in_one_only(a, b), BTreeSet::new());
     for group in &groups {
-        let states = (side_a.state(group)?, side_b.state(group)?);
+        let mut states = (side_a.state(group)?, side_b.state(group)?);
+        state_machine::leave_out(&mut states, is_in_one_only, &mut left_out);
         let range = selected_range(options.index, [states.0.last_index(), states.1.last_index()]);
         let indexes = |state: &GroupState| range.map_or(0, |range| state.indexes_in(range));
         entries_total = entries_total.saturating_add(indexes(&states.0).max(indexes(&states.1)));
@@ -181,7 +187,7 @@ pub fn diff(
         identical: is_readable && are_equal && first_difference.is_none(),
         first_difference,
         groups: differences,
-        not_comparable: fields.not_comparable(),
+        not_comparable: fields.not_comparable().into_iter().chain(left_out).collect(),
         ignored: options.ignore.clone(),
     };
     Ok(Outcome { difference, findings_a: side_a.findings, findings_b: side_b.findings })

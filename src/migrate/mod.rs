@@ -6,13 +6,16 @@ mod copy;
 mod fit;
 mod formats;
 mod group;
+mod other_tables;
 mod plan;
 mod prepare;
+mod state_machine;
 
 use std::path::{Path, PathBuf};
 
 use crate::copy::Rejection;
 use crate::event::{Observer, Stopped};
+use crate::migrate::other_tables::Sharing;
 use crate::migrate::prepare::{Prepared, prepare};
 use crate::model::{Code, Findings, GroupId, TimeForm};
 use crate::node::describe_group;
@@ -23,6 +26,7 @@ use crate::vfs::{Clock, Metadata};
 pub use formats::{RealTargets, TargetMaker};
 /// The names that earlier releases used.
 pub use formats::{RealTargets as Doors, TargetMaker as Ends};
+pub use other_tables::{OtherTables, run_with_other_tables};
 pub use plan::{Compared, Copied, GroupPlan, Loss, LossName, Migration, NoSuchLoss, Plan};
 
 // Earlier releases exported this name.
@@ -234,15 +238,30 @@ pub fn run(
     clock: &dyn Clock,
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Error> {
+    run_job(source, (target, source.path), &Sharing::Nothing, options, (maker, clock), observer)
+}
+
+/// The steps of every migration. The target gets the owner and mode of the file at `owner`.
+fn run_job(
+    source: Source<'_>,
+    (target, owner): (Target, &Path),
+    sharing: &Sharing,
+    options: &Options,
+    (maker, clock): (&dyn TargetMaker, &dyn Clock),
+    observer: &mut dyn Observer,
+) -> Result<Outcome, Error> {
     target.refuse_overlap(source.path)?;
-    let target = target.with_permissions_of(source.path)?;
-    let source_files = SourceFiles::read(source.store, &target);
-    let Prepared { groups, mut outcome } = prepare(source, &target, options, maker, observer)?;
+    let target = target.with_permissions_of(owner)?;
+    let files = source.store.files().iter().map(|file| file.path.as_path());
+    let source_files = SourceFiles::read(files.chain(sharing.second_source()), &target);
+    let Prepared { groups, outcome, .. } =
+        prepare((source, sharing), &target, options, maker, observer)?;
+    let mut outcome = sharing.check_space(outcome)?;
     if options.dry_run {
         return Ok(outcome);
     }
     let start = clock.monotonic();
-    let sink = maker.create(options, target.clone())?;
+    let sink = sharing.create((options, maker), target.clone(), observer)?;
     let sealed = copy::copy(source.store, &groups, sink, observer)?;
     let elapsed = clock.monotonic().saturating_sub(start);
     outcome.migration.copied = Some(Copied::new(&outcome.migration.plan, &sealed, elapsed));
@@ -250,12 +269,13 @@ pub fn run(
         Ok(compared) => outcome.migration.compared = Some(compared),
         Err(Rejection::Failed(error)) => return Err(error.into()),
         Err(Rejection::Different(difference)) => {
-            source_files.refuse_changed(source.store, &target)?;
+            source_files.refuse_changed(&target)?;
             return Err(Error::Mismatch { difference, set_aside: sealed.set_aside()? });
         }
     }
-    source_files.refuse_changed(source.store, &target)?;
-    sealed.publish()?;
+    let written = sharing.complete(sealed, observer);
+    source_files.refuse_changed(&target)?;
+    written?.publish(&target)?;
     Ok(outcome)
 }
 
@@ -265,14 +285,12 @@ pub fn run(
 struct SourceFiles(Vec<(PathBuf, Option<Metadata>)>);
 
 impl SourceFiles {
-    fn read(source: &dyn Store, target: &Target) -> SourceFiles {
-        let metadata = |path: &Path| target.fs().metadata(path).ok();
-        let files = source.files().iter().map(|file| (file.path.clone(), metadata(&file.path)));
-        SourceFiles(files.collect())
+    fn read<'p>(paths: impl Iterator<Item = &'p Path>, target: &Target) -> SourceFiles {
+        SourceFiles(paths.map(|path| (path.to_owned(), target.fs().metadata(path).ok())).collect())
     }
 
-    fn refuse_changed(&self, source: &dyn Store, target: &Target) -> Result<(), Error> {
-        let now = SourceFiles::read(source, target);
+    fn refuse_changed(&self, target: &Target) -> Result<(), Error> {
+        let now = SourceFiles::read(self.0.iter().map(|(path, _)| path.as_path()), target);
         match now.0.into_iter().zip(&self.0).find(|(now, before)| now != *before) {
             Some(((path, _), _)) => Err(Error::SourceChanged { path }),
             None => Ok(()),

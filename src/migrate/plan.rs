@@ -157,6 +157,8 @@ losses! {
     SupersededRecords "superseded-records" "old records that the log no longer uses; for information only"
     Payloads "payloads" "encrypted payloads; the entries are written without them"
     OtherTables "other-tables" "tables that are not part of a Raft log"
+    StateMachine "state-machine" "the state machine that shared a redb file with the log"
+    StaleStateMachine "stale-state-machine" "purged entries that the state machine has not applied"
 }
 
 impl LossName {

@@ -6,9 +6,10 @@ use std::collections::BTreeMap;
 use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::migrate::append_times::AppendTimeCounts;
 use crate::migrate::group::Group;
+use crate::migrate::other_tables::Sharing;
 use crate::migrate::{
     ACCEPTABLE, Error, Loss, LossName, Migration, Options, Outcome, Plan, Source, TargetMaker,
-    unmigrated_snapshots_note,
+    state_machine, unmigrated_snapshots_note,
 };
 use crate::model::{Code, Findings, IndexRange, LogState};
 use crate::node::{self, EntryVisitor, Reader};
@@ -30,6 +31,8 @@ pub(super) struct Prepared {
     pub(super) groups: Vec<Group>,
     /// The plan, and the findings in the source.
     pub(super) outcome: Outcome,
+    /// Why the state machine would be lost, if the operator has not accepted that.
+    objection: Option<String>,
 }
 
 /// Plans the migration of `source`.
@@ -38,14 +41,14 @@ pub(super) struct Prepared {
 /// `Findings`, `Unfit`, `TimeForm`, `Refused` and `Space` mean that the migration must not begin.
 /// They contain the plan. Other errors mean that the source cannot be read.
 pub(super) fn prepare(
-    source: Source<'_>,
+    (source, sharing): (Source<'_>, &Sharing),
     target: &Target,
     options: &Options,
     maker: &dyn TargetMaker,
     observer: &mut dyn Observer,
 ) -> Result<Prepared, Error> {
     let profile = maker.profile(options, target.path())?;
-    let mut planner = Planner::new(source, target, options, (maker, profile))?;
+    let mut planner = Planner::new((source, sharing), target, options, (maker, profile))?;
     if planner.groups.len() > 1 && !profile.holds.many_groups {
         let count = planner.groups.len();
         let what =
@@ -57,6 +60,7 @@ pub(super) fn prepare(
         maker.refuse_group(options, target.path(), written)?;
     }
     planner.read(observer)?;
+    sharing.add_to_plan(&mut planner.plan, target);
     planner.finish().check(options, target)
 }
 
@@ -67,6 +71,7 @@ struct Planner<'p> {
     groups: Vec<Group>,
     /// Losses that concern the whole store, not one group.
     losses: BTreeMap<LossName, u64>,
+    objection: Option<String>,
     findings: Findings,
     plan: Plan,
     space: SpaceEstimator,
@@ -75,7 +80,7 @@ struct Planner<'p> {
 impl<'p> Planner<'p> {
     /// Starts the plan from the state of each group. Reads no entries.
     fn new(
-        source: Source<'p>,
+        (source, sharing): (Source<'p>, &Sharing),
         target: &Target,
         options: &'p Options,
         (maker, profile): (&dyn TargetMaker, &'static Profile),
@@ -88,10 +93,25 @@ impl<'p> Planner<'p> {
             Some(group) => return Err(Error::NoSuchGroup { group: group.clone(), present }),
         };
         let space = maker.room(options);
-        let mut groups = Vec::new();
+        let other_tables = store.other_contents().len() as u64;
+        let losses = (other_tables > 0).then_some((LossName::OtherTables, other_tables));
+        let mut losses: BTreeMap<LossName, u64> = losses.into_iter().collect();
+        let (mut groups, mut objection) = (Vec::new(), None);
         for id in chosen {
             let state = match store.state(&id) {
-                Ok(state) => {
+                Ok(mut state) => {
+                    state_machine::record_whereabouts(
+                        &mut state,
+                        (store.format(), other_tables > 0),
+                        options,
+                    );
+                    if let Some((name, reason)) =
+                        state_machine::loss((store, sharing), (&id, &state), options)
+                    {
+                        *losses.entry(name).or_default() += 1;
+                        objection =
+                            objection.or((!options.allow_loss.contains(&name)).then_some(reason));
+                    }
                     let note = note_in_target(options.to, &options.sink, &state);
                     LogState { note, ..state }
                 }
@@ -101,8 +121,6 @@ impl<'p> Planner<'p> {
             };
             groups.push(Group::new(id, state, store.profile(), (profile, space), options));
         }
-        let other_tables = store.other_contents().len() as u64;
-        let losses = (other_tables > 0).then_some((LossName::OtherTables, other_tables));
         let source_bytes = store.files().iter().map(|file| file.size_bytes).sum();
         let plan = Plan {
             from: store.format().as_str().to_owned(),
@@ -120,8 +138,8 @@ impl<'p> Planner<'p> {
             space_needed_bytes: space.file_bytes(source_bytes),
             space_free_bytes: target.fs().free_bytes(parent_of(target.path())).ok().flatten(),
         };
-        let (losses, findings) = (losses.into_iter().collect(), Findings::default());
-        Ok(Planner { source, options, groups, losses, findings, plan, space })
+        let findings = Findings::default();
+        Ok(Planner { source, options, groups, losses, objection, findings, plan, space })
     }
 
     /// Reads the source, checks it as `verify` does, and counts what would be lost.
@@ -178,7 +196,7 @@ impl<'p> Planner<'p> {
 
     /// Assembles the plan.
     fn finish(self) -> Prepared {
-        let Planner { options, groups, mut losses, findings, mut plan, .. } = self;
+        let Planner { options, groups, mut losses, objection, findings, mut plan, .. } = self;
         for (name, count) in groups.iter().flat_map(|group| &group.losses) {
             *losses.entry(*name).or_default() += count;
         }
@@ -195,7 +213,7 @@ impl<'p> Planner<'p> {
         plan.groups = groups.iter().map(Group::plan).collect();
         plan.notes.extend(append_time_counts(&groups).notes());
         let migration = Migration { plan, copied: None, compared: None };
-        Prepared { groups, outcome: Outcome { migration, findings } }
+        Prepared { groups, outcome: Outcome { migration, findings }, objection }
     }
 }
 
@@ -224,7 +242,7 @@ fn is_refused(code: Code, options: &Options) -> bool {
 impl Prepared {
     /// Returns an error if the migration must not begin, otherwise `self`.
     fn check(self, options: &Options, target: &Target) -> Result<Prepared, Error> {
-        let Prepared { groups, outcome } = self;
+        let Prepared { groups, outcome, objection } = self;
         let outcome = Box::new(outcome);
         if outcome.findings.codes_in_error().any(|code| is_refused(code, options)) {
             return Err(Error::Findings { outcome });
@@ -246,7 +264,7 @@ impl Prepared {
                 Some(format!("the target cannot hold everything: {count} losses need your consent"))
             }
         };
-        if let Some(what) = what {
+        if let Some(what) = objection.or(what) {
             return Err(Error::Refused { what, outcome });
         }
         let needed_bytes = plan.space_needed_bytes;
@@ -254,6 +272,6 @@ impl Prepared {
             let path = target.path().to_owned();
             return Err(Error::Space { path, outcome, needed_bytes, free_bytes });
         }
-        Ok(Prepared { groups, outcome: *outcome })
+        Ok(Prepared { groups, outcome: *outcome, objection: None })
     }
 }

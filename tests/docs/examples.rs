@@ -26,6 +26,8 @@ fn example_data() -> tempfile::TempDir {
     for (node, name) in [("s1", "s1"), ("s2", "s2"), ("before-s3", "s3")] {
         fs::rename(path("nomad-3node-wal-tailcut").join(node), path(name)).expect("renamed");
     }
+    archives::unpack("1-shared-file", temp.path().join("shared").as_path());
+    fs::rename(path("shared/n1/log.redb"), path("shared/log.redb")).expect("renamed");
     fs::copy(path("dkron/raft/raft.db"), path("raft.db")).expect("copied");
     fs::copy(path("n1/raft/raft.db"), path("damaged.db")).expect("copied");
     zero_page(&path("damaged.db"), 5);

@@ -12,6 +12,7 @@ mod members;
 mod other_formats;
 mod round_trip;
 mod schemas;
+mod shared_file;
 mod state_records;
 
 use std::path::Path;

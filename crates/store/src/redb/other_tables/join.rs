@@ -8,12 +8,12 @@ use std::time::Duration;
 use crate::btree::PageBuffer;
 use crate::redb::discover::split_groups;
 use crate::redb::entries::EntryWalk;
-use crate::redb::layout::{Layout, Names};
+use crate::redb::layout::{KeyForm, Layout, Names, ValueForm};
 use crate::redb::lock::lock_file;
 use crate::redb::note::RedbNote;
 use crate::redb::other_tables::Progress;
 use crate::redb::other_tables::file::{KeptTables, RedbFile, compare_written};
-use crate::redb::other_tables::keys::{Applied, applied, belongs_to_log};
+use crate::redb::other_tables::keys::{Applied, applied, applied_in_row, belongs_to_log};
 use crate::redb::other_tables::view::LogView;
 use crate::redb::schema::AssignedTables;
 use crate::redb::schemas::{self, Schema};
@@ -24,6 +24,9 @@ use crate::target::{Sealed, Target};
 use crate::{LogSink, RedbFormat, SinkOptions, Store, StoreError};
 use raftlog_model::{Code, GroupId, IndexRange, LogState, StableMap};
 use raftlog_vfs::{Clock, Fs, Held};
+
+/// A table with more rows holds data, and is not searched for the last applied index.
+const META_ROWS_MAX: u64 = 64;
 
 /// A redb file whose other tables are to be joined with a log. It is locked, and never written.
 ///
@@ -38,6 +41,8 @@ pub struct Join {
     kept: KeptTables,
     /// For each group, its keys in the file that are not the log's, and the tables that hold keys.
     keys: BTreeMap<GroupId, (StableMap, Vec<Names>)>,
+    /// The last applied index of a single log, if the state machine keeps it in a table of its own.
+    applied_elsewhere: Option<Applied>,
     _lock: Option<Box<dyn Held>>,
 }
 
@@ -77,6 +82,8 @@ impl Join {
             );
             return Err(target.refused(what, "name the file that holds this node's state machine"));
         }
+        let is_single = source.groups()?.len() == 1;
+        let applied_elsewhere = if is_single { find_applied(&file, &kept, schema)? } else { None };
         let kept = KeptTables::read(&file, kept, progress)?;
         let (mut keys, layout) = (BTreeMap::new(), assigned.layout);
         for (group, tables) in assigned.groups {
@@ -90,12 +97,26 @@ impl Join {
             let names = records.iter().map(|(records, _)| records.names.clone());
             keys.insert(group, (stable, names.collect()));
         }
-        Ok(Join { fs: Arc::clone(fs), file, schema, layout, kept, keys, _lock: lock })
+        Ok(Join {
+            fs: Arc::clone(fs),
+            file,
+            schema,
+            layout,
+            kept,
+            keys,
+            applied_elsewhere,
+            _lock: lock,
+        })
     }
 
     /// The file format, which the target gets too.
     pub fn format(&self) -> RedbFormat {
         self.file.format()
+    }
+
+    /// Whether redb 2 wrote the file in format 3, and so can open the target too.
+    pub fn is_of_redb_2_in_format_3(&self) -> bool {
+        self.format() == RedbFormat::V3 && matches!(self.file.release(), Ok(RedbFormat::V2))
     }
 
     /// Names and row counts of the tables that are copied whole.
@@ -115,7 +136,7 @@ impl Join {
 
     /// How far the state machine in the file has applied the log of `group`, if a key says so.
     pub fn applied(&self, group: &GroupId) -> Option<Applied> {
-        applied(&self.with_keys(group, self.empty_state()))
+        applied(&self.with_keys(group, self.empty_state())).or(self.applied_elsewhere.clone())
     }
 
     /// The logs of `source` with the keys of the file, which replace keys of the same name. A group
@@ -205,6 +226,27 @@ fn tables_of_log(
         }
     }
     Ok((common.unwrap_or_else(|| target.schema.layout_for_new_log()), needed))
+}
+
+/// The highest applied index that a small table with text keys records.
+fn find_applied(
+    file: &RedbFile,
+    tables: &[Table],
+    schema: &Schema,
+) -> Result<Option<Applied>, StoreError> {
+    let mut found = Vec::new();
+    for table in tables {
+        let is_small = table.definition.rows <= META_ROWS_MAX && !table.definition.is_multimap;
+        if is_small && KeyForm::of(table).is_some_and(KeyForm::is_text) {
+            let form = ValueForm::of(table).unwrap_or(ValueForm::Bytes);
+            file.rows(table, &mut |key, stored| {
+                let value = form.content(stored).and_then(|range| stored.get(range));
+                found.extend(value.and_then(|value| applied_in_row(key, value, schema.codec)));
+                Ok(())
+            })?;
+        }
+    }
+    Ok(found.into_iter().max_by_key(|applied| applied.index))
 }
 
 /// Divides the tables of `file` into those of a log with this layout, and the others.

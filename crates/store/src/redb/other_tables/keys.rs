@@ -138,6 +138,15 @@ pub fn applied(state: &LogState) -> Option<Applied> {
     claims.max_by_key(|applied| applied.index)
 }
 
+/// Like [`applied`], for a row of a table that is not the log's. Such a table may hold the data of
+/// users, so only a readable value under an unmistakable name counts.
+pub(super) fn applied_in_row(key: &[u8], value: &[u8], codec: ValueCodec) -> Option<Applied> {
+    let name = Some(plain(key))
+        .filter(|name| name.starts_with("lastapplied") || name == "appliedindex")?;
+    let index = applied_in(&name, value, codec)??;
+    Some(Applied { key: key.escape_ascii().to_string(), index: Some(index) })
+}
+
 /// The index that a record claims as applied, or `Some(None)` if its value cannot be read. `None`
 /// if the record is of another kind, or says that nothing was applied.
 fn applied_in(name: &str, value: &[u8], codec: ValueCodec) -> Option<Option<LogIndex>> {

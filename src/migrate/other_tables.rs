@@ -1,0 +1,274 @@
+//! Migrates a log that shares its redb file with a state machine: splits the other tables off into
+//! a file of their own, or joins them with the log again.
+
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use crate::event::{EntryCount, Meter, Observer, Phase};
+use crate::migrate::{Error, Options, Outcome, Plan, Source, TargetMaker, run_job};
+use crate::store::redb::other_tables::{Join, Progress, Split, log_only, other_keys};
+use crate::store::redb::schemas;
+use crate::store::target::{Sealed, Target};
+use crate::store::{Format, LogSink, Store, StoreError};
+use crate::vfs::{Clock, Fs, parent_of};
+
+/// The redb file for everything that is not the log.
+#[non_exhaustive]
+pub enum OtherTables<'p> {
+    /// The other tables of a redb source are written into this new file. The log becomes a FastLog.
+    To(Target),
+    /// The other tables of this file are written into the redb target. The second field says how
+    /// long to wait for a program that has the file open.
+    From(&'p Path, Duration),
+}
+
+/// Like [`run`](crate::migrate::run), with a second file for the other tables. After a split, that
+/// file gets its name first, and is removed again if the log cannot get its name.
+///
+/// # Errors
+/// As `run`. The options must choose no group, and the format that [`OtherTables`] names.
+pub fn run_with_other_tables(
+    source: Source<'_>,
+    (target, other_tables): (Target, OtherTables<'_>),
+    options: &Options,
+    maker: &dyn TargetMaker,
+    clock: &dyn Clock,
+    observer: &mut dyn Observer,
+) -> Result<Outcome, Error> {
+    let to =
+        if matches!(other_tables, OtherTables::To(_)) { Format::FastLog } else { Format::Redb };
+    if options.to != to || options.group.is_some() {
+        let what = format!("other tables go only with all groups, and with a target in {to}");
+        return Err(refused(target.path(), &what, "choose no group, and that format"));
+    }
+    let fs = target.fs().clone();
+    let mut options = options.clone();
+    let (log, sharing, owner) = match other_tables {
+        OtherTables::To(file) => {
+            file.refuse_overlap(source.path)?;
+            refuse_same_place(&file, &target)?;
+            let read = |progress: &mut Progress<'_>| Split::read(&fs, source.store, progress);
+            let split = watched(Phase::Verifying, observer, read)?;
+            let file = file.with_permissions_of(source.path)?;
+            let keys = count_other_keys(source.store)?;
+            (log_only(source.store)?, Sharing::Split { split, file, keys }, source.path)
+        }
+        OtherTables::From(path, lock_timeout) => {
+            let join = watched(Phase::Verifying, observer, |progress| {
+                Join::open(
+                    (&fs, clock),
+                    (path, lock_timeout),
+                    (source.store, &options.sink),
+                    progress,
+                )
+            })?;
+            target.refuse_overlap(path)?;
+            options.sink.redb_format = Some(join.format());
+            // Another table may look like a log, so the comparison is told where the log is.
+            let schema = schemas::of_target(&options.sink);
+            if schema.known {
+                options.sink.redb.schema = Some(schema.name().to_owned());
+            }
+            (join.log(source.store)?, Sharing::Join { join, path: path.to_owned() }, path)
+        }
+    };
+    let source = Source { store: &log, ..source };
+    run_job(source, (target, owner), &sharing, &options, (maker, clock), observer)
+}
+
+/// What a migration does with other tables.
+pub(super) enum Sharing {
+    Nothing,
+    Split { split: Split, file: Target, keys: u64 },
+    Join { join: Join, path: PathBuf },
+}
+
+impl Sharing {
+    /// The file that is read besides the source.
+    pub(super) fn second_source(&self) -> Option<&Path> {
+        if let Sharing::Join { path, .. } = self { Some(path) } else { None }
+    }
+
+    /// Adds a note, and the space that the other tables need on the file system of `target`.
+    pub(super) fn add_to_plan(&self, plan: &mut Plan, target: &Target) {
+        let (note, bytes) = match self {
+            Sharing::Nothing => return,
+            Sharing::Split { split, file, keys } => {
+                let (contents, path) = (describe(&split.tables(), *keys), file.path().display());
+                let is_beside = device_of(file) == device_of(target);
+                let bytes = if is_beside { split.space_needed_bytes() } else { 0 };
+                (format!("other tables to {path}: {contents}"), bytes)
+            }
+            Sharing::Join { join, path } => {
+                // The first note of a redb target says which releases open its file format.
+                if let Some(note) =
+                    plan.notes.first_mut().filter(|_| join.is_of_redb_2_in_format_3())
+                {
+                    "file format 3 as redb 2.6 writes it".clone_into(note);
+                }
+                let contents = describe(&join.tables(), join.key_count());
+                (
+                    format!("other tables from {}: {contents}", path.display()),
+                    join.space_needed_bytes(),
+                )
+            }
+        };
+        plan.notes.push(note);
+        plan.space_needed_bytes = plan.space_needed_bytes.saturating_add(bytes);
+    }
+
+    /// Refuses a file for the other tables whose file system is too full.
+    pub(super) fn check_space(&self, outcome: Outcome) -> Result<Outcome, Error> {
+        let Sharing::Split { split, file, .. } = self else { return Ok(outcome) };
+        let (path, needed_bytes) = (file.path().to_owned(), split.space_needed_bytes());
+        match file.fs().free_bytes(parent_of(&path)).ok().flatten() {
+            Some(free_bytes) if free_bytes < needed_bytes => {
+                Err(Error::Space { path, outcome: Box::new(outcome), needed_bytes, free_bytes })
+            }
+            _ => Ok(outcome),
+        }
+    }
+
+    /// Creates the target for the log.
+    pub(super) fn create(
+        &self,
+        (options, maker): (&Options, &dyn TargetMaker),
+        target: Target,
+        observer: &mut dyn Observer,
+    ) -> Result<Box<dyn LogSink>, Error> {
+        match self {
+            Sharing::Join { join, .. } => {
+                watched(Phase::Copying, observer, |progress| join.sink(target, progress))
+            }
+            _ => Ok(maker.create(options, target)?),
+        }
+    }
+
+    /// Writes the other tables if they get a file of their own, and compares them. `log` has been
+    /// compared already.
+    pub(super) fn complete(
+        &self,
+        log: Sealed,
+        observer: &mut dyn Observer,
+    ) -> Result<Written, Error> {
+        let mismatch = |difference, sealed: Sealed| {
+            Err(Error::Mismatch { difference, set_aside: sealed.set_aside()? })
+        };
+        match self {
+            Sharing::Nothing => Ok(Written { log, other_tables: None }),
+            Sharing::Split { split, file, .. } => {
+                let sealed = watched(Phase::Copying, observer, |progress| {
+                    split.write(file.clone(), progress)
+                })?;
+                match watched(Phase::Comparing, observer, |progress| {
+                    split.difference(&sealed, progress)
+                })? {
+                    None => {
+                        Ok(Written { log, other_tables: Some((sealed, file.path().to_owned())) })
+                    }
+                    Some(difference) => mismatch(difference, sealed),
+                }
+            }
+            Sharing::Join { join, .. } => {
+                match watched(Phase::Comparing, observer, |progress| {
+                    join.difference(&log, progress)
+                })? {
+                    None => Ok(Written { log, other_tables: None }),
+                    Some(difference) => mismatch(difference, log),
+                }
+            }
+        }
+    }
+}
+
+/// The compared targets of a migration, under their temporary names.
+pub(super) struct Written {
+    log: Sealed,
+    /// The file with the other tables, and its final path.
+    other_tables: Option<(Sealed, PathBuf)>,
+}
+
+impl Written {
+    /// Gives the targets their names. The log comes last, so it never exists without its state
+    /// machine.
+    pub(super) fn publish(self, target: &Target) -> Result<(), StoreError> {
+        let Some((file, path)) = self.other_tables else { return self.log.publish().map(drop) };
+        let fs: &dyn Fs = target.fs().as_ref();
+        let identity = |path: &Path| fs.symlink_metadata(path).ok().map(|found| found.identity);
+        let (own_file, own_log) = (identity(&file.partial()), identity(&self.log.partial()));
+        let published = file.publish().and_then(|_| self.log.publish()).map(drop);
+        // A failure may come before or after a rename, and another file may have taken a name.
+        let has_name = |path: &Path, own| identity(path).is_some_and(|found| Some(found) == own);
+        if published.is_err() && !has_name(target.path(), own_log) && has_name(&path, own_file) {
+            // The first error is the one to report.
+            let _result = fs.remove(&path).and_then(|()| fs.sync_dir(parent_of(&path)));
+        }
+        published
+    }
+}
+
+/// Runs `work` as a phase that counts bytes.
+fn watched<T>(
+    phase: Phase,
+    observer: &mut dyn Observer,
+    work: impl FnOnce(&mut Progress<'_>) -> Result<T, StoreError>,
+) -> Result<T, Error> {
+    let mut meter = Meter::start(phase, None, None, observer)?;
+    let done = work(&mut |bytes| match meter.entries(EntryCount(0), bytes, observer) {
+        Ok(()) => ControlFlow::Continue(()),
+        Err(_) => ControlFlow::Break(()),
+    })?;
+    meter.finish(observer)?;
+    Ok(done)
+}
+
+fn refused(path: &Path, what: &str, way_out: &str) -> Error {
+    let (path, what, way_out) = (path.to_owned(), what.to_owned(), way_out.to_owned());
+    StoreError::Refused { path, what, way_out }.into()
+}
+
+/// Refuses two targets if one is at or below the final or the temporary path of the other.
+fn refuse_same_place(file: &Target, log: &Target) -> Result<(), Error> {
+    let places = |target: &Target| {
+        [target.path().to_owned(), target.partial()].map(|path| {
+            let parent = target.fs().canonicalize(parent_of(&path)).ok();
+            parent.zip(path.file_name()).map_or(path.clone(), |(parent, name)| parent.join(name))
+        })
+    };
+    let (of_file, of_log) = (places(file), places(log));
+    let overlaps =
+        |one: &PathBuf| of_log.iter().any(|other| one.starts_with(other) || other.starts_with(one));
+    if of_file.iter().any(overlaps) {
+        let what = "the file for the other tables and the new log would be in the same place";
+        return Err(refused(file.path(), what, "name a file next to the new log"));
+    }
+    Ok(())
+}
+
+fn device_of(target: &Target) -> Option<u64> {
+    target.fs().metadata(parent_of(target.path())).ok().map(|found| found.identity.0)
+}
+
+fn count_other_keys(store: &dyn Store) -> Result<u64, StoreError> {
+    let count = |group| Ok(other_keys(&store.state(&group)?).len() as u64);
+    store.groups()?.into_iter().map(count).sum()
+}
+
+/// Tables and keys in one line: "2 tables (kv, sessions) with 150 rows, and 1 key".
+fn describe(tables: &[(String, u64)], keys: u64) -> String {
+    const NAMES_MAX: usize = 5;
+    let count =
+        |count: u64, word: &str| format!("{count} {word}{}", if count == 1 { "" } else { "s" });
+    let mut names: Vec<&str> =
+        tables.iter().take(NAMES_MAX).map(|(name, _)| name.as_str()).collect();
+    names.extend((tables.len() > NAMES_MAX).then_some("..."));
+    let rows = tables.iter().map(|(_, rows)| *rows).fold(0, u64::saturating_add);
+    let tables = match tables.len() as u64 {
+        0 => "no table".to_owned(),
+        number => {
+            format!("{} ({}) with {}", count(number, "table"), names.join(", "), count(rows, "row"))
+        }
+    };
+    format!("{tables}, and {} of the state machine", count(keys, "key"))
+}

@@ -1,0 +1,91 @@
+//! Keeps a log from returning to a redb file without the state machine that it shared the file with.
+//! A program would start on such a file, and skip entries whose effects are gone.
+
+use crate::migrate::other_tables::Sharing;
+use crate::migrate::{LossName, Options};
+use crate::model::{GroupId, LogIndex, LogState};
+use crate::store::redb::other_tables::{
+    Applied, Join, Whereabouts, applied, set_whereabouts, whereabouts,
+};
+use crate::store::{Format, Store};
+
+/// Records in the state of a group that moves to FastLog whether it leaves other tables behind.
+pub(super) fn record_whereabouts(
+    state: &mut LogState,
+    (from, has_other_tables): (Format, bool),
+    options: &Options,
+) {
+    if options.to != Format::FastLog || from == Format::FastLog || whereabouts(state).is_some() {
+        return;
+    }
+    if has_other_tables {
+        set_whereabouts(state, Whereabouts::LeftBehind);
+    } else if applied(state).is_some() {
+        set_whereabouts(state, Whereabouts::NoneExisted);
+    }
+}
+
+/// The loss if the group is written to redb with this `state`, and its reason in one line.
+pub(super) fn loss(
+    (source, sharing): (&dyn Store, &Sharing),
+    (group, state): (&GroupId, &LogState),
+    options: &Options,
+) -> Option<(LossName, String)> {
+    let (name, reason) = match sharing {
+        Sharing::Join { join, path } => {
+            let (name, reason) = loss_in_join(join, group, state)?;
+            (name, format!("{} {reason}", path.display()))
+        }
+        _ if options.to == Format::Redb && source.format() == Format::FastLog => {
+            (LossName::StateMachine, why_missing(state)?)
+        }
+        _ => return None,
+    };
+    Some((name, group.name().map_or(reason.clone(), |group| format!("group {group:?}: {reason}"))))
+}
+
+fn why_missing(state: &LogState) -> Option<String> {
+    let whereabouts = whereabouts(state);
+    if whereabouts == Some(Whereabouts::SplitOff) {
+        let reason = "the state machine was split off into a file of its own, and the program \
+                      would start without it";
+        return Some(reason.to_owned());
+    }
+    let claim = describe(&applied(state)?);
+    match whereabouts {
+        Some(Whereabouts::NoneExisted) => None,
+        Some(_) => Some(format!("{claim}, but their state was left behind in the old redb file")),
+        None => Some(format!(
+            "{claim}, and the log does not record whether their state was left behind in the old \
+             redb file"
+        )),
+    }
+}
+
+fn loss_in_join(join: &Join, group: &GroupId, state: &LogState) -> Option<(LossName, String)> {
+    let Some(in_file) = join.applied(group) else {
+        // If the joined keys still make a claim, it comes from the log.
+        let claim =
+            applied(state).filter(|_| whereabouts(state) != Some(Whereabouts::NoneExisted))?;
+        let reason = format!("does not confirm what the log records: {}", describe(&claim));
+        return Some((LossName::StateMachine, reason));
+    };
+    let before_first = state.bounds.and_then(|bounds| bounds.first().previous());
+    let purged = state.compacted.map(|id| id.index).or(before_first)?;
+    let snapshot = state.snapshot_id().map(|id| id.index);
+    let reached: LogIndex = in_file.index?.max(snapshot.unwrap_or_default());
+    (reached < purged).then(|| {
+        let reason = format!(
+            "is older than the log: {}, but the log is purged up to {purged}",
+            describe(&in_file)
+        );
+        (LossName::StaleStateMachine, reason)
+    })
+}
+
+fn describe(Applied { key, index, .. }: &Applied) -> String {
+    match index {
+        Some(index) => format!("the key {key} says that the entries up to {index} are applied"),
+        None => format!("the key {key} says that entries are applied"),
+    }
+}
