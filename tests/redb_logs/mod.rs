@@ -14,6 +14,7 @@ mod neighbours;
 mod other_formats;
 mod round_trip;
 mod schemas;
+mod shared_file;
 mod state_records;
 
 use std::path::Path;
