@@ -4,14 +4,17 @@ mod damaged_detection;
 mod detection;
 mod directory;
 mod dumps;
+mod encodings;
 mod fixtures;
 mod flags;
 mod holes;
 mod many_tables;
 mod members;
+mod neighbours;
 mod other_formats;
 mod round_trip;
 mod schemas;
+mod shared_file;
 mod state_records;
 
 use std::path::Path;

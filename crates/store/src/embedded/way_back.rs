@@ -8,6 +8,7 @@ use crate::codec::{Flavor, ValueCodec, stable_to_store, stable_value};
 use crate::embedded::rows::entry_at;
 use crate::embedded::{GroupLayout, Record, RedbTables};
 use crate::redb::note::RedbNote;
+use crate::redb::other_tables::{set_whereabouts, whereabouts};
 use crate::redb::{describe_group, interpret, origin, schemas};
 use crate::{
     Checked, Entries, Format, Heads, Level, Located, LogSource, Profile, RecordScan, SinkOptions,
@@ -161,7 +162,9 @@ impl<'s> WayBack<'s> {
                 state.stable.insert(layout.key(&state, record), value);
             }
         }
+        let other_tables = whereabouts(&state);
         (state.schema, state.note) = (Some(schema), note);
+        other_tables.into_iter().for_each(|known| set_whereabouts(&mut state, known));
         layout.settle(&mut state);
         Ok(Ok(Returning { state, layout }))
     }
