@@ -183,7 +183,8 @@ fn an_unknown_encoding_is_never_called_damage() {
             let raw = ["--redb-codec", "raw"];
             succeed(&["verify", log, raw[0], raw[1]]);
             let fastlog = migrate(&path, out, "fastlog", &[raw[0], raw[1], "--allow-loss", "term"]);
-            let back = migrate(&fastlog, path.with_extension("back"), "redb", &[]);
+            let back =
+                migrate(&fastlog, path.with_extension("back"), "redb", &["--allow-loss", "term"]);
             succeed(&["diff", log, text(&back), raw[0], raw[1]]);
             let state = succeed(&["inspect", "--state", text(&back), raw[0], raw[1]]);
             assert!(state.contains("  vote "), "{state}");
