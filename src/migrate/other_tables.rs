@@ -8,7 +8,6 @@ use std::time::Duration;
 use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::migrate::{Error, Options, Outcome, Plan, Source, TargetMaker, run_job};
 use crate::store::redb::other_tables::{Join, Progress, Split, log_only, other_keys};
-use crate::store::redb::schemas;
 use crate::store::target::{Sealed, Target};
 use crate::store::{Format, LogSink, Store, StoreError};
 use crate::vfs::{Clock, Fs, parent_of};
@@ -64,12 +63,7 @@ pub fn run_with_other_tables(
                 )
             })?;
             target.refuse_overlap(path)?;
-            options.sink.redb_format = Some(join.format());
-            // Another table may look like a log, so the comparison is told where the log is.
-            let schema = schemas::of_target(&options.sink);
-            if schema.known {
-                options.sink.redb.schema = Some(schema.name().to_owned());
-            }
+            join.adapt(&mut options.sink);
             (join.log(source.store)?, Sharing::Join { join, path: path.to_owned() }, path)
         }
     };

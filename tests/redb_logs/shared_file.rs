@@ -34,16 +34,14 @@ fn field_case() -> (TempDir, PathBuf) {
 }
 
 /// Migrates, and runs the commands that `migrate` suggests.
-fn migrate_and_check(from: &Path, to: &Path, flags: &[&str]) -> Value {
-    let (code, done) = migrate_after_dry_run(from, to, flags);
-    assert_eq!(code, 0, "{done}");
-    let next = done["next"].as_array().unwrap();
-    assert!(next.iter().any(|command| command.as_str().unwrap().starts_with("raftlog diff")));
-    for command in next {
-        let words: Vec<&str> = command.as_str().unwrap().split(' ').skip(1).collect();
-        support::succeed(&words);
+fn migrate_and_check(from: &Path, to: &Path, flags: &[&str]) {
+    let command = [&["migrate", text(from), text(to)], flags].concat();
+    support::succeed(&[&command[..], &["--dry-run"]].concat());
+    let (_, next) = support::expect_exit(0, &command);
+    assert!(next.contains("raftlog diff"), "{next}");
+    for (_, command) in next.lines().filter_map(|line| line.split_once("raftlog ")) {
+        support::succeed(&command.split(' ').collect::<Vec<_>>());
     }
-    done
 }
 
 /// A new path with this name, alone in a directory.
@@ -79,7 +77,7 @@ fn refused_for(loss: &str, from: &Path, to: &Path, flags: &[&str]) -> Value {
 }
 
 fn first_hint(error: &Value) -> &str {
-    error["hints"][0].as_str().unwrap_or_else(|| panic!("{error}"))
+    error["hint"].as_str().unwrap_or_else(|| panic!("{error}"))
 }
 
 fn log_id(index: u64) -> Vec<u8> {
@@ -409,9 +407,9 @@ fn keys_of_the_file_win_unless_the_log_cannot_continue_its_state() {
 
     let joined = join(&log, &current, place(&dir, "joined"));
     // The stale entries 1 to 30 are gone, and only the key differs.
-    let difference = support::json(1, &["diff", text(&current), text(&joined)]);
+    let difference = support::json(1, &["diff", "--json", text(&current), text(&joined)]);
     assert_eq!(difference["result"]["groups"][0]["only_a"], 30);
-    let difference = support::json(1, &["diff", text(&source), text(&joined)]);
+    let difference = support::json(1, &["diff", "--json", text(&source), text(&joined)]);
     assert_eq!(difference["result"]["first_difference"]["field"], "state:last_applied");
     support::succeed(&["diff", text(&source), text(&joined), "--ignore", "state:last_applied"]);
 }
@@ -470,8 +468,9 @@ fn a_file_that_is_in_use_damaged_or_missing_is_not_joined() {
     let database = redb::Database::open(&state).unwrap();
     assert_eq!(exit_with(&state), 11);
     drop(database);
-    assert_eq!(exit_with(&dir.path().join("missing")), exit_with(&log));
-    assert_eq!(exit_with(&log), support::run_json(&["verify", text(&back)]).0);
+    for no_redb_file in [dir.path().join("missing"), log.clone(), log.join("00000001.seg")] {
+        assert_eq!(exit_with(&no_redb_file), 10, "{no_redb_file:?}");
+    }
     // One value in an ordinary table, and two neighbouring values of a key in the multimap.
     let sound = fs::read(&state).unwrap();
     for value in [b"key 10500".to_vec(), [10_500u64, 10_501].map(u64::to_le_bytes).concat()] {
@@ -497,7 +496,10 @@ fn a_refused_split_writes_neither_target() {
     }
     let state = log.with_file_name("state");
     for (to, flag) in [("redb", "--other-tables-to"), ("fastlog", "--other-tables-from")] {
-        assert_eq!(migrate_after_dry_run(&source, &log, &["--to", to, flag, text(&state)]).0, 2);
+        support::expect_exit(
+            2,
+            &["migrate", text(&source), text(&log), "--to", to, flag, text(&state)],
+        );
     }
     let groups = place(&dir, "groups");
     fs::create_dir(&groups).unwrap();

@@ -18,7 +18,7 @@ use crate::redb::survey::survey;
 use crate::redb::tables::{Table, read_tables};
 use crate::{Level, RedbFormat, StoreError, fault_with_message, io_error};
 use raftlog_model::{Code, Fault, Severity};
-use raftlog_vfs::{FileKind, Fs, OpenMode};
+use raftlog_vfs::{Fs, OpenMode};
 
 const PAGE_NAME: &str = "a page of another table";
 /// The first byte of a row in a multimap table. The values of the key follow as a leaf, or are the
@@ -56,9 +56,6 @@ impl RedbFile {
             reason: "not a redb file".to_owned(),
             seen: Vec::new(),
         };
-        if fs.metadata(path).map_err(io_error("access", path))?.kind != FileKind::File {
-            return Err(not_redb());
-        }
         let file = fs.open(path, OpenMode::Read).map_err(io_error("open", path))?;
         let size_bytes = file.size().map_err(io_error("access", path))?;
         let mut bytes = [0; HEADER_BYTES];

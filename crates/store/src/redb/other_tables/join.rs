@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::btree::PageBuffer;
+use crate::detect::NO_SUCH_PATH;
 use crate::redb::discover::split_groups;
 use crate::redb::entries::EntryWalk;
 use crate::redb::layout::{KeyForm, Layout, Names, ValueForm};
@@ -21,9 +22,9 @@ use crate::redb::sink::{RedbSink, TargetSchema};
 use crate::redb::stable;
 use crate::redb::tables::Table;
 use crate::target::{Sealed, Target};
-use crate::{LogSink, RedbFormat, SinkOptions, Store, StoreError};
+use crate::{LogSink, RedbFormat, RedbSchema, SinkOptions, Store, StoreError, io_error};
 use raftlog_model::{Code, GroupId, IndexRange, LogState, StableMap};
-use raftlog_vfs::{Clock, Fs, Held};
+use raftlog_vfs::{Clock, FileKind, Fs, Held};
 
 /// A table with more rows holds data, and is not searched for the last applied index.
 const META_ROWS_MAX: u64 = 64;
@@ -65,8 +66,13 @@ impl Join {
             let what = "each group goes into a file of its own, so no file can take these tables";
             return Err(target.refused(what.to_owned(), "convert the log without this file"));
         }
-        if fs.metadata(path).is_err_and(|error| error.kind() == std::io::ErrorKind::NotFound) {
-            let (path, reason) = (path.to_owned(), "no such file".to_owned());
+        let reason = match fs.metadata(path) {
+            Ok(found) => (found.kind != FileKind::File).then_some("not a redb file"),
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Some(NO_SUCH_PATH),
+            Err(error) => return Err(io_error("access", path)(error)),
+        };
+        if let Some(reason) = reason {
+            let (path, reason) = (path.to_owned(), reason.to_owned());
             return Err(StoreError::NotFound { path, reason, seen: Vec::new() });
         }
         let lock = lock_file(fs.as_ref(), clock, path, lock_timeout)?;
@@ -112,6 +118,19 @@ impl Join {
     /// The file format, which the target gets too.
     pub fn format(&self) -> RedbFormat {
         self.file.format()
+    }
+
+    /// Adapts the options of the target: its file format, and how its log is found again among the
+    /// other tables.
+    pub fn adapt(&self, options: &mut SinkOptions) {
+        options.redb_format = Some(self.format());
+        let by_name = AssignedTables::new(self.schema, self.layout.clone(), &self.kept.tables);
+        if by_name.logs().next().is_some() {
+            // Another table is named like a log table, so only the contents can tell them apart.
+            options.redb = RedbSchema::default();
+        } else if self.schema.known {
+            options.redb.schema = Some(self.schema.name().to_owned());
+        }
     }
 
     /// Whether redb 2 wrote the file in format 3, and so can open the target too.
