@@ -1,0 +1,103 @@
+//! One node of the cluster.
+
+use std::io::Write;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use anyhow::{Result, bail};
+use openraft::storage::RaftLogStorage;
+use openraft::{Config, LogIdOptionExt, SnapshotPolicy};
+use raftlog_openraft::{LogStore, Postcard};
+use redb::Database;
+use tokio::sync::oneshot;
+
+use crate::machine::Machine;
+use crate::network::Network;
+use crate::redb_log::RedbLog;
+use crate::server::{self, Group};
+use crate::types::{Raft, Types};
+
+#[derive(Clone, Copy, clap::ValueEnum)]
+enum Store {
+    Redb,
+    Fastlog,
+}
+
+#[derive(clap::Args)]
+pub struct Options {
+    store: Store,
+    id: u64,
+    address: SocketAddr,
+    dir: PathBuf,
+}
+
+/// These two arms are all that differs between a node on redb and a node on FastLog.
+pub async fn run(options: Options) -> Result<()> {
+    let dir = &options.dir;
+    match options.store {
+        Store::Redb => {
+            let database = Database::create(dir.join("log.redb"))?;
+            let log = RedbLog::new(Arc::new(database), "logs", "meta")?;
+            run_on(log, &options).await
+        }
+        Store::Fastlog => {
+            let log = LogStore::<Types, Postcard>::builder(dir.join("log.fastlog"))
+                .redb_tables("logs", "meta") // for the way back of a log that was born here
+                .import_redb(dir.join("log.redb")) // first start only: copy, compare, rename
+                .open()
+                .await?;
+            run_on(log, &options).await
+        }
+    }
+}
+
+async fn run_on(mut log: impl RaftLogStorage<Types> + Clone, options: &Options) -> Result<()> {
+    let config = Config {
+        // openraft also gives up on an append after this time.
+        heartbeat_interval: 300,
+        election_timeout_min: 1000,
+        election_timeout_max: 2000,
+        install_snapshot_timeout: 10_000,
+        // Small numbers, so that a short run purges its log.
+        snapshot_policy: SnapshotPolicy::LogsSinceLast(200),
+        max_in_snapshot_log_to_keep: 200,
+        ..Config::default()
+    };
+    let config = Arc::new(config.validate()?);
+    let found = describe(&mut log).await?;
+    let machine = Machine::open(options.dir.join("state.bin"))?;
+    let network = Network { group: 0 };
+    let raft = Raft::new(options.id, config, network, log.clone(), machine.clone()).await?;
+    let listener = server::listen(options.address)?;
+    println!("{found}");
+
+    let mut metrics = raft.metrics();
+    tokio::select! {
+        result = server::serve(listener, vec![Group { raft: raft.clone(), machine }]) => result?,
+        _ = metrics.wait_for(|metrics| metrics.running_state.is_err()) => {
+            bail!("Raft stopped: {:?}", raft.metrics().borrow().running_state);
+        }
+        _ = end_of_input() => {}
+    }
+    raft.shutdown().await?;
+    let left = describe(&mut log).await?;
+    // The reader may be gone, which is no reason to panic.
+    _ = writeln!(std::io::stdout(), "{left}");
+    Ok(())
+}
+
+/// The story compares what a node leaves in one store with what it finds in the other.
+async fn describe(log: &mut impl RaftLogStorage<Types>) -> Result<String> {
+    let state = log.get_log_state().await?;
+    let (first, end) = (state.last_purged_log_id.next_index(), state.last_log_id.next_index());
+    let vote = log.read_vote().await?.map_or("none".into(), |vote| vote.to_string());
+    Ok(format!("entries {first}..{end}, vote {vote}"))
+}
+
+/// A node stops when its input closes, so it cannot outlive the process that started it.
+async fn end_of_input() {
+    let (closed, receiver) = oneshot::channel();
+    std::thread::spawn(|| closed.send(std::io::copy(&mut std::io::stdin(), &mut std::io::sink())));
+    _ = receiver.await;
+}

@@ -1,0 +1,153 @@
+//! The log store that the cluster starts with: postcard in two redb tables.
+//!
+//! It knows nothing of raftlog.
+
+use std::ops::RangeBounds;
+use std::sync::Arc;
+
+use anyhow::Result;
+use openraft::storage::{LogFlushed, RaftLogStorage};
+use openraft::{LogState, RaftLogReader};
+use redb::{Database, Durability, ReadableDatabase, ReadableTable};
+use redb::{TableDefinition, WriteTransaction};
+use serde::{Serialize, de::DeserializeOwned};
+use tokio::task::block_in_place;
+
+use crate::types::{Entry, LogId, StorageError, Types, Vote, read_failed, write_failed};
+
+#[derive(Clone)]
+pub struct RedbLog {
+    database: Arc<Database>,
+    logs: String,
+    meta: String,
+}
+
+impl RedbLog {
+    /// Keeps entries in the table `logs`, and `vote`, `committed` and `last_purged` in `meta`.
+    pub fn new(database: Arc<Database>, logs: &str, meta: &str) -> Result<RedbLog> {
+        let log = RedbLog { database, logs: logs.into(), meta: meta.into() };
+        log.write_synced(|transaction| {
+            transaction.open_table(log.logs())?;
+            transaction.open_table(log.meta())?;
+            Ok(())
+        })?;
+        Ok(log)
+    }
+
+    fn logs(&self) -> TableDefinition<'_, u64, &'static [u8]> {
+        TableDefinition::new(&self.logs)
+    }
+
+    fn meta(&self) -> TableDefinition<'_, &'static str, &'static [u8]> {
+        TableDefinition::new(&self.meta)
+    }
+
+    fn write(
+        &self,
+        durability: Durability,
+        change: impl FnOnce(&WriteTransaction) -> Result<()>,
+    ) -> Result<()> {
+        let mut transaction = self.database.begin_write()?;
+        transaction.set_durability(durability)?;
+        change(&transaction)?;
+        Ok(transaction.commit()?)
+    }
+
+    fn write_synced(&self, change: impl FnOnce(&WriteTransaction) -> Result<()>) -> Result<()> {
+        block_in_place(|| self.write(Durability::Immediate, change))
+    }
+
+    fn set(&self, transaction: &WriteTransaction, key: &str, value: impl Serialize) -> Result<()> {
+        transaction.open_table(self.meta())?.insert(key, &*postcard::to_stdvec(&value)?)?;
+        Ok(())
+    }
+
+    fn get<T: DeserializeOwned>(&self, key: &str) -> Result<Option<T>> {
+        let table = self.database.begin_read()?.open_table(self.meta())?;
+        Ok(table.get(key)?.map(|row| postcard::from_bytes(row.value())).transpose()?)
+    }
+
+    fn entries(&self, range: impl RangeBounds<u64>) -> Result<Vec<Entry>> {
+        let table = self.database.begin_read()?.open_table(self.logs())?;
+        let rows = table.range((range.start_bound().cloned(), range.end_bound().cloned()))?;
+        rows.map(|row| Ok(postcard::from_bytes(row?.1.value())?)).collect()
+    }
+
+    fn last_entry(&self) -> Result<Option<Entry>> {
+        let table = self.database.begin_read()?.open_table(self.logs())?;
+        Ok(table.last()?.map(|(_, row)| postcard::from_bytes(row.value())).transpose()?)
+    }
+}
+
+impl RaftLogReader<Types> for RedbLog {
+    async fn try_get_log_entries<R>(&mut self, range: R) -> Result<Vec<Entry>, StorageError>
+    where
+        R: RangeBounds<u64> + Send,
+    {
+        self.entries(range).map_err(read_failed)
+    }
+}
+
+impl RaftLogStorage<Types> for RedbLog {
+    type LogReader = RedbLog;
+
+    async fn get_log_reader(&mut self) -> RedbLog {
+        self.clone()
+    }
+
+    async fn get_log_state(&mut self) -> Result<LogState<Types>, StorageError> {
+        let last_purged_log_id = self.get("last_purged").map_err(read_failed)?;
+        let last = self.last_entry().map_err(read_failed)?.map(|entry| entry.log_id);
+        Ok(LogState { last_purged_log_id, last_log_id: last.or(last_purged_log_id) })
+    }
+
+    async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
+        self.write_synced(|transaction| self.set(transaction, "vote", vote)).map_err(write_failed)
+    }
+
+    async fn read_vote(&mut self) -> Result<Option<Vote>, StorageError> {
+        self.get("vote").map_err(read_failed)
+    }
+
+    async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
+        let Some(committed) = committed else { return Ok(()) };
+        // No sync: a node that loses its commit index learns it again from the leader.
+        self.write(Durability::None, |transaction| self.set(transaction, "committed", committed))
+            .map_err(write_failed)
+    }
+
+    async fn read_committed(&mut self) -> Result<Option<LogId>, StorageError> {
+        self.get("committed").map_err(read_failed)
+    }
+
+    async fn append<I>(&mut self, entries: I, done: LogFlushed<Types>) -> Result<(), StorageError>
+    where
+        I: IntoIterator<Item = Entry> + Send,
+    {
+        self.write_synced(|transaction| {
+            let mut table = transaction.open_table(self.logs())?;
+            for entry in entries {
+                table.insert(entry.log_id.index, &*postcard::to_stdvec(&entry)?)?;
+            }
+            Ok(())
+        })
+        .map_err(write_failed)?;
+        done.log_io_completed(Ok(()));
+        Ok(())
+    }
+
+    async fn truncate(&mut self, since: LogId) -> Result<(), StorageError> {
+        self.write_synced(|transaction| {
+            Ok(transaction.open_table(self.logs())?.retain_in(since.index.., |_, _| false)?)
+        })
+        .map_err(write_failed)
+    }
+
+    async fn purge(&mut self, last: LogId) -> Result<(), StorageError> {
+        self.write_synced(|transaction| {
+            transaction.open_table(self.logs())?.retain_in(..=last.index, |_, _| false)?;
+            self.set(transaction, "last_purged", last)
+        })
+        .map_err(write_failed)
+    }
+}

@@ -1,0 +1,93 @@
+//! What nodes and clients say to each other: postcard behind a length, over TCP.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use openraft::BasicNode;
+use openraft::raft::{AppendEntriesRequest, InstallSnapshotRequest, VoteRequest};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::TcpStream;
+
+use crate::types::{Put, Types};
+
+const LARGEST_MESSAGE: u32 = 64 << 20;
+
+/// Travels with the number of its Raft group. The story has only group 0.
+#[derive(Serialize, Deserialize)]
+pub enum Request {
+    // From peers. The answer is openraft's own result.
+    Append(AppendEntriesRequest<Types>),
+    Vote(VoteRequest<u64>),
+    Snapshot(InstallSnapshotRequest<Types>),
+    // From clients. The answer is a `Result<(), String>`.
+    Initialize(BTreeMap<u64, BasicNode>),
+    Join(u64, BasicNode),
+    Put(Put),
+    /// The answer is a [`Status`].
+    Status,
+    /// The answer is the node's whole map.
+    Values,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Status {
+    pub leads: bool,
+    pub term: u64,
+    pub applied: Option<u64>,
+    pub purged: Option<u64>,
+    pub snapshots_installed: u64,
+}
+
+pub struct Stream(BufReader<TcpStream>);
+
+impl Stream {
+    pub fn new(socket: TcpStream) -> io::Result<Stream> {
+        socket.set_nodelay(true)?;
+        Ok(Stream(BufReader::new(socket)))
+    }
+
+    pub async fn send(&mut self, message: &impl Serialize) -> io::Result<()> {
+        let mut frame = postcard::to_extend(message, vec![0; 4]).map_err(io::Error::other)?;
+        let length = u32::try_from(frame.len() - 4).map_err(io::Error::other)?;
+        frame[..4].copy_from_slice(&length.to_be_bytes());
+        self.0.write_all(&frame).await
+    }
+
+    pub async fn receive<T: DeserializeOwned>(&mut self) -> io::Result<T> {
+        let length = self.0.read_u32().await?;
+        if length > LARGEST_MESSAGE {
+            return Err(io::Error::other(format!("a message of {length} bytes is too long")));
+        }
+        let mut bytes = vec![0; length as usize];
+        self.0.read_exact(&mut bytes).await?;
+        postcard::from_bytes(&bytes).map_err(io::Error::other)
+    }
+}
+
+/// Connects when it is needed, and again after a failure.
+pub struct Connection {
+    address: String,
+    idle: Option<Stream>,
+}
+
+impl Connection {
+    pub fn new(node: &BasicNode) -> Connection {
+        Connection { address: node.addr.clone(), idle: None }
+    }
+
+    pub async fn call<T>(&mut self, group: usize, request: &Request) -> io::Result<T>
+    where
+        T: DeserializeOwned,
+    {
+        // A call that fails or times out drops the stream, so no later call gets its answer.
+        let mut stream = match self.idle.take() {
+            Some(stream) => stream,
+            None => Stream::new(TcpStream::connect(&self.address).await?)?,
+        };
+        stream.send(&(group, request)).await?;
+        let answer = stream.receive().await?;
+        self.idle = Some(stream);
+        Ok(answer)
+    }
+}
