@@ -44,6 +44,8 @@ pub struct Join {
     keys: BTreeMap<GroupId, (StableMap, Vec<Names>)>,
     /// The last applied index of a single log, if the state machine keeps it in a table of its own.
     applied_elsewhere: Option<Applied>,
+    /// Whether the target gets a log table. A program may create it only with its first entry.
+    gets_log_table: bool,
     _lock: Option<Box<dyn Held>>,
 }
 
@@ -88,7 +90,13 @@ impl Join {
             );
             return Err(target.refused(what, "name the file that holds this node's state machine"));
         }
-        let is_single = source.groups()?.len() == 1;
+        let (groups, mut gets_log_table) = (source.groups()?, false);
+        for group in &groups {
+            let state = source.state(group)?;
+            gets_log_table |=
+                state.bounds.is_some() || !target.had_no_table(&assigned.layout.logs.names, &state);
+        }
+        let is_single = groups.len() == 1;
         let applied_elsewhere = if is_single { find_applied(&file, &kept, schema)? } else { None };
         let kept = KeptTables::read(&file, kept, progress)?;
         let (mut keys, layout) = (BTreeMap::new(), assigned.layout);
@@ -111,6 +119,7 @@ impl Join {
             kept,
             keys,
             applied_elsewhere,
+            gets_log_table,
             _lock: lock,
         })
     }
@@ -128,7 +137,7 @@ impl Join {
         if by_name.logs().next().is_some() {
             // Another table is named like a log table, so only the contents can tell them apart.
             options.redb = RedbSchema::default();
-        } else if self.schema.known {
+        } else if self.schema.known && self.gets_log_table {
             options.redb.schema = Some(self.schema.name().to_owned());
         }
     }
