@@ -106,7 +106,7 @@ _raftlog() {
                     return 0
                     ;;
                 --redb-schema)
-                    COMPREPLY=($(compgen -W "raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term raw" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
                     return 0
                     ;;
                 --redb-logs-table)
@@ -118,7 +118,7 @@ _raftlog() {
                     return 0
                     ;;
                 --redb-codec)
-                    COMPREPLY=($(compgen -W "raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb raftpb eraftpb sorock blixard openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term raw" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb raftpb eraftpb sorock blixard openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
                     return 0
                     ;;
                 --redb-group-pattern)
@@ -246,7 +246,7 @@ _raftlog() {
                     return 0
                     ;;
                 --allow-loss)
-                    COMPREPLY=($(compgen -W "appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine" -- "${cur}"))
                     return 0
                     ;;
                 --accept)
@@ -254,7 +254,7 @@ _raftlog() {
                     return 0
                     ;;
                 --redb-schema)
-                    COMPREPLY=($(compgen -W "raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term raw" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
                     return 0
                     ;;
                 --redb-logs-table)
@@ -266,7 +266,7 @@ _raftlog() {
                     return 0
                     ;;
                 --redb-codec)
-                    COMPREPLY=($(compgen -W "raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb raftpb eraftpb sorock blixard openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term raw" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb raftpb eraftpb sorock blixard openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
                     return 0
                     ;;
                 --redb-group-pattern)
@@ -312,7 +312,7 @@ _raftlog() {
                     return 0
                     ;;
                 --redb-schema)
-                    COMPREPLY=($(compgen -W "raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term raw" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
                     return 0
                     ;;
                 --redb-logs-table)
@@ -324,7 +324,7 @@ _raftlog() {
                     return 0
                     ;;
                 --redb-codec)
-                    COMPREPLY=($(compgen -W "raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb raftpb eraftpb sorock blixard openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term raw" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb raftpb eraftpb sorock blixard openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
                     return 0
                     ;;
                 --redb-group-pattern)
@@ -400,7 +400,7 @@ _raftlog() {
                     return 0
                     ;;
                 --redb-schema)
-                    COMPREPLY=($(compgen -W "raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term raw" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
                     return 0
                     ;;
                 --redb-logs-table)
@@ -412,7 +412,7 @@ _raftlog() {
                     return 0
                     ;;
                 --redb-codec)
-                    COMPREPLY=($(compgen -W "raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb raftpb eraftpb sorock blixard openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term raw" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb raftpb eraftpb sorock blixard openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
                     return 0
                     ;;
                 --redb-group-pattern)
@@ -538,7 +538,7 @@ _raftlog() {
                     return 0
                     ;;
                 --redb-schema)
-                    COMPREPLY=($(compgen -W "raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term raw" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
                     return 0
                     ;;
                 --redb-logs-table)
@@ -550,7 +550,7 @@ _raftlog() {
                     return 0
                     ;;
                 --redb-codec)
-                    COMPREPLY=($(compgen -W "raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb raftpb eraftpb sorock blixard openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term raw" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb raftpb eraftpb sorock blixard openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
                     return 0
                     ;;
                 --redb-group-pattern)
@@ -603,7 +603,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__migrate)
-            opts="-q -v -h --group-of --from --to --group --unnamed --allow-loss --accept --durability --to-redb-schema --redb-format --time-form --dry-run --yes --alone --reading --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-q -v -h --group-of --from --to --group --unnamed --allow-loss --accept --other-tables-to --other-tables-from --durability --to-redb-schema --redb-format --time-form --dry-run --yes --alone --reading --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --lock-timeout --output --json --progress --quiet --verbose --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -626,11 +626,19 @@ _raftlog() {
                     return 0
                     ;;
                 --allow-loss)
-                    COMPREPLY=($(compgen -W "appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine" -- "${cur}"))
                     return 0
                     ;;
                 --accept)
                     COMPREPLY=($(compgen -W "R102 R105 R106 R107 R108 R109 R113 R118" -- "${cur}"))
+                    return 0
+                    ;;
+                --other-tables-to)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --other-tables-from)
+                    COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --durability)
@@ -638,7 +646,7 @@ _raftlog() {
                     return 0
                     ;;
                 --to-redb-schema)
-                    COMPREPLY=($(compgen -W "raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term raw" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
                     return 0
                     ;;
                 --redb-format)
@@ -654,7 +662,7 @@ _raftlog() {
                     return 0
                     ;;
                 --redb-schema)
-                    COMPREPLY=($(compgen -W "raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term raw" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
                     return 0
                     ;;
                 --redb-logs-table)
@@ -666,7 +674,7 @@ _raftlog() {
                     return 0
                     ;;
                 --redb-codec)
-                    COMPREPLY=($(compgen -W "raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb raftpb eraftpb sorock blixard openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term raw" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb raftpb eraftpb sorock blixard openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
                     return 0
                     ;;
                 --redb-group-pattern)
@@ -716,7 +724,7 @@ _raftlog() {
                     return 0
                     ;;
                 --redb-schema)
-                    COMPREPLY=($(compgen -W "raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term raw" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
                     return 0
                     ;;
                 --redb-logs-table)
@@ -728,7 +736,7 @@ _raftlog() {
                     return 0
                     ;;
                 --redb-codec)
-                    COMPREPLY=($(compgen -W "raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb raftpb eraftpb sorock blixard openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term raw" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb raftpb eraftpb sorock blixard openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
                     return 0
                     ;;
                 --redb-group-pattern)
@@ -778,7 +786,7 @@ _raftlog() {
                     return 0
                     ;;
                 --redb-schema)
-                    COMPREPLY=($(compgen -W "raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term raw" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
                     return 0
                     ;;
                 --redb-logs-table)
@@ -790,7 +798,7 @@ _raftlog() {
                     return 0
                     ;;
                 --redb-codec)
-                    COMPREPLY=($(compgen -W "raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb raftpb eraftpb sorock blixard openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term raw" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb raftpb eraftpb sorock blixard openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
                     return 0
                     ;;
                 --redb-group-pattern)
@@ -851,7 +859,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__runbook)
-            opts="-h --nodes --render --strays --keep --patience --in-use --color --help dkron-fastlog dkron-boltdb redb-to-fastlog consul-wal consul-boltdb nomad-wal nomad-boltdb vault-wal vault-boltdb"
+            opts="-h --nodes --render --strays --keep --patience --in-use --placeholder --color --help dkron-fastlog dkron-boltdb redb-to-fastlog consul-wal consul-boltdb nomad-wal nomad-boltdb vault-wal vault-boltdb"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -878,6 +886,10 @@ _raftlog() {
                     return 0
                     ;;
                 --in-use)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --placeholder)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1006,7 +1018,7 @@ _raftlog() {
                     return 0
                     ;;
                 --redb-schema)
-                    COMPREPLY=($(compgen -W "raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term raw" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
                     return 0
                     ;;
                 --redb-logs-table)
@@ -1018,7 +1030,7 @@ _raftlog() {
                     return 0
                     ;;
                 --redb-codec)
-                    COMPREPLY=($(compgen -W "raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb raftpb eraftpb sorock blixard openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term raw" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb raftpb eraftpb sorock blixard openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
                     return 0
                     ;;
                 --redb-group-pattern)
@@ -1072,7 +1084,7 @@ _raftlog() {
                     return 0
                     ;;
                 --redb-schema)
-                    COMPREPLY=($(compgen -W "raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term raw" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
                     return 0
                     ;;
                 --redb-logs-table)
@@ -1084,7 +1096,7 @@ _raftlog() {
                     return 0
                     ;;
                 --redb-codec)
-                    COMPREPLY=($(compgen -W "raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb raftpb eraftpb sorock blixard openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term raw" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb raftpb eraftpb sorock blixard openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
                     return 0
                     ;;
                 --redb-group-pattern)

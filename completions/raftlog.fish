@@ -102,6 +102,9 @@ openraft-bincode-term\t''
 openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-logs-table -d 'Table with the entries' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
@@ -122,6 +125,9 @@ openraft-bincode-term\t''
 openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
@@ -181,6 +187,9 @@ openraft-bincode-term\t''
 openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-logs-table -d 'Table with the entries' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
@@ -201,6 +210,9 @@ openraft-bincode-term\t''
 openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
@@ -256,7 +268,9 @@ hole\t''
 groups\t''
 superseded-records\t''
 payloads\t''
-other-tables\t''"
+other-tables\t''
+state-machine\t''
+stale-state-machine\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l accept -d 'Copy the log even if it breaks these rules' -r -f -a "R102\t''
 R105\t''
 R106\t''
@@ -265,6 +279,8 @@ R108\t''
 R109\t''
 R113\t''
 R118\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l other-tables-to -d 'Write everything in a redb source that is not the log into the new redb file FILE' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l other-tables-from -d 'Write everything in the redb file FILE that is not a log into DST too' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l durability -d 'Durability that a fastlog target opens with: -1 (low), 0 (mid), 1 (high)' -r -f -a "-1\t''
 0\t''
 1\t''"
@@ -297,6 +313,9 @@ openraft-bincode-term\t''
 openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-format -d 'File format of a redb target: 2 for programs on redb 2, 3 for newer ones [default: the format of the source, else 3]' -r -f -a "2\t''
 3\t''"
@@ -333,6 +352,9 @@ openraft-bincode-term\t''
 openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-logs-table -d 'Table with the entries' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
@@ -353,6 +375,9 @@ openraft-bincode-term\t''
 openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
@@ -389,7 +414,9 @@ hole\t''
 groups\t''
 superseded-records\t''
 payloads\t''
-other-tables\t''"
+other-tables\t''
+state-machine\t''
+stale-state-machine\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l accept -d 'Copy the log even if it breaks these rules' -r -f -a "R102\t''
 R105\t''
 R106\t''
@@ -427,6 +454,9 @@ openraft-bincode-term\t''
 openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-logs-table -d 'Table with the entries' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
@@ -447,6 +477,9 @@ openraft-bincode-term\t''
 openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
@@ -498,6 +531,9 @@ openraft-bincode-term\t''
 openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-logs-table -d 'Table with the entries' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
@@ -518,6 +554,9 @@ openraft-bincode-term\t''
 openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
@@ -589,6 +628,9 @@ openraft-bincode-term\t''
 openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-logs-table -d 'Table with the entries' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
@@ -609,6 +651,9 @@ openraft-bincode-term\t''
 openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
@@ -691,6 +736,9 @@ openraft-bincode-term\t''
 openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-logs-table -d 'Table with the entries' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
@@ -711,6 +759,9 @@ openraft-bincode-term\t''
 openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
@@ -763,6 +814,9 @@ openraft-bincode-term\t''
 openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-logs-table -d 'Table with the entries' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
@@ -783,6 +837,9 @@ openraft-bincode-term\t''
 openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
@@ -833,6 +890,9 @@ openraft-bincode-term\t''
 openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-logs-table -d 'Table with the entries' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
@@ -853,6 +913,9 @@ openraft-bincode-term\t''
 openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
@@ -916,6 +979,9 @@ openraft-bincode-term\t''
 openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-logs-table -d 'Table with the entries' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
@@ -936,6 +1002,9 @@ openraft-bincode-term\t''
 openraft-postcard\t''
 openraft-postcard-name\t''
 openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
@@ -965,6 +1034,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l strays -d 'F
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l keep -d 'For --strays: the name of the log to keep' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l patience -d 'For --strays: how long to wait for a log that is in use' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l in-use -d 'For the printed scripts: exit with 11 if a server has this log open' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l placeholder -d 'For the printed scripts: write a placeholder at LOG, so that the old program does not start' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"

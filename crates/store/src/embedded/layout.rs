@@ -156,9 +156,8 @@ impl GroupLayout {
             layout.confs = vec![RecordTables { names, key, value, label }].into();
         }
         let mut note = RedbNote::new(schema, &layout, tables.format.unwrap_or(schema.redb_format));
-        // Without a layout in the note, the way back knows that it has to ask for the tables.
         if tables.logs.is_none() && tables.records.is_none() && tables.schema.is_none() {
-            note.layout = None;
+            (note.layout, note.tables_unknown) = (None, true);
         }
         Ok((schema.name().to_owned(), note.write()))
     }

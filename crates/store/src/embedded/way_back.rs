@@ -109,7 +109,8 @@ impl<'s> WayBack<'s> {
         for group in groups.iter().filter(|group| chosen.is_none_or(|one| one == *group)) {
             let Ok(state) = self.store.state(group) else { continue };
             let Some(layout) = GroupLayout::in_store(&state, self.store, group) else { continue };
-            if layout.schema.known || RedbNote::read(&state.note).layout.is_some() {
+            // A log that was converted from another format has no program on redb that could miss it.
+            if state.schema.is_some() && !RedbNote::read(&state.note).tables_unknown {
                 continue;
             }
             let known = schemas::KNOWN.iter().filter(|schema| schema.codec == layout.codec());
@@ -208,6 +209,19 @@ impl Returning {
             _ => {}
         }
         Ok(found)
+    }
+
+    /// Notes the tables that the group lacked when it left redb, and now needs.
+    fn with_new_tables(&self, mut state: LogState) -> LogState {
+        let (tables, old) = (&self.layout.tables, RedbNote::read(&state.note));
+        let table_of = |key: &Vec<u8>| tables.confs.iter().find(|one| one.row_key(key).is_some());
+        let records = state.stable.keys().filter_map(table_of).map(|table| &table.names);
+        let mut note = old.clone();
+        records.chain(state.bounds.map(|_| &tables.logs.names)).for_each(|one| note.add_table(one));
+        if note != old {
+            state.note = note.write();
+        }
+        state
     }
 
     /// raft-rs learns where its log begins from the metadata of a snapshot. Adds that record, unless
@@ -311,6 +325,7 @@ impl LogSource for WayBack<'_> {
         match self.returning(group)? {
             Ok(returning) => returning
                 .state_in_redb(self.store, group)
+                .map(|state| returning.with_new_tables(state))
                 .map_err(|what| self.refusals(group).unwritable(&what)),
             Err(state) => Ok(state),
         }

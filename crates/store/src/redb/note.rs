@@ -29,6 +29,9 @@ pub struct RedbNote {
     /// What became of the rest of the file when the log left it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub other_tables: Option<Whereabouts>,
+    /// Whether a program created the log on FastLog, and did not name its redb tables.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub tables_unknown: bool,
 }
 
 impl RedbNote {
@@ -43,8 +46,8 @@ impl RedbNote {
     /// not valid UTF-8, the table that holds it gets byte keys, even if the schema specifies text
     /// keys.
     pub fn after_writing(mut self, schema: &Schema, stable: &StableMap) -> RedbNote {
-        // A redb file has no place for this fact.
-        self.other_tables = None;
+        // A redb file has no place for these facts.
+        (self.other_tables, self.tables_unknown) = (None, false);
         let mut layout = self.layout.clone().unwrap_or_else(|| schema.layout_for_new_log());
         // The layout that a reader can already derive from this note or from the schema's name. It
         // is `None` if the note has no layout and the schema has no fixed tables.
