@@ -1,4 +1,4 @@
-//! One run: a fresh cluster, and clients that each wait for a write before they send the next.
+//! A cluster on one store, and clients that each wait for a write before they send the next.
 
 use std::hash::{BuildHasher, RandomState};
 use std::path::Path;
@@ -19,7 +19,8 @@ use crate::wire::{Request, Status};
 pub const VALUE_BYTES: usize = 128;
 /// Few keys keep the snapshots small.
 const KEYS: usize = 100;
-const WARM_UP: Duration = Duration::from_millis(200);
+/// Lets the cluster that ran before come to rest.
+const WARM_UP: Duration = Duration::from_millis(30);
 
 pub struct Sample {
     /// Acknowledged writes a second.
@@ -28,47 +29,58 @@ pub struct Sample {
     pub syncs: Vec<f64>,
 }
 
-pub async fn run(
-    dir: &Path,
-    store: Store,
+pub struct Contender {
+    pub store: Store,
     groups: usize,
-    clients: usize,
-    time: Duration,
-) -> Result<Sample> {
-    let root = tempfile::Builder::new().prefix("kv-bench-").tempdir_in(dir)?;
-    let mut cluster = Cluster::new(root, 3)?;
-    let name = store.to_possible_value().context("a store without a name")?;
-    for id in 1..=3 {
-        cluster.start(id, &["bench-node", name.get_name(), &groups.to_string()]).await?;
-    }
-    // The leaders are spread over the nodes, where a client looks first.
-    let mut admin = Client::new(&cluster.nodes);
-    for group in 0..groups {
-        admin.tell(leader(group), group, &Request::Initialize(cluster.nodes.clone())).await?;
-    }
-    for group in 0..groups {
-        admin.tell_leader(group, &put(0)).await?;
+    cluster: Cluster,
+    /// Each is a client and its place: it takes the groups in turn.
+    writers: Vec<(Client, usize)>,
+}
+
+impl Contender {
+    pub async fn start(dir: &Path, store: Store, groups: usize, clients: usize) -> Result<Self> {
+        let root = tempfile::Builder::new().prefix("kv-bench-").tempdir_in(dir)?;
+        let mut cluster = Cluster::new(root, 3)?;
+        let name = store.to_possible_value().context("a store without a name")?;
+        for id in 1..=3 {
+            cluster.start(id, &["bench-node", name.get_name(), &groups.to_string()]).await?;
+        }
+        // The leaders are spread over the nodes, where a client looks first.
+        let mut admin = Client::new(&cluster.nodes);
+        for group in 0..groups {
+            admin.tell(leader(group), group, &Request::Initialize(cluster.nodes.clone())).await?;
+        }
+        for group in 0..groups {
+            admin.tell_leader(group, &put(0)).await?;
+        }
+        let writer = |number| (Client::new(&cluster.nodes), number * groups / clients);
+        let writers = (0..clients).map(writer).collect();
+        Ok(Contender { store, groups, cluster, writers })
     }
 
-    let writer = |number| (Client::new(&cluster.nodes), number * groups / clients);
-    let mut writers = (0..clients).map(writer).collect();
-    write_for(WARM_UP, &mut writers, groups).await?;
-    let before = syncs(&mut cluster).await?;
-    let start = Instant::now();
-    let writes = write_for(time, &mut writers, groups).await? as f64;
-    let rate = writes / start.elapsed().as_secs_f64();
-    let after = syncs(&mut cluster).await?;
+    pub async fn measure(&mut self, time: Duration) -> Result<Sample> {
+        write_for(WARM_UP, &mut self.writers, self.groups).await?;
+        let before = syncs(&mut self.cluster).await?;
+        let start = Instant::now();
+        let writes = write_for(time, &mut self.writers, self.groups).await? as f64;
+        let rate = writes / start.elapsed().as_secs_f64();
+        let after = syncs(&mut self.cluster).await?;
+        let each = after.iter().zip(before).map(|(after, before)| (after - before) as f64 / writes);
+        Ok(Sample { rate, syncs: each.collect() })
+    }
 
-    // An election would count against the store that happened to meet it.
-    for group in 0..groups {
-        let status: Status = admin.ask(leader(group), group, &Request::Status).await?;
-        ensure!(status.leads, "group {group} changed its leader; try a quieter machine");
+    pub async fn finish(mut self) -> Result<()> {
+        // An election would count against the store that happened to meet it.
+        let mut admin = Client::new(&self.cluster.nodes);
+        for group in 0..self.groups {
+            let status: Status = admin.ask(leader(group), group, &Request::Status).await?;
+            ensure!(status.leads, "group {group} changed its leader; try a quieter machine");
+        }
+        for id in 1..=3 {
+            self.cluster.kill(id).await?;
+        }
+        Ok(())
     }
-    for id in 1..=3 {
-        cluster.kill(id).await?;
-    }
-    let syncs = after.iter().zip(before).map(|(after, before)| (after - before) as f64 / writes);
-    Ok(Sample { rate, syncs: syncs.collect() })
 }
 
 fn leader(group: usize) -> u64 {
@@ -85,7 +97,7 @@ fn value(n: usize) -> String {
     (0..VALUE_BYTES / 16).map(|part| format!("{:016x}", random.hash_one((n, part)))).collect()
 }
 
-/// Each writer is a client and its place: it takes the groups in turn. Returns the count of writes.
+/// Returns the count of writes.
 async fn write_for(
     time: Duration,
     writers: &mut Vec<(Client, usize)>,

@@ -2,6 +2,8 @@
 //!
 //! Every store syncs each append and vote before it acknowledges them, and none syncs the commit
 //! index. Where a peer has a choice, both settings run, and the better one counts.
+//!
+//! The speed of a disk drifts, so the stores take short turns, and are compared within each round.
 
 mod measure;
 pub mod node;
@@ -14,16 +16,16 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 
-use measure::Sample;
+use measure::{Contender, Sample};
 use node::Store;
 
 #[derive(clap::Args)]
 pub struct Options {
     /// How often each store runs in each row
-    #[arg(long, default_value = "3")]
+    #[arg(long, default_value = "21")]
     rounds: NonZeroUsize,
-    /// How long one run is measured
-    #[arg(long, default_value_t = 1.5)]
+    /// How long one turn is measured
+    #[arg(long, default_value_t = 0.15)]
     seconds: f64,
     /// A directory on the disk to measure [default: beside this program, as /tmp may be memory]
     #[arg(long)]
@@ -49,20 +51,22 @@ pub async fn run(options: Options) -> Result<()> {
         samples: Vec::new(),
     });
 
-    for round in 0..options.rounds.get() {
-        for Row { groups, clients, samples } in &mut rows {
-            let mut stores = Store::choices(*groups);
+    for Row { groups, clients, samples } in &mut rows {
+        progress(&format!("measuring {groups} groups, {clients} clients"));
+        let mut contenders = Vec::new();
+        for store in Store::choices(*groups) {
+            let started = Contender::start(&dir, store, *groups, *clients).await;
+            contenders.push(started.context(store.label())?);
+        }
+        for _ in 0..options.rounds.get() {
+            for one in &mut contenders {
+                samples.push((one.store, one.measure(time).await.context(one.store.label())?));
+            }
             // No store always runs in the wake of the same other one.
-            if round % 2 == 1 {
-                stores.reverse();
-            }
-            for store in stores {
-                let run = format!("groups {groups}, clients {clients}, {}", store.label());
-                let sample = measure::run(&dir, store, *groups, *clients, time).await;
-                let sample = sample.with_context(|| run.clone())?;
-                progress(&format!("round {}: {run}: {:.0}", round + 1, sample.rate));
-                samples.push((store, sample));
-            }
+            contenders.reverse();
+        }
+        for one in contenders {
+            one.finish().await?;
         }
     }
     report::print(&rows, options.rounds.get(), time);

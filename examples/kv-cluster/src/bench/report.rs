@@ -19,14 +19,15 @@ pub fn print(rows: &[Row], rounds: usize, time: Duration) {
     );
     println!("|--:|--:|--:|--:|--:|--:|--:|");
     for row in rows {
-        let fastlog = row.best(&[Store::Fastlog]);
-        let (redb, raft_log) = (row.best(&Store::REDB), row.best(&Store::RAFT_LOG));
+        let (redb, raft_log) = (row.best(Store::REDB), row.best(Store::RAFT_LOG));
+        let rates = [Store::Fastlog, redb, raft_log].map(|store| cell(row.rate(store), 0));
+        let ratios = [redb, raft_log].map(|peer| cell(row.ratio(peer), 2));
         println!(
-            "| {} | {} | {fastlog:.0} | {redb:.0} | {raft_log:.0} | {:.2} | {:.2} |",
+            "| {} | {} | {} | {} |",
             row.groups,
             row.clients,
-            fastlog / redb,
-            fastlog / raft_log,
+            rates.join(" | "),
+            ratios.join(" | ")
         );
     }
 
@@ -44,7 +45,8 @@ pub fn print(rows: &[Row], rounds: usize, time: Duration) {
     println!("| Groups | Node 1 | Node 2 | Node 3 |");
     println!("|--:|--:|--:|--:|");
     for row in rows.iter().filter(|row| row.clients == 1) {
-        let syncs = |node: usize| cell(row.median(Store::Fastlog, |sample| sample.syncs[node]), 2);
+        let syncs =
+            |node: usize| cell(median(row.of(Store::Fastlog).map(|one| one.syncs[node])), 2);
         println!("| {} | {} | {} | {} |", row.groups, syncs(0), syncs(1), syncs(2));
     }
 }
@@ -53,20 +55,34 @@ fn cell(value: Option<f64>, decimals: usize) -> String {
     value.map_or("-".into(), |value| format!("{value:.decimals$}"))
 }
 
+fn median(values: impl Iterator<Item = f64>) -> Option<f64> {
+    let mut values: Vec<f64> = values.collect();
+    values.sort_by(f64::total_cmp);
+    let lower = values.len().checked_sub(1)? / 2;
+    Some(values[lower].midpoint(values[values.len() / 2]))
+}
+
 impl Row {
-    fn median(&self, store: Store, figure: impl Fn(&Sample) -> f64) -> Option<f64> {
-        let samples = self.samples.iter().filter(|(sampled, _)| *sampled == store);
-        let mut values: Vec<f64> = samples.map(|(_, sample)| figure(sample)).collect();
-        values.sort_by(f64::total_cmp);
-        let lower = values.len().checked_sub(1)? / 2;
-        Some(values[lower].midpoint(values[values.len() / 2]))
+    /// The samples of a store, round by round.
+    fn of(&self, store: Store) -> impl Iterator<Item = &Sample> {
+        self.samples.iter().filter(move |(sampled, _)| *sampled == store).map(|(_, sample)| sample)
     }
 
     fn rate(&self, store: Store) -> Option<f64> {
-        self.median(store, |sample| sample.rate)
+        median(self.of(store).map(|sample| sample.rate))
     }
 
-    fn best(&self, stores: &[Store]) -> f64 {
-        stores.iter().filter_map(|store| self.rate(*store)).fold(0.0, f64::max)
+    /// FastLog's rate divided by that of `peer` in the same round.
+    fn ratio(&self, peer: Store) -> Option<f64> {
+        median(self.of(Store::Fastlog).zip(self.of(peer)).map(|(own, peer)| own.rate / peer.rate))
+    }
+
+    /// The setting of a peer that does better against FastLog.
+    fn best(&self, [one, other]: [Store; 2]) -> Store {
+        if self.ratio(other).is_some_and(|ratio| Some(ratio) < self.ratio(one)) {
+            other
+        } else {
+            one
+        }
     }
 }
