@@ -64,7 +64,7 @@ fn the_conversion_and_rollback_scripts_run_verbatim() {
     assert_eq!(code, 0, "{out}\n{err}");
     assert!(out.contains("converted through index 613"), "{out}");
     assert_eq!(fs::read(backups.join("node.redb")).expect("old log"), original);
-    assert!(!data.join("raft/raft.db").exists());
+    assert!(redb::Database::open(data.join("raft/raft.db")).is_err(), "the old program stops");
 
     let (code, out, err) = result_of(&run_script(rollback, &data, &backups));
     assert_eq!(code, 0, "{out}\n{err}");

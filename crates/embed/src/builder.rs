@@ -8,8 +8,10 @@ use crate::groups::Log;
 use crate::{Adapter, Error, Groups, Program, import};
 use raftlog_fastlog::policy::Strategy;
 use raftlog_fastlog::{FastLog, Memory, Options};
+use raftlog_model::LogState;
 use raftlog_store::RedbFormat;
 use raftlog_store::embedded::{GroupLayout, Record, RedbTables};
+use raftlog_store::redb::other_tables::{Whereabouts, set_whereabouts};
 use raftlog_vfs::os::{OsClock, OsFs};
 use raftlog_vfs::{Clock, Fs, Vfs};
 
@@ -144,6 +146,11 @@ impl Settings {
         }
         let (schema, note) =
             GroupLayout::describe(program.codec, &self.tables).map_err(Error::Settings)?;
+        let mut new_group = LogState { schema: Some(schema.clone()), note, ..LogState::default() };
+        if self.other_tables.is_some() {
+            // A node that joins later needs its state machine on the way back as much as the others.
+            set_whereabouts(&mut new_group, Whereabouts::SplitOff);
+        }
         let old_log = self.old_log.as_deref();
         old_log.map(|old| import::take_over(&self, &program, old)).transpose()?;
         let options = Options { strategy: Some(Strategy::MemFirst), ..self.options };
@@ -151,6 +158,6 @@ impl Settings {
         let engine = FastLog::open_or_create(vfs, Arc::clone(&self.clock), &self.path, &options)?;
         old_log.map(|old| import::occupy(&self, old)).transpose()?;
         let schema = program.schema_name(schema, program.codec);
-        Ok(Arc::new(Log::new(engine, program, (schema, note), self)))
+        Ok(Arc::new(Log::new(engine, program, (schema, new_group.note), self)))
     }
 }

@@ -4,10 +4,11 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 
 use crate::builder::Settings;
+use crate::program::missing_record;
 use crate::{Adapter, Error, Group, Program};
 use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::{Batch, Counters, FastLog};
-use raftlog_model::{GroupId, SharedBytes};
+use raftlog_model::{GroupId, HardState, SharedBytes};
 use raftlog_store::embedded::{GroupLayout, Record};
 
 /// How many names of groups an error lists.
@@ -77,18 +78,19 @@ impl Log {
         let mut state = self.engine().state(number).unwrap_or_default();
         let layout = program.layout(path, &state)?;
         let group = Group::new(Arc::clone(self), number, layout.clone());
-        program.check_record(
-            path,
-            Record::Vote,
-            group.record(Record::Vote)?.as_deref(),
-            program.vote,
-        )?;
-        program.check_record(
-            path,
-            Record::Purged,
-            group.record(Record::Purged)?.as_deref(),
-            program.purged,
-        )?;
+        let (vote, purged) = (group.record(Record::Vote)?, group.record(Record::Purged)?);
+        let vote = program.check_record(path, Record::Vote, vote.as_deref(), program.vote)?;
+        let purged =
+            program.check_record(path, Record::Purged, purged.as_deref(), program.purged)?;
+        if let Some(missing) = missing_record(&state, &layout, (vote.as_ref(), purged.flatten()))
+            && layout.may_lack_records(&state)
+        {
+            let what = format!(
+                "{missing}. The redb log may have had it under a key that raftlog does not know; \
+                 `raftlog inspect --state` shows the keys"
+            );
+            return Err(Error::Import { path: path.clone(), what });
+        }
         for index in state.bounds.into_iter().flat_map(|bounds| [bounds.first(), bounds.last()]) {
             if let Some(entry) = self.engine().read(number, index)? {
                 program.check_entry(path, &layout, &entry)?;
@@ -96,6 +98,10 @@ impl Log {
         }
         // What the group does not record yet. The next sync makes it durable.
         let mut batch = Batch::new();
+        if let Some(vote) = vote.filter(|_| state.hard.term.is_none()) {
+            // `raftlog migrate` cannot read the term in a codec of the program's own.
+            batch.hard_state(number, &HardState { commit: state.hard.commit, ..vote })?;
+        }
         if state.schema.is_none() {
             let (schema, note) = self.description.clone();
             batch.name_group(number, id, Some(&schema), &note)?;

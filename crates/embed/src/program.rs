@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::{Error, Group};
-use raftlog_model::{Entry, HardState, LogId, LogState};
+use raftlog_model::{Entry, HardState, IndexRange, LogId, LogIndex, LogState};
 use raftlog_store::codec::{Encoding, ValueCodec};
 use raftlog_store::embedded::{GroupLayout, Record};
 
@@ -61,12 +61,25 @@ impl Program {
         }
     }
 
+    /// Postcard and bincode 2 encode numbers below 128 alike.
+    fn may_be_taken_for(&self, codec: ValueCodec) -> bool {
+        let is_alike = |encoding| matches!(encoding, Encoding::Postcard | Encoding::Bincode2);
+        self.encoding.is_some_and(is_alike)
+            && matches!(codec, ValueCodec::Openraft(encoding, _) if is_alike(encoding))
+    }
+
     /// The layout of a group, unless the group records another codec.
     pub(crate) fn layout(&self, path: &Path, state: &LogState) -> Result<GroupLayout, Error> {
         let Some(schema) = &state.schema else { return Ok(GroupLayout::in_codec(self.codec)) };
         let found = match (GroupLayout::own_codec(state), GroupLayout::of(state)) {
             (Some(name), _) if name != self.name => format!("one in {name}"),
             (_, Some(layout)) if self.may_read(layout.codec()) => return Ok(layout),
+            (_, Some(layout)) if self.may_be_taken_for(layout.codec()) => format!(
+                "one in {}. A short log looks the same in both: if this one was converted, convert \
+                 it again with `--redb-codec {}`",
+                layout.codec().as_str(),
+                self.codec.as_str()
+            ),
             (_, Some(layout)) => format!("one in {}", layout.codec().as_str()),
             (_, None) => format!("one with the schema {}", schema.escape_debug()),
         };
@@ -102,4 +115,21 @@ impl Program {
             self.other_codec(path, format!("{what} that does not decode: {why}"))
         })
     }
+}
+
+/// Says which record a log with these entries must have, but lacks.
+pub(crate) fn missing_record(
+    state: &LogState,
+    layout: &GroupLayout,
+    (vote, purged): (Option<&HardState>, Option<LogId>),
+) -> Option<String> {
+    // Only the first entry of a new cluster is written before a vote.
+    if vote.is_none() && state.bounds.is_some_and(|bounds| bounds.last() > LogIndex(1)) {
+        return Some("expected a vote beside the entries, found none".to_owned());
+    }
+    let first = state.bounds.map(IndexRange::first).filter(|first| *first > LogIndex(1))?;
+    let is_missing = purged.is_none() && !matches!(layout.codec(), ValueCodec::Protobuf(_));
+    is_missing.then(|| {
+        format!("expected the last purged entry, since the log begins at {first}, but found none")
+    })
 }

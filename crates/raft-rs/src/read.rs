@@ -126,6 +126,11 @@ impl Storage for LogStore {
     }
 
     fn snapshot(&self, request_index: u64, to: u64) -> raft::Result<Snapshot> {
+        // Such a program kept the data elsewhere. A follower would install an empty state.
+        let record = self.group.record(Record::Snapshot).map_err(failed)?;
+        if decode::<SnapshotMetadata>(&record.unwrap_or_default()).is_ok() {
+            return Err(StorageError::SnapshotTemporarilyUnavailable.into());
+        }
         let snapshot = self.stored_snapshot().map_err(failed)?;
         let metadata = snapshot.get_metadata();
         let members = metadata.get_conf_state();

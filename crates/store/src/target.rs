@@ -124,6 +124,7 @@ impl Target {
             Some(name) => parent.join(name),
             None => parent,
         };
+        self.refuse_placeholder_of_other(&source)?;
         let mut partial = path.clone().into_os_string();
         partial.push(PARTIAL_SUFFIX);
         let what = if path == source {
@@ -196,6 +197,26 @@ impl Target {
             Ok(_) => Ok(true),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
             Err(error) => Err(io_error("access", path)(error)),
+        }
+    }
+
+    /// Refuses to replace the placeholder of a FastLog that still exists and is not `source`.
+    fn refuse_placeholder_of_other(&self, source: &Path) -> Result<(), StoreError> {
+        if !self.replaces_placeholder()? {
+            return Ok(());
+        }
+        let own = placeholder::read(self.fs.as_ref(), &self.path)?;
+        match own.filter(|own| self.fs.canonicalize(own).is_ok_and(|own| !own.starts_with(source)))
+        {
+            None => Ok(()),
+            Some(own) => Err(StoreError::Refused {
+                path: self.path.clone(),
+                what: format!(
+                    "this is the place of {}, but the source is another log",
+                    own.display()
+                ),
+                way_out: "convert that log, or move it away first".to_owned(),
+            }),
         }
     }
 

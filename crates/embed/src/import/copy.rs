@@ -4,8 +4,9 @@ use std::ops::ControlFlow;
 use std::path::Path;
 
 use crate::builder::Settings;
+use crate::program::missing_record;
 use crate::{Error, Program};
-use raftlog_model::{Entry, Fault, GroupId, IndexRange, LogIndex, LogState, Severity};
+use raftlog_model::{Entry, Fault, GroupId, IndexRange, LogState, Severity};
 use raftlog_store::codec::ValueCodec;
 use raftlog_store::embedded::{GroupLayout, Record, fold_records};
 use raftlog_store::fastlog::{FastLogSink, FastLogStore};
@@ -102,19 +103,10 @@ impl<'s> Source<'s> {
         let purged = program
             .check_record(path, Record::Purged, record(Record::Purged), program.purged)?
             .flatten();
-        let next = "Name its table with `redb_tables`; `raftlog inspect --state` shows the keys that raftlog finds";
-        // Only the first entry of a new cluster is written before a vote.
-        if vote.is_none() && state.bounds.is_some_and(|bounds| bounds.last() > LogIndex(1)) {
-            return Err(
-                self.refused(format!("expected a vote beside the entries, found none. {next}"))
-            );
-        }
-        let first = state.bounds.map(IndexRange::first).filter(|first| *first > LogIndex(1));
-        if let Some(first) =
-            first.filter(|_| purged.is_none() && !matches!(layout.codec(), ValueCodec::Protobuf(_)))
-        {
+        if let Some(missing) = missing_record(&state, &layout, (vote.as_ref(), purged)) {
             return Err(self.refused(format!(
-                "expected the last purged entry, since the log begins at {first}, but found none. {next}"
+                "{missing}. Name its table with `redb_tables`; `raftlog inspect --state` shows the \
+                 keys that raftlog finds"
             )));
         }
         if layout.codec() == ValueCodec::Raw {
@@ -223,7 +215,7 @@ impl<'s> Source<'s> {
     }
 }
 
-/// Opens the old log with the tables that its contents show. If that finds no log in the program's
+/// Opens the old log with the tables that its entries show. If that finds no log in the program's
 /// codec, opens it with the program's codec and tables: a young log can look like another codec.
 fn open_as_program(
     settings: &Settings,
@@ -242,29 +234,41 @@ fn open_as_program(
         store.groups().is_ok_and(|groups| groups.iter().all(fits))
     };
     let tables = &settings.tables;
-    // Types that raftlog cannot read may look like others that it can, so nothing is guessed then.
-    let may_guess =
-        program.codec != ValueCodec::Raw || (tables.logs.is_none() && tables.schema.is_none());
-    let found = match may_guess.then(|| open_with(RedbSchema::default())) {
-        Some(Ok(store)) if is_in_codec(store.as_ref()) => return Ok(store),
-        found => found,
-    };
     let (pattern, name) =
         tables.logs.clone().map_or((None, None), |logs| match logs.contains("{}") {
             true => (Some(logs), None),
             false => (None, Some(logs)),
         });
-    let given = open_with(RedbSchema {
-        schema: tables.schema.clone(),
-        logs_table: name,
-        group_pattern: pattern,
-        conf_table: tables.records.clone(),
-        codec: Some(program.codec),
-        file_pattern: None,
-    });
-    // A log in another codec gets the more helpful error when its groups are read.
-    Ok(match found {
-        Some(Ok(store)) => given.unwrap_or(store),
-        _ => given?,
+    let open_given = || {
+        open_with(RedbSchema {
+            schema: tables.schema.clone(),
+            logs_table: name.clone(),
+            group_pattern: pattern.clone(),
+            conf_table: tables.records.clone(),
+            codec: Some(program.codec),
+            file_pattern: None,
+        })
+    };
+    // Types that raftlog cannot read may look like others that it can, so nothing is guessed then.
+    let is_raw_and_named =
+        program.codec == ValueCodec::Raw && (tables.logs.is_some() || tables.schema.is_some());
+    if is_raw_and_named {
+        return Ok(open_given()?);
+    }
+    if let Some(Ok(store)) = tables.logs.is_some().then(open_given)
+        && is_in_codec(store.as_ref())
+        && store
+            .groups()?
+            .iter()
+            .all(|group| store.state(group).is_ok_and(|state| state.bounds.is_none()))
+    {
+        // Without entries, the contents say less than the program does.
+        return Ok(store);
+    }
+    Ok(match open_with(RedbSchema::default()) {
+        Ok(store) if is_in_codec(store.as_ref()) => store,
+        // A log in another codec gets the more helpful error when its groups are read.
+        Ok(store) => open_given().unwrap_or(store),
+        Err(_) => open_given()?,
     })
 }

@@ -120,7 +120,15 @@ impl<'f> Files<'f> {
         if !self.exists(&copy)? {
             return Ok(());
         }
-        if self.exists(path)? && !self.holds_data(path)? {
+        if self.holds_data(path)? {
+            let what = format!(
+                "expected either this or {}, which an import left, but found both. Move away the \
+                 one that the node did not use last",
+                copy.display()
+            );
+            return Err(Error::Import { path: path.to_owned(), what });
+        }
+        if self.exists(path)? {
             self.discard(path)?;
         }
         self.0.rename_new(&copy, path).map_err(failed("rename to", path))?;

@@ -5,6 +5,7 @@ use crate::embedded::rows::entry_at;
 use crate::redb::StateRecord;
 use crate::redb::layout::{KeyForm, Layout, Names, RecordTables, ValueForm};
 use crate::redb::note::RedbNote;
+use crate::redb::other_tables::Whereabouts;
 use crate::redb::schemas::{self, Schema};
 use crate::{LogSource, RedbFormat};
 use raftlog_model::{GroupId, LogState, SharedBytes};
@@ -146,6 +147,13 @@ impl GroupLayout {
             }
             Some((name, None)) => return Err(format!("there is no schema {name:?}")),
         };
+        if let (Some(logs), Some(records)) = (&tables.logs, &tables.records)
+            && logs.contains("{}") != records.contains("{}")
+        {
+            return Err(format!(
+                "each group needs both its tables, but only one of {logs:?} and {records:?} has {{}}"
+            ));
+        }
         let mut layout = schema.layout_for_new_log();
         if let Some(logs) = &tables.logs {
             layout.logs.names = Names::of_pattern(logs);
@@ -164,6 +172,12 @@ impl GroupLayout {
 
     pub(super) fn record_of(&self, key: &[u8]) -> Option<Record> {
         Record::of(key, &self.tables.confs)
+    }
+
+    /// Whether a conversion may have missed a record, because it had a key that raftlog does not know.
+    pub fn may_lack_records(&self, state: &LogState) -> bool {
+        RedbNote::read(&state.note).other_tables == Some(Whereabouts::SplitOff)
+            || state.stable.keys().any(|key| self.record_of(key).is_none())
     }
 
     /// The stable key of a record: the one that the group has, or else the schema's usual one.

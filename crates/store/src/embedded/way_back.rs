@@ -102,7 +102,7 @@ impl<'s> WayBack<'s> {
     /// # Errors
     /// `Refused`, with the schemas that fit; the store's errors.
     pub fn refuse_unknown_tables(&self, chosen: Option<&GroupId>) -> Result<(), StoreError> {
-        if self.tables.schema.is_some() || self.tables.logs.is_some() {
+        if self.tables.schema.is_some() || self.names_tables() {
             return Ok(());
         }
         let groups = self.store.groups()?;
@@ -125,6 +125,11 @@ impl<'s> WayBack<'s> {
         Ok(())
     }
 
+    /// Whether the options name both tables.
+    fn names_tables(&self) -> bool {
+        self.tables.logs.is_some() && self.tables.records.is_some()
+    }
+
     fn refusals(&self, group: &GroupId) -> Refusals {
         let file = self.store.files().first().map(|file| file.path.as_path());
         Refusals {
@@ -145,7 +150,8 @@ impl<'s> WayBack<'s> {
         let Some(layout) = wanted.clone().or(own.clone()) else { return Ok(Err(state)) };
         let has_tables = layout.schema.known || RedbNote::read(&state.note).layout.is_some();
         let is_own = own.as_ref().is_some_and(|own| own.schema.name() == layout.schema.name());
-        if is_own && has_tables {
+        // The operator's names win over those that the log records.
+        if is_own && has_tables && !(self.is_strict && self.names_tables()) {
             state.schema = Some(layout.schema.name().to_owned());
             return Ok(Ok(Returning { layout: own.unwrap_or(layout), state }));
         }
@@ -154,7 +160,9 @@ impl<'s> WayBack<'s> {
         let tables =
             RedbTables { schema, format: self.tables.format.or(format), ..self.tables.clone() };
         let described = GroupLayout::describe(layout.codec(), &tables);
-        let (schema, note) = described.map_err(|what| self.refusals(group).unwritable(&what))?;
+        let way_out = "name the tables as the program does; {} stands for the group";
+        let (schema, note) =
+            described.map_err(|what| self.refusals(group).refused(&what, way_out))?;
         let layout = GroupLayout::new(layout.schema, &note);
         let own = own.unwrap_or_else(|| GroupLayout::in_codec(layout.codec()));
         // A known project reads its own keys. Any other keeps those that the log has.

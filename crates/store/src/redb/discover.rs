@@ -96,6 +96,11 @@ fn find_by_contents(pages: &Pages, tables: &[Table]) -> Result<AssignedTables, S
             None => {}
         }
     }
+    // A node that has only voted, or has just installed a snapshot, has an empty log table. Its
+    // records then show the codec, but must not make it a project whose log table has another name.
+    if let Some(found) = found.as_ref().filter(|_| logs.is_empty()) {
+        logs.extend(empty_logs_beside(found).map(|table| (table.clone(), found.schema.codec)));
+    }
     look_alike::unify(&mut logs);
     let not_found = || {
         unknown::refuse_wholly_unknown(pages, tables)?;
@@ -124,6 +129,7 @@ fn find_by_contents(pages: &Pages, tables: &[Table]) -> Result<AssignedTables, S
         (Some(found), []) if found.logs().next().is_none() && has_rows(&found.others) => {
             not_found()
         }
+        (Some(found), []) if empty_logs_beside(&found).next().is_some() => not_found(),
         (Some(found), []) => Ok(found),
         (None, []) => not_found(),
         (None, logs) => match logs_of_one_store(pages, tables, logs)? {
@@ -151,6 +157,16 @@ fn several_logs(
         candidates: known.chain(others).collect(),
         by: Choice::Table,
     }
+}
+
+/// If the log table of a project is missing: the empty tables with the name and the types of a log.
+fn empty_logs_beside(project: &AssignedTables) -> impl Iterator<Item = &Table> {
+    let lacks_log = project.logs().next().is_none();
+    project.others.iter().filter(move |table| {
+        let is_like_log =
+            is_named_as_a_log(&table.name) && as_log(table, project.schema.codec).is_some();
+        lacks_log && table.definition.rows == 0 && is_like_log
+    })
 }
 
 fn has_rows(tables: &[Table]) -> bool {

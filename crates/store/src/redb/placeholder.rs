@@ -15,8 +15,8 @@ use std::path::{Path, PathBuf};
 
 use crate::detect::bytes_at;
 use crate::redb::format::MAGIC;
-use crate::target::{PartialTarget, Target};
-use crate::{StoreError, io_error};
+use crate::target::{PartialTarget, Target, remove_tree};
+use crate::{StoreError, io_error, with_suffix};
 use raftlog_vfs::{Fs, parent_of};
 
 /// The size of a placeholder, unless the path in it is too long for that.
@@ -73,6 +73,8 @@ pub(crate) fn locate(fs: &dyn Fs, path: &Path, written: &Path) -> PathBuf {
 pub fn create(target: Target, fastlog: &Path) -> Result<(), StoreError> {
     let resolve = |path: &Path| target.fs().canonicalize(path).map_err(io_error("resolve", path));
     let (dir, fastlog) = (resolve(parent_of(target.path()))?, resolve(fastlog)?);
+    // Beside a placeholder, the copy of an interrupted import would count as complete.
+    remove_tree(target.fs().as_ref(), &with_suffix(&fastlog, ".importing"))?;
     let mut relative = PathBuf::new();
     for ancestor in dir.ancestors() {
         if let Ok(below) = fastlog.strip_prefix(ancestor) {
