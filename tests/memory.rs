@@ -106,7 +106,7 @@ fn assert_small_memory(store: &Path, case: &str, reader: Reader, exit_codes: &[i
 }
 
 /// Exit codes that are possible for a damaged store.
-const EXIT_CODES: [i32; 4] = [0, 1, 3, 4];
+const EXIT_CODES: [i32; 5] = [0, 1, 3, 4, 15];
 
 #[test]
 fn a_log_larger_than_the_memory_limit_is_read_within_the_limit() {
@@ -277,5 +277,5 @@ fn a_d_engine_log_that_repeats_an_entry_is_read_within_the_limit() {
     let entry = [0, 0, 0, 0, 0, 0, 0, 8, 0x08, 1, 0x10, 1, 0x1a, 2, 0x0a, 0];
     fs::write(dir.path().join("logs/log.data"), entry.repeat(400_000)).expect("written");
     let (code, peak) = measure(&["verify", support::text(dir.path())], &dir.path().join("none"));
-    assert!(code == 1 && peak < RESIDENT_MAX_KIB, "exit code {code}, {peak} KiB");
+    assert!(code == 3 && peak < RESIDENT_MAX_KIB, "exit code {code}, {peak} KiB");
 }

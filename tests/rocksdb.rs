@@ -634,8 +634,8 @@ fn a_table_with_an_unknown_feature_is_damaged_only_if_its_checksum_is_wrong() {
             replace_footer(table, &[0, u8::try_from(block.len() - 1).expect("small")], 2);
             block.len()
         }),
-        ("found 7", |table| {
-            let at = replace_footer(table, &[0x3e, 0, 0x7a, 0], 7);
+        ("found 8", |table| {
+            let at = replace_footer(table, &[0x3e, 0, 0x7a, 0], 8);
             let crc = masked_crc(&table[at..]);
             table[at + 5..][..4].copy_from_slice(&crc);
             at + 5

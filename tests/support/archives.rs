@@ -15,8 +15,16 @@ pub fn inflated(path: &Path) -> Vec<u8> {
 /// Finds the fixture `name` in one of several `fixtures/` subdirectories and unpacks it into `dir`.
 pub fn unpack(name: &str, dir: &Path) {
     let archive = |folder: &str| super::fixtures().join(folder).join(format!("{name}.tar.gz"));
-    let folders =
-        ["boltdb", "snapshots", "raft-fastlog", "raft-wal", "field", "unread", "embedding"];
+    let folders = [
+        "boltdb",
+        "snapshots",
+        "raft-fastlog",
+        "raft-wal",
+        "field",
+        "unread",
+        "embedding",
+        "owners",
+    ];
     if let Some(tar) = folders.map(archive).into_iter().find(|tar| tar.is_file()) {
         tar::Archive::new(&inflated(&tar)[..]).unpack(dir).expect("unpack");
     } else {

@@ -392,7 +392,8 @@ pub fn peak_kib(child: &mut std::process::Child) -> u64 {
         let text = fs::read_to_string(&status).unwrap_or_default();
         let line = text.lines().find_map(|line| line.strip_prefix("VmHWM:"));
         let kib = line.and_then(|line| line.trim().trim_end_matches(" kB").parse().ok());
-        peak = kib.unwrap_or(0).max(peak);
+        // The last reading counts: the first one may still be that of this process.
+        peak = kib.unwrap_or(peak);
         std::thread::sleep(std::time::Duration::from_micros(200));
     }
     peak

@@ -54,7 +54,7 @@ impl FromStr for Selection {
 
     fn from_str(text: &str) -> Result<Selection, SelectionError> {
         let fail = |reason| SelectionError { text: text.to_owned(), reason };
-        let number = |digits: &str| match digits.parse::<u64>() {
+        let number = |digits: &str| match without_commas(digits).parse::<u64>() {
             Ok(number) if !digits.starts_with('+') => Ok(number),
             _ if digits.starts_with('-') => Err(fail("numbers cannot be negative")),
             _ if digits.bytes().all(|byte| byte.is_ascii_digit()) && !digits.is_empty() => {
@@ -68,11 +68,13 @@ impl FromStr for Selection {
                 count => Ok(Selection::Last(count)),
             };
         }
-        let Some((first, last)) = text.split_once("..") else {
+        // Besides `..`, the forms in which raftlog prints a range.
+        let ends = ["…", "...", "..", " to "].into_iter().find_map(|dots| text.split_once(dots));
+        let Some((first, last)) = ends else {
             let index = number(text)?;
             return Ok(Selection::Between(Some(index), Some(index)));
         };
-        let end = |digits: &str| match digits {
+        let end = |digits: &str| match digits.trim() {
             "" => Ok(None),
             digits => number(digits).map(Some),
         };
@@ -83,6 +85,13 @@ impl FromStr for Selection {
             ends => Ok(Selection::Between(ends.0, ends.1)),
         }
     }
+}
+
+/// Removes the commas of a number such as `1,250,000`. Commas in other places stay.
+fn without_commas(digits: &str) -> String {
+    let mut groups = digits.split(',').map(str::len);
+    let is_grouped = matches!(groups.next(), Some(1..=3)) && groups.all(|len| len == 3);
+    if is_grouped { digits.replace(',', "") } else { digits.to_owned() }
 }
 
 impl fmt::Display for Selection {
@@ -106,6 +115,7 @@ mod tests {
     fn every_form_of_a_range_is_read() {
         let between = |first, last| Ok(Selection::Between(first, last));
         assert_eq!("100..200".parse(), between(Some(100), Some(200)));
+        assert_eq!("1 … 1,200".parse(), between(Some(1), Some(1200)));
         assert_eq!("..200".parse(), between(None, Some(200)));
         assert_eq!("100..".parse(), between(Some(100), None));
         assert_eq!("0..0".parse(), between(Some(0), Some(0)));

@@ -14,6 +14,8 @@ mod layout;
 mod missing;
 mod moved;
 mod neighbours;
+mod node_id;
+mod packing;
 mod product;
 mod redb_files;
 mod walk;
@@ -37,6 +39,7 @@ pub(crate) use content::{Content, bytes_at, content, has_bytes_at};
 pub(crate) use description::unopened_log_fault;
 pub use description::{Description, Layout, Product};
 pub(crate) use layout::{usual_data_dir, usual_layout};
+pub use packing::Packing;
 pub(crate) use product::product_by_content;
 pub use product::{product_of_commands, product_of_requests};
 
@@ -209,6 +212,10 @@ fn describe(
         }
     }
     let layout = data_dir.as_deref().and_then(|root| driver.layout(fs, root, &place));
+    // The file decides whether the server starts, but says nothing about a log that is named alone.
+    if let Some(layout) = layout.as_ref().filter(|_| store != path && !options.alone) {
+        faults.extend(node_id::refused_id_fault(fs, &place, layout.product));
+    }
     Ok(Description {
         path: path.to_owned(),
         store,

@@ -42,6 +42,7 @@ mod lock;
 #[cfg(any(feature = "memory", test))]
 pub mod memory;
 mod newer_log;
+mod not_understood;
 pub mod open;
 mod opening;
 mod other_formats;

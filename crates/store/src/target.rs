@@ -13,7 +13,9 @@ use std::sync::Arc;
 use crate::ownership::Ownership;
 use crate::redb::placeholder;
 use crate::{StoreError, io_error};
-use raftlog_vfs::{FileKind, Fs, Metadata, OpenMode, VfsFile, parent_of};
+use raftlog_vfs::{
+    FileKind, Fs, Held, LockError, LockState, Metadata, OpenMode, VfsFile, parent_of,
+};
 
 pub use crate::ownership::missing_owner;
 
@@ -39,6 +41,8 @@ pub struct Target {
     ownership: Option<Ownership>,
     /// Whether the target may take the place of a [`placeholder`].
     replace_placeholder: bool,
+    /// Keeps other processes from writing the same target, until the last clone is dropped.
+    _claim: Option<Arc<dyn Held>>,
 }
 
 impl Target {
@@ -47,7 +51,8 @@ impl Target {
     /// interrupted run; otherwise such leftovers are refused.
     ///
     /// # Errors
-    /// `NotFound` without a parent directory, `Refused` if something would be overwritten.
+    /// `NotFound` without a parent directory, `Refused` if something would be overwritten, `Locked`
+    /// while another process has checked or is writing the same target.
     pub fn check(
         fs: Arc<dyn Fs>,
         path: &Path,
@@ -72,11 +77,31 @@ impl Target {
 
     fn unchecked(fs: Arc<dyn Fs>, path: &Path, replace_partial: bool) -> Target {
         let path = path.to_owned();
-        Target { fs, path, replace_partial, ownership: None, replace_placeholder: false }
+        Target {
+            fs,
+            path,
+            replace_partial,
+            ownership: None,
+            replace_placeholder: false,
+            _claim: None,
+        }
+    }
+
+    fn claim(&self) -> Result<Option<Arc<dyn Held>>, StoreError> {
+        let path = self.partial();
+        // An unfinished file that is locked is no leftover either.
+        if let Ok(LockState::Held(holder)) = self.fs.probe_lock(&path) {
+            return Err(StoreError::Locked { path, holder });
+        }
+        match self.fs.claim(&path) {
+            Ok(held) => Ok(held.map(Arc::from)),
+            Err(LockError::Held(holder)) => Err(StoreError::Locked { path, holder }),
+            Err(LockError::Io(error)) => Err(io_error("lock", &path)(error)),
+        }
     }
 
     fn checked(self) -> Result<Target, StoreError> {
-        let target = self;
+        let target = Target { _claim: self.claim()?, ..self };
         let parent = parent_of(&target.path);
         match target.fs.metadata(parent) {
             Ok(found) if found.kind == FileKind::Dir => {}
@@ -124,7 +149,6 @@ impl Target {
             Some(name) => parent.join(name),
             None => parent,
         };
-        self.refuse_placeholder_of_other(&source)?;
         let mut partial = path.clone().into_os_string();
         partial.push(PARTIAL_SUFFIX);
         let what = if path == source {
@@ -201,12 +225,17 @@ impl Target {
     }
 
     /// Refuses to replace the placeholder of a FastLog that still exists and is not `source`.
-    fn refuse_placeholder_of_other(&self, source: &Path) -> Result<(), StoreError> {
+    ///
+    /// # Errors
+    /// `Refused`; `Io` when the paths cannot be resolved.
+    #[doc(hidden)]
+    pub fn refuse_placeholder_of_other(&self, source: &Path) -> Result<(), StoreError> {
         if !self.replaces_placeholder()? {
             return Ok(());
         }
+        let source = self.fs.canonicalize(source).map_err(io_error("resolve", source))?;
         let own = placeholder::read(self.fs.as_ref(), &self.path)?;
-        match own.filter(|own| self.fs.canonicalize(own).is_ok_and(|own| !own.starts_with(source)))
+        match own.filter(|own| self.fs.canonicalize(own).is_ok_and(|own| !own.starts_with(&source)))
         {
             None => Ok(()),
             Some(own) => Err(StoreError::Refused {

@@ -12,7 +12,7 @@ use crate::read_ahead::ReadAhead;
 use crate::{StoreError, io_error};
 use raftlog_model::bytes::first_nonzero;
 use raftlog_model::{IoError, Place, SharedBytes};
-use raftlog_vfs::{Fs, OpenMode, VfsFile};
+use raftlog_vfs::{Fs, OpenMode, VfsFile, check_memory};
 
 /// Size of the first read after a jump.
 const JUMP_BYTES: usize = 4 << 10;
@@ -263,6 +263,10 @@ impl<'s> Window<'s> {
         let remaining = usize::try_from(self.source.size_bytes.saturating_sub(start));
         let len = skip.saturating_add(need).max(kept_bytes.saturating_add(self.read_bytes));
         let len = len.min(remaining.unwrap_or(usize::MAX));
+        if len > self.bytes.capacity() || Arc::strong_count(&self.bytes) > 1 {
+            check_memory(len)
+                .map_err(|error| IoError::new("read", &*self.source.path, error).at(start))?;
+        }
         match Arc::get_mut(&mut self.bytes) {
             Some(bytes) => {
                 bytes.copy_within(kept, 0);

@@ -17,6 +17,23 @@ pub mod overlay;
 #[cfg(any(feature = "sim", test))]
 pub mod sim;
 
+/// Finds out whether a large buffer of `bytes` can be allocated now. A failed allocation would end
+/// the process at once, with its unfinished files in place.
+///
+/// # Errors
+/// `OutOfMemory`.
+pub fn check_memory(bytes: usize) -> io::Result<()> {
+    const LARGE_BYTES: usize = 8 << 20;
+    let mut probe = Vec::<u8>::new();
+    if bytes >= LARGE_BYTES && probe.try_reserve_exact(bytes).is_err() {
+        let message = format!("too little memory for {} MiB more", bytes.div_ceil(1 << 20));
+        return Err(io::Error::new(io::ErrorKind::OutOfMemory, message));
+    }
+    // The compiler may drop an allocation that is never used.
+    std::hint::black_box(probe);
+    Ok(())
+}
+
 #[cfg(test)]
 mod tests;
 
@@ -326,6 +343,14 @@ pub trait Fs: Vfs {
     /// Checks whether a running process holds a lock on `path` that excludes readers. This neither
     /// waits nor changes the file.
     fn probe_lock(&self, path: &Path) -> io::Result<LockState>;
+    /// Claims the name `path`, which need not exist, against other processes that claim it. `None` if
+    /// the file system cannot do that.
+    ///
+    /// # Errors
+    /// `Held` if another process has claimed the name.
+    fn claim(&self, _path: &Path) -> Result<Option<Box<dyn Held>>, LockError> {
+        Ok(None)
+    }
     /// Looks for another process that has `path` open for writing. If a program takes no lock, this
     /// is the only hint that it uses the file. Processes on other machines and in other namespaces
     /// are not seen.

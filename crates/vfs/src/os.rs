@@ -7,6 +7,7 @@ mod file;
 mod lock;
 mod machine;
 mod open_files;
+mod pipe;
 
 use std::fs::{self, File};
 use std::io;
@@ -30,6 +31,7 @@ pub use file::open_direct;
 pub use machine::{
     ignores_signal, memory_bytes, peak_memory_bytes, processor, processors, reader_has_left,
 };
+pub use pipe::Pipe;
 
 const NS_PER_SECOND: i128 = 1_000_000_000;
 
@@ -190,6 +192,10 @@ impl Fs for OsFs {
 
     fn probe_lock(&self, path: &Path) -> io::Result<LockState> {
         lock::probe(path)
+    }
+
+    fn claim(&self, path: &Path) -> Result<Option<Box<dyn Held>>, LockError> {
+        lock::claim(path)
     }
 
     fn writers(&self, path: &Path) -> io::Result<Writers> {

@@ -43,13 +43,18 @@ const COMPLETED: [i32; 2] = [0, 3];
 /// Opens an engine that writes small files.
 pub fn open_engine(dir: &Path) -> Result<Engine, String> {
     let config = Config {
-        dir: dir.to_str().expect("UTF-8").to_owned(),
         target_file_size: ReadableSize::kb(4),
         purge_threshold: ReadableSize::kb(12),
         purge_rewrite_threshold: Some(ReadableSize::kb(8)),
         batch_compression_threshold: ReadableSize::kb(1),
         ..Config::default()
     };
+    open_with(dir, config)
+}
+
+/// Opens an engine with the options in `config`.
+pub fn open_with(dir: &Path, config: Config) -> Result<Engine, String> {
+    let config = Config { dir: dir.to_str().expect("UTF-8").to_owned(), ..config };
     // Retry, because other tests spawn processes: between fork and exec, a child holds this
     // process's open files and their locks.
     for _ in 0..500 {

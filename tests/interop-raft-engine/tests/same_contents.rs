@@ -4,10 +4,10 @@
 use std::path::Path;
 
 use raft::eraftpb::Entry;
-use raft_engine::{Command, Engine, LogBatch};
+use raft_engine::{Command, Config, Engine, LogBatch, ReadableSize, Version};
 use raftlog_interop_raft_engine::{
-    Entries, LOCAL_STATE, fixture, open_engine, raftlog, read_by_raft_engine, read_by_raftlog,
-    read_groups,
+    Entries, LOCAL_STATE, fixture, open_engine, open_with, raftlog, read_by_raft_engine,
+    read_by_raftlog, read_groups,
 };
 
 const STORES: [&str; 8] =
@@ -35,18 +35,38 @@ impl Dice {
     }
 }
 
+/// Opens an engine with random options, as an operator may change them between two starts.
+fn open_at_random(dir: &Path, dice: &mut Dice) -> Engine {
+    let file_kb = 1 << dice.below(5);
+    let is_version_2 = dice.below(4) > 0;
+    let enable_log_recycle = is_version_2 && dice.below(2) == 0;
+    let config = Config {
+        target_file_size: ReadableSize::kb(file_kb),
+        purge_threshold: ReadableSize::kb(file_kb * (1 + dice.below(6))),
+        purge_rewrite_threshold: Some(ReadableSize::kb(1 + dice.below(16))),
+        purge_rewrite_garbage_ratio: dice.below(10) as f64 / 10.0,
+        batch_compression_threshold: ReadableSize([0, 1, 300, 8192][dice.below(4) as usize]),
+        compression_level: Some(1 + dice.below(9) as usize),
+        format_version: if is_version_2 { Version::V2 } else { Version::V1 },
+        enable_log_recycle,
+        prefill_for_recycle: enable_log_recycle && dice.below(3) == 0,
+        ..Config::default()
+    };
+    open_with(dir, config).expect("opened")
+}
+
 /// Applies random operations that a TiKV node would: append or replace entries in a region (a Raft
 /// group), compact or remove a region, purge files, and reopen the engine.
 fn write_at_random(dir: &Path, seed: u64) {
     let mut dice = Dice(seed);
-    let mut engine = open_engine(dir).expect("opened");
+    let mut engine = open_at_random(dir, &mut dice);
     let mut term = 1;
     for _ in 0..600 {
         let region = 1 + dice.below(5);
         match dice.below(40) {
             0 => {
                 drop(engine);
-                engine = open_engine(dir).expect("opened again");
+                engine = open_at_random(dir, &mut dice);
             }
             1 | 2 => drop(engine.purge_expired_files().expect("purged")),
             3 => {
@@ -94,7 +114,8 @@ fn append(engine: &Engine, region: u64, term: &mut u64, dice: &mut Dice) {
 
 #[test]
 fn raftlog_reads_what_raft_engine_reads_in_random_logs() {
-    for seed in 0..12 {
+    let is_deep = std::env::var("RAFTLOG_TESTS").is_ok_and(|level| level == "deep");
+    for seed in 0..if is_deep { 1000 } else { 40 } {
         let temp = tempfile::tempdir().expect("a directory");
         write_at_random(temp.path(), seed);
         let expected = read_by_raft_engine(temp.path()).expect("opened");

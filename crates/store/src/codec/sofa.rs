@@ -14,6 +14,7 @@ use raftlog_model::bytes::{Cursor, Field, fields};
 use raftlog_model::{Candidate, EntryKind, FaultKind, HardState, SharedBytes, Term, Vote};
 
 const MAGIC: [u8; 2] = [0xbb, 0xd2];
+const CODEC_1_MAGIC: u8 = 0xb8;
 const HEADER_BYTES: usize = 6;
 /// Prefix of a value that holds a pointer into a segment file instead of the entry itself.
 const POINTER_MAGIC: [u8; 2] = [0x57, 0x8a];
@@ -45,11 +46,11 @@ pub(super) fn parse_entry(value: &[u8]) -> Result<ParsedEntry, FaultKind> {
         ));
     }
     let Some(message) = value.strip_prefix(&MAGIC).and_then(|_| value.get(HEADER_BYTES..)) else {
-        return Err(FaultKind::field(
-            "encoded entry",
-            expected,
-            "in an unknown form, perhaps that of an old release",
-        ));
+        let found = match value.first() {
+            Some(&CODEC_1_MAGIC) => "in codec 1, which releases before 1.2.6 wrote",
+            _ => "in an unknown form",
+        };
+        return Err(FaultKind::field("encoded entry", "a SOFAJRaft entry in codec 2", found));
     };
     // Type, term and index.
     let mut numbers = [None::<u64>; 3];

@@ -5,19 +5,21 @@
 //! incomplete entry, but leaves its bytes in the file. New entries follow these bytes, and the
 //! first of them has the same index as the incomplete one. At the next start, d-engine mistakes the
 //! beginning of the new entries for the missing part of the incomplete one.
+//!
+//! After a conflict, d-engine writes some entries a second time. It keeps the last copy of each.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
 
 use crate::d_engine::format::{HEAD_BYTES, Head, LENGTH_BYTES, PAYLOAD_BYTES_MAX};
 use crate::shell::quoted_path;
-use crate::sparse_index::{Builder, EntryReader, FilePosition, Piece, Pieces, StoredEntry};
+use crate::sparse_index::{Builder, EntryReader, FilePosition, Piece, Pieces, StoredEntry, Walk};
 use crate::window::{Source, Window};
 use crate::{StoreError, fault_with_expected, fault_with_message};
 use raftlog_model::bytes::first_nonzero;
-use raftlog_model::{Code, Fault, FaultKind, LogIndex, SharedBytes};
+use raftlog_model::{Code, Fault, FaultKind, IndexRange, LogIndex, Place, Severity, SharedBytes};
 
-/// Maximum number of out-of-order entries that are reported.
+/// Maximum number of skipped or replaced entries that are reported.
 const FAULTS_MAX: usize = 100;
 
 /// The result of scanning `log.data`.
@@ -38,26 +40,40 @@ pub struct Log {
 impl Log {
     /// Reads the entries up to the first incomplete one.
     pub fn read(source: &Source) -> Result<Log, StoreError> {
-        let (mut log, mut pieces, mut previous) = (Log::default(), Builder::default(), None);
+        let (mut log, mut pieces, mut highest) = (Log::default(), Builder::default(), 0);
         let mut entries = Entries::new(source);
-        while let Some(found) = entries.next_entry()? {
+        loop {
+            let Some(found) = entries.next_entry()? else {
+                let Some(skipped) = entries.skip_unreadable()? else { break };
+                let message = "this is not an entry as d-engine writes it. If d-engine cannot \
+                               decode it either, it leaves it out and reads on";
+                log.add_fault(
+                    fault_with_expected(Code::R115, message, "an entry", None).at(skipped),
+                );
+                log.put(pieces.end());
+                continue;
+            };
             let (index, at) = (found.index, found.offset_bytes);
             let payload = found.payload.unwrap_or_default();
             // If the payload contains an entry with the same index, the outer entry was torn.
             if find_index(&mut entries.window, payload, |other| other == index)?.is_some() {
                 log.torn_entry_offsets.insert(at);
             }
-            if previous.is_some_and(|previous| previous >= index) {
-                if log.faults.len() < FAULTS_MAX {
-                    let found = format!("entry {index} exists twice, or comes after later ones");
-                    let expected = "an index above the previous one".to_owned();
-                    let fault = Fault::new(Code::R103, FaultKind::Rule { expected, found });
-                    log.faults.push(fault.at(source.place(at, entries.at - at)));
-                }
+            if index <= highest {
                 log.put(pieces.end());
-                log.entries.remove(index..=u64::MAX, |_, _| {});
+                let place = source.place(at, entries.at - at);
+                if log.has_same(source, index, &place)? {
+                    continue;
+                }
+                let found = format!(
+                    "entry {index} comes after later ones, and is no copy of an earlier one. \
+                     d-engine uses this one"
+                );
+                let expected = "an index above the previous one".to_owned();
+                let fault = Fault::new(Code::R103, FaultKind::Rule { expected, found });
+                log.add_fault(fault.at(place).as_severity(Severity::Warning));
             }
-            previous = Some(index);
+            highest = highest.max(index);
             log.term = log.term.max(found.term);
             log.put(pieces.add(index, FilePosition { file: 0, offset_bytes: at }, 1, ()));
         }
@@ -65,6 +81,26 @@ impl Log {
         log.end = entries.at;
         log.faults.extend(log.stop_fault(&mut entries.window)?);
         Ok(log)
+    }
+
+    fn add_fault(&mut self, fault: Fault) {
+        if self.faults.len() < FAULTS_MAX {
+            self.faults.push(fault);
+        }
+    }
+
+    /// Whether the log has the entry `index` already, with the bytes that are at `place`.
+    fn has_same(&self, source: &Source, index: u64, place: &Place) -> Result<bool, StoreError> {
+        let range = IndexRange::single(LogIndex(index));
+        let known =
+            Walk::new(Entries::new(source), &self.entries, &[], range).next().transpose()?;
+        let known = known.and_then(|known| known.head.place);
+        let Some(known) = known.filter(|known| known.len_bytes == place.len_bytes) else {
+            return Ok(false);
+        };
+        let mut reader = Entries::new(source);
+        let mut bytes = |at: &Place| reader.bytes(at.offset_bytes..at.offset_bytes + at.len_bytes);
+        Ok(bytes(&known)? == bytes(place)?)
     }
 
     fn put(&mut self, piece: Option<(u64, Piece)>) {
@@ -125,6 +161,22 @@ impl<'s> Entries<'s> {
     /// Starts with the first entry.
     pub fn new(source: &'s Source) -> Entries<'s> {
         Entries { window: Window::new(source), at: 0 }
+    }
+
+    /// Moves over records that are no entries, if their lengths lead to an entry. Returns where
+    /// they are.
+    fn skip_unreadable(&mut self) -> Result<Option<Place>, StoreError> {
+        let mut next = self.at;
+        while read_head(&mut self.window, next)?.is_none() {
+            let len = self.window.at(next, 8)?.first_chunk().copied().map_or(0, u64::from_be_bytes);
+            next = next.saturating_add(LENGTH_BYTES).saturating_add(len);
+            if len == 0 || next >= self.window.source().size_bytes {
+                return Ok(None);
+            }
+        }
+        let skipped = self.window.source().place(self.at, next - self.at);
+        self.at = next;
+        Ok(Some(skipped))
     }
 }
 

@@ -257,8 +257,8 @@ impl RecordScan for DEngineStore {
         }
         let unread_bytes = self.source.size_bytes - self.log.end;
         if unread_bytes > 0 {
-            // R115 means that the unread bytes are more than an incomplete write.
-            let is_damaged = self.faults.iter().any(|fault| fault.code == Code::R115);
+            // R114 means that the unread bytes are only an incomplete write.
+            let is_damaged = !self.faults.iter().any(|fault| fault.code == Code::R114);
             let status = if is_damaged { RecordStatus::Damaged } else { RecordStatus::Torn };
             let place = self.source.place(self.log.end, unread_bytes);
             let _nothing_left_to_stop = visit(Record { status, ..Record::new(place, "torn tail") });

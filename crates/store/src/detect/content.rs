@@ -4,14 +4,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::detect::Packing;
 use crate::driver::FileStart;
 use crate::window::Source;
 use crate::{Format, StoreError, io_error, snapshots};
 use raftlog_vfs::{Fs, OpenMode};
 
 const HEAD_BYTES: usize = 4096;
-/// The first bytes of a gzip file.
-const GZIP: [u8; 3] = [0x1f, 0x8b, 8];
 
 /// What a file contains.
 pub(crate) enum Content {
@@ -69,8 +68,8 @@ pub(crate) fn content(fs: &dyn Fs, path: &Path) -> Result<Content, StoreError> {
             return Ok(content);
         }
     }
-    if head.starts_with(&GZIP) {
-        return Ok(Content::Archive("gzip data, possibly a raftlog backup".to_owned()));
+    if let Some(packing) = Packing::of(head) {
+        return Ok(Content::Archive(format!("{}, possibly a raftlog backup", packing.words())));
     }
     // Browsers and proxies sometimes unpack a .tar.gz during a download. A tar file has its magic
     // number at offset 257.
@@ -138,13 +137,7 @@ fn describe_unknown(head: &[u8]) -> String {
     if head.iter().all(|byte| *byte == 0) {
         return format!("zeros (the first {} bytes)", head.len());
     }
-    let packed: [(&[u8], &str); 5] = [
-        (b"PK\x03\x04", "zip"),
-        (b"\x28\xb5\x2f\xfd", "zstd"),
-        (b"\xfd7zXZ\0", "xz"),
-        (b"BZh", "bzip2"),
-        (b"7z\xbc\xaf\x27\x1c", "7z"),
-    ];
+    let packed: [(&[u8], &str); 2] = [(b"PK\x03\x04", "zip"), (b"7z\xbc\xaf\x27\x1c", "7z")];
     if let Some((_, program)) = packed.into_iter().find(|(magic, _)| head.starts_with(magic)) {
         return format!("{program} data: unpack it first");
     }

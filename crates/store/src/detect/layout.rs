@@ -3,12 +3,10 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::detect::{Layout, Product, bytes_at};
+use crate::detect::node_id::node_id;
+use crate::detect::{Layout, Product};
 use crate::raft_engine;
 use raftlog_vfs::Fs;
-
-/// Maximum size of a node id.
-const NODE_ID_BYTES_MAX: usize = 128;
 
 /// Derives the data directory (`ROOT`) from the path of a hashicorp/raft or etcd store:
 /// `ROOT/raft/raft.db`, `ROOT/raft/wal`, `ROOT/server/raft/...`, `ROOT/member/wal`.
@@ -36,9 +34,7 @@ pub(crate) fn usual_layout(
     has_usual_name: bool,
 ) -> Option<Layout> {
     let exists = |path: PathBuf| fs.symlink_metadata(&path).is_ok();
-    let with_node = |product, node_dir: &Path| {
-        Some(Layout { product, node: node_id(fs, &node_dir.join("node-id")) })
-    };
+    let with_node = |product| Some(Layout { product, node: node_id(fs, store, product) });
     let raft = store.parent()?;
     // The path decides, regardless of the format: a log that was converted by mistake may be at the
     // path that etcd or TiKV uses.
@@ -56,27 +52,18 @@ pub(crate) fn usual_layout(
     }
     let server = raft.parent()?;
     if server.ends_with("server") || exists(raft.join("version")) {
-        return with_node(Product::Nomad, server);
+        return with_node(Product::Nomad);
     }
     // The name `vault.db` is enough: if the file is damaged, its content may not show what it is.
     if exists(server.join("vault.db")) {
-        return with_node(Product::Vault, server);
+        return with_node(Product::Vault);
     }
     // Consul writes `peers.info` and `node-id`, but `peers.info` is often removed or not copied.
     let has_node_file = exists(raft.join("peers.info")) || exists(server.join("node-id"));
     if has_node_file && exists(server.join("serf").join("local.snapshot")) {
-        return with_node(Product::Consul, server);
+        return with_node(Product::Consul);
     }
     Some(unknown_server)
-}
-
-/// The node id in the file at `path`, if it is printable text.
-fn node_id(fs: &dyn Fs, path: &Path) -> Option<String> {
-    let bytes = bytes_at(fs, path, 0, NODE_ID_BYTES_MAX + 1).ok()??;
-    let text =
-        std::str::from_utf8(&bytes).ok().filter(|_| bytes.len() <= NODE_ID_BYTES_MAX)?.trim();
-    let is_printable = !text.is_empty() && text.chars().all(|letter| letter.is_ascii_graphic());
-    is_printable.then(|| text.to_owned())
 }
 
 #[cfg(test)]

@@ -174,6 +174,14 @@ impl GroupLayout {
         Record::of(key, &self.tables.confs)
     }
 
+    /// Whether the tables have these names or patterns.
+    pub(crate) fn has_names(&self, logs: &str, records: &str) -> bool {
+        let fits =
+            |names: &Names, given: &str| names.pattern() == given || names.group(given).is_some();
+        fits(&self.tables.logs.names, logs)
+            && self.tables.confs.iter().any(|table| fits(&table.names, records))
+    }
+
     /// Whether a conversion may have missed a record, because it had a key that raftlog does not know.
     pub fn may_lack_records(&self, state: &LogState) -> bool {
         RedbNote::read(&state.note).other_tables == Some(Whereabouts::SplitOff)

@@ -151,7 +151,10 @@ impl<'s> WayBack<'s> {
         let has_tables = layout.schema.known || RedbNote::read(&state.note).layout.is_some();
         let is_own = own.as_ref().is_some_and(|own| own.schema.name() == layout.schema.name());
         // The operator's names win over those that the log records.
-        if is_own && has_tables && !(self.is_strict && self.names_tables()) {
+        let names = self.tables.logs.as_deref().zip(self.tables.records.as_deref());
+        let is_renamed = (own.as_ref().zip(names))
+            .is_some_and(|(own, (logs, records))| self.is_strict && !own.has_names(logs, records));
+        if is_own && has_tables && !is_renamed {
             state.schema = Some(layout.schema.name().to_owned());
             return Ok(Ok(Returning { layout: own.unwrap_or(layout), state }));
         }

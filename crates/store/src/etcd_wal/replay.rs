@@ -22,6 +22,7 @@ use crate::etcd_wal::format::{
 use crate::etcd_wal::frames::{Frame, Frames, Stop};
 use crate::etcd_wal::segments::Segment;
 use crate::etcd_wal::tail;
+use crate::not_understood::not_understood;
 use crate::sparse_index::{Builder, FilePosition, Piece, PieceFacts, Pieces};
 use crate::{OpeningStep, OpeningWatch, StoreError, fault_with_message};
 use raftlog_model::bytes::crc32c_resumed;
@@ -401,13 +402,16 @@ impl Replayer {
         }
         self.checksum = Some(frame.crc);
         self.count(frame);
-        let before = self.replay.state.unwrap_or_default();
+        let (before, had_metadata) = (self.replay.state.unwrap_or_default(), self.has_metadata);
         if let Some(kind) = mistyped::harmless_wrong_type(frame, data, &self.replay) {
             let fault = Fault::new(Code::R115, kind).at(place());
             self.add_fault(fault.as_severity(Severity::Warning));
         } else if let Err(kind) =
             self.process_record(FilePosition { file: segment, offset_bytes: frame.at }, frame, data)
         {
+            if found.is_some() && had_metadata && !mistyped::may_be_known_record(data) {
+                return Err(not_understood(&place(), &kind));
+            }
             self.add_damage(Fault::new(Code::R115, kind).at(place()));
         } else if frame.kind == STATE {
             let now = self.replay.state.unwrap_or_default();

@@ -157,7 +157,7 @@ impl EtcdWalStore {
                 "the log begins after a snapshot up to {snapshot_index}. etcd then needs a segment \
                  whose name contains this index or a lower one, and there is none"
             );
-            faults.push(fault_with_message(Code::R121, found));
+            faults.push(fault_with_message(Code::R121, found).as_severity(Severity::Error));
         }
         let covered = log.segments.get(..first.unwrap_or_default()).unwrap_or_default();
         faults

@@ -149,11 +149,15 @@ impl WalBuilder {
     }
 
     fn open(&self) -> EtcdWalStore {
+        self.try_open().unwrap()
+    }
+
+    fn try_open(&self) -> Result<EtcdWalStore, StoreError> {
         let wal = self.dir();
         for (name, bytes) in &self.segments {
             fs::write(wal.join(name), bytes).unwrap();
         }
-        EtcdWalStore::open(&os(), &wal, !ALONE, None, &mut unwatched).unwrap()
+        EtcdWalStore::open(&os(), &wal, !ALONE, None, &mut unwatched)
     }
 }
 

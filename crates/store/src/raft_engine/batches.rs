@@ -7,8 +7,9 @@
 use std::ops::Range;
 
 use crate::StoreError;
+use crate::not_understood::unsupported;
 use crate::raft_engine::format::{
-    BatchHeader, CRC_BYTES, FileName, HEAD_BYTES, Header, Items, NO_SALT, unpack,
+    BatchHeader, CRC_BYTES, FileName, HEAD_BYTES, Header, Items, MAGIC, NO_SALT, unpack,
 };
 use crate::window::{Source, Window};
 use raftlog_model::bytes::{Crc32, u32_at};
@@ -29,6 +30,14 @@ impl LogFile {
     pub fn new(source: Source, name: FileName) -> Result<LogFile, StoreError> {
         let header = Header::read(Window::new(&source).at(0, Header::BYTES_MAX)?);
         Ok(LogFile { source, name, header })
+    }
+
+    /// Whether the file is longer than a header, and begins with something that is no part of one.
+    pub fn has_foreign_start(&self) -> Result<bool, StoreError> {
+        let mut window = Window::new(&self.source);
+        let mut start = window.at(0, MAGIC.len())?.iter().zip(MAGIC);
+        let is_long = self.source.size_bytes > Header::BYTES_MAX as u64;
+        Ok(is_long && start.any(|(found, magic)| found != magic && *found != 0))
     }
 
     /// Searches a file whose header is damaged for the first batch with a valid footer. Returns a
@@ -194,8 +203,9 @@ impl<'s> Batches<'s> {
         let footer = match self.checked_bytes(footer_at..end, "items of a batch", salt)? {
             Ok(footer) if Items::of(&footer).are_complete() => footer,
             Ok(_) => {
-                let (expected, found) = ("items that fill it".to_owned(), "other data".to_owned());
-                return Ok(Err(FaultKind::Field { what: "footer of a batch", expected, found }));
+                let place = self.file.source.place(footer_at, end - footer_at);
+                let expected = "entries, a removal or a key";
+                return Err(unsupported(&place, "item of a batch", expected, "another kind"));
             }
             Err(kind) => return Ok(Err(kind)),
         };

@@ -10,6 +10,7 @@ use std::ops::Range;
 use std::sync::{Mutex, PoisonError};
 
 use crate::etcd_wal::format::EntryParts;
+use crate::not_understood::checked_entry_error;
 use crate::raft_engine::batches::{Batch, Batches, LogFile};
 use crate::raft_engine::format::{HEAD_BYTES, Item, encoded_entry_bytes};
 use crate::raft_engine::replay::{Region, Replay};
@@ -249,7 +250,10 @@ impl<'s> Reader<'s> {
         let bytes = bytes.map_err(|kind| to_error(Code::R115, kind))?;
         let parts = EntryParts::read(&bytes).map_err(|_| {
             let (expected, found) = ("fields of an Entry", "not a protobuf message");
-            to_error(Code::R122, FaultKind::field("encoded entry", expected, found))
+            checked_entry_error(to_error(
+                Code::R122,
+                FaultKind::field("encoded entry", expected, found),
+            ))
         })?;
         if parts.index != index {
             let (expected, found) = (index.to_string(), parts.index.to_string());

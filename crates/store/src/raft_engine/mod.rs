@@ -11,6 +11,7 @@
 
 mod batches;
 mod driver;
+pub(crate) mod encryption;
 mod entries;
 mod format;
 mod replay;

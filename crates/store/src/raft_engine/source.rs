@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use crate::files::open_all;
 use crate::raft_engine::batches::{Batches, LogFile, Step};
+use crate::raft_engine::encryption::{Encrypted, encrypted_error};
 use crate::raft_engine::entries::{Log, Reader, unreadable};
 use crate::raft_engine::format::{FileName, Item, Queue, VERSION_FIELD_NAME};
 use crate::raft_engine::replay::{AfterDamage, Region, replay};
@@ -153,7 +154,7 @@ impl RaftEngineStore {
         all.append(&mut database.regions);
         // A region that is in the database, but not in the log, is checked as an empty region.
         let empty_region = Region::default();
-        for (number, applied) in &all {
+        for (number, applied) in &mut all {
             let region = regions.get(number).unwrap_or(&empty_region);
             let look_up = |index| {
                 Ok(match region.slots.get(LogIndex(index)) {
@@ -166,10 +167,11 @@ impl RaftEngineStore {
             let group = GroupId::named(&number.to_string());
             database.faults.extend(startup_fault(
                 &group,
-                (local, last_index(region)),
+                (local.clone(), last_index(region)),
                 applied,
                 &look_up,
             )?);
+            *applied = std::mem::take(applied).for_log(local.as_ref());
         }
         Ok(TikvDatabase { regions: all, ..database })
     }
@@ -377,8 +379,8 @@ fn unsupported(path: &Path, what: &str, way_out: &str) -> StoreError {
 }
 
 /// Refuses a directory without log files, with files of a newer version, or with encrypted files.
-/// The files count as encrypted if none has a readable header and TiKV's `file.dict` and `key.dict`
-/// exist.
+/// A file without a readable header counts as encrypted if TiKV lists it as such, or if TiKV has
+/// keys and no file has a header.
 fn refuse_unsupported_files(fs: &dyn Fs, dir: &Path, files: &[LogFile]) -> Result<(), StoreError> {
     if files.is_empty() {
         return Err(match tikv_expects_log_in(fs, dir) {
@@ -398,19 +400,12 @@ fn refuse_unsupported_files(fs: &dyn Fs, dir: &Path, files: &[LogFile]) -> Resul
              that wrote them",
         ));
     }
-    let is_there = |name: &str| {
-        let around = dir.parent().into_iter().chain([dir]);
-        around.map(|dir| dir.join(name)).any(|path| fs.metadata(&path).is_ok())
-    };
-    let is_unreadable = files.iter().all(|file| file.header.is_err());
-    if is_unreadable && is_there("file.dict") && is_there("key.dict") {
-        return Err(unsupported(
-            dir,
-            "TiKV encrypted these files",
-            "raftlog cannot use TiKV's keys. Read the log with `tikv-ctl` on that store",
-        ));
+    let encrypted = Encrypted::beside(fs, dir);
+    let has_no_header = |file: &&LogFile| file.header.is_err() && file.source.size_bytes > 0;
+    if encrypted.has_keys && files.iter().all(|file| file.header.is_err()) {
+        return Err(encrypted_error(dir));
     }
-    Ok(())
+    encrypted.refuse_by_name(files.iter().filter(has_no_header).map(|file| &*file.source.path))
 }
 
 impl LogSource for RaftEngineStore {

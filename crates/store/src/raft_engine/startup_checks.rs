@@ -18,7 +18,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::raft_engine::states::{ApplyState, LocalState, RegionState, store_ident};
-use crate::rocksdb::database::{CURRENT, Database};
+use crate::rocksdb::database::{CURRENT, Database, Logged};
 use crate::{StoreError, fault_with_expected, fault_with_message};
 use raftlog_model::{
     Code, Fault, GroupId, HardState, IndexRange, LogId, LogIndex, Severity, SharedBytes, Term,
@@ -58,6 +58,21 @@ impl RegionMetadata {
         let region = RegionState::newest(keys).unwrap_or_default();
         Some(RegionMetadata { apply, region, installed: None })
     }
+
+    /// The state with which TiKV replaces the region's log at its next start, if any. It records a
+    /// snapshot in its database first, and may have been stopped before it changed the log, whose
+    /// state is `local` (`recover_from_applying_state` in TiKV's `peer_storage.rs`).
+    fn replacement(&self, local: Option<&LocalState>) -> Option<&LocalState> {
+        let commit = local.and_then(|local| local.hard.commit);
+        let installed = self.installed.as_ref().filter(|_| self.region.is_installing)?;
+        (installed.hard.commit > commit).then_some(installed)
+    }
+
+    /// Leaves out an apply state that does not belong to the log with the state `local` yet.
+    pub fn for_log(self, local: Option<&LocalState>) -> RegionMetadata {
+        let apply = self.apply.filter(|_| self.replacement(local).is_none());
+        RegionMetadata { apply, ..self }
+    }
 }
 
 /// The store and region metadata in TiKV's database `db`.
@@ -92,6 +107,7 @@ impl TikvDatabase {
             Err(error) => return database.add_fault(error).map(|()| database),
         };
         database.faults.extend(opened.faults().iter().cloned());
+        database.faults.extend(opened.missing_writes(Logged::Always));
         unsupported.map_or(Ok(()), |error| database.add_fault(error))?;
         for (family, from) in [(REGIONS, OWN_KEY_PREFIX), (DATA, STORE_IDENT)] {
             for row in opened.rows(family, from, Some(OWN_KEYS_END)) {
@@ -167,8 +183,8 @@ pub enum LookedUp {
 /// Looks up an entry of a region.
 pub type Lookup<'l> = dyn Fn(u64) -> Result<LookedUp, StoreError> + 'l;
 
-/// Returns an R118 fault if this region would stop TiKV from starting. `local` is the state stored
-/// in the region's log, and `last` is the index of its last entry.
+/// Returns an R118 fault if this region would stop TiKV from starting, or a note if TiKV replaces its
+/// log. `local` is the state stored in the region's log, and `last` is the index of its last entry.
 ///
 /// # Errors
 /// When an entry lookup fails for a reason other than damage.
@@ -192,13 +208,24 @@ pub fn startup_fault(
     };
     let hard =
         HardState { term: Some(begin.term), commit: Some(begin.index), ..HardState::default() };
-    let mut local = local.unwrap_or(LocalState { hard, last: INITIAL_INDEX_AND_TERM });
-    if let Some(installed) = metadata.installed.as_ref().filter(|_| *is_installing)
-        && installed.last > local.last
-    {
-        local = installed.clone();
+    if *is_installing && metadata.installed.is_none() {
+        let message = "this region stops TiKV from starting: it was installing a snapshot, but the \
+                       state of that snapshot is missing (\"failed to get raftstate from kv engine, \
+                       when recover from applying state\")";
+        let fault = fault_with_expected(Code::R118, message, "the state of a snapshot", None);
+        return Ok(Some(fault.in_group(group)));
     }
-    let Some((index, why)) = failed_check(&local, &apply, look_up)? else { return Ok(None) };
+    let replacement = metadata.replacement(local.as_ref());
+    let local = replacement.cloned().or(local);
+    let local = local.unwrap_or(LocalState { hard, last: INITIAL_INDEX_AND_TERM });
+    let Some((index, why)) = failed_check(&local, &apply, look_up)? else {
+        let found = format!(
+            "TiKV was stopped while it installed the snapshot up to {}. At its next start, that \
+             snapshot replaces this log, so raftlog has not compared the log with it",
+            local.last
+        );
+        return Ok(replacement.map(|_| fault_with_message(Code::R128, found).in_group(group)));
+    };
     let ends = match last {
         Some(last) => format!("the log ends at {last}"),
         None => "the log is empty".to_owned(),

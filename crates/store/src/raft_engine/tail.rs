@@ -72,6 +72,15 @@ pub fn end_fault(file: &LogFile, stop: &Stop, is_newest: bool) -> Result<Fault, 
             );
             fault(Code::R115, message)
         }
+        // The header is synced before any batch, so no crash leaves other bytes in its place.
+        None if file.has_foreign_start()? => {
+            let message = format!(
+                "{kind}, and no batch can be read. If TiKV encrypts its files, pass the data \
+                 directory with its file.dict. Otherwise this is damage, and the server would empty \
+                 the file when it starts"
+            );
+            fault(Code::R115, message)
+        }
         None => {
             let message = format!(
                 "{kind}: an incomplete write, or old data in a reused file. The server cuts the \

@@ -10,7 +10,7 @@ use crate::raft_wal::format::{SUFFIX, SegmentName};
 use crate::raft_wal::meta::{SegmentInfo, SegmentList};
 use crate::raft_wal::segment::Segment;
 use crate::{StoreError, fault_with_message, indexes, io_error};
-use raftlog_model::{Code, Fault, Place};
+use raftlog_model::{Code, Fault, Place, Severity};
 use raftlog_vfs::Fs;
 
 /// Finds contradictions in the segment list (R116), and anything in it that raft-wal refuses or
@@ -100,7 +100,10 @@ pub(super) fn stray_files(
         let size_bytes = fs.symlink_metadata(&path).map_or(0, |found| found.size_bytes);
         let file = Arc::from(path.as_path());
         let place = Place { file, offset_bytes: 0, len_bytes: size_bytes };
-        faults.push(fault_with_message(code, format!("{name}: {words}")).at(place));
+        let severity = if code == Code::R121 { Severity::Error } else { code.severity() };
+        faults.push(
+            fault_with_message(code, format!("{name}: {words}")).at(place).as_severity(severity),
+        );
     }
     Ok(faults)
 }

@@ -11,6 +11,7 @@ use crate::bolt::survey as survey_pages;
 use crate::codec::hard_state;
 use crate::files::{OpenFiles, metadata};
 use crate::follow::Follow;
+use crate::not_understood::checked_entry_error;
 use crate::raft_wal::entries::entries;
 use crate::raft_wal::follow::{LIST_READS_MAX, RaftWalFollower, read_transaction};
 use crate::raft_wal::format::CODEC;
@@ -318,13 +319,11 @@ impl LogSource for RaftWalStore {
 
     fn entries(&self, group: &GroupId, range: IndexRange) -> Result<Entries<'_>, StoreError> {
         reject_named_group(&self.meta.path, group)?;
-        Ok(Box::new(entries(&self.segments, range)))
+        Ok(Box::new(entries(&self.segments, range).map(|one| one.map_err(checked_entry_error))))
     }
 
     fn heads(&self, group: &GroupId, range: IndexRange) -> Result<Heads<'_>, StoreError> {
-        reject_named_group(&self.meta.path, group)?;
-        let entries = entries(&self.segments, range);
-        Ok(Box::new(entries.map(|located| located.map(Located::into_head))))
+        Ok(Box::new(self.entries(group, range)?.map(|located| located.map(Located::into_head))))
     }
 
     fn head_runs(&self, group: &GroupId, range: IndexRange) -> Result<HeadRuns<'_>, StoreError> {
@@ -336,7 +335,7 @@ impl LogSource for RaftWalStore {
             if let Some(pieces) = pieces.collect::<Option<Vec<_>>>() {
                 return Ok(Box::new(pieces.into_iter().flatten().map(|piece| match piece {
                     Ok(heads) => Ok(heads.clone()),
-                    Err(fault) => Err(StoreError::Fault(fault.clone())),
+                    Err(fault) => Err(checked_entry_error(StoreError::Fault(fault.clone()))),
                 })));
             }
         }

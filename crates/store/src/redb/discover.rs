@@ -164,7 +164,7 @@ fn empty_logs_beside(project: &AssignedTables) -> impl Iterator<Item = &Table> {
     let lacks_log = project.logs().next().is_none();
     project.others.iter().filter(move |table| {
         let is_like_log =
-            is_named_as_a_log(&table.name) && as_log(table, project.schema.codec).is_some();
+            proof::has_word_for_log(&table.name) && as_log(table, project.schema.codec).is_some();
         lacks_log && table.definition.rows == 0 && is_like_log
     })
 }

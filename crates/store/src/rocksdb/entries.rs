@@ -100,7 +100,7 @@ impl<'d> EntryWalk<'d> {
             let found = format!("{} bytes", row.key.len());
             let expected = "an index of 8 bytes".to_owned();
             let kind = FaultKind::Field { what: "key of an entry", expected, found };
-            return Some(Err(wrong(kind).into()));
+            return Some(Err(row.undecodable(wrong(kind))));
         };
         match read(&self.log, &row, index) {
             Ok((entry, head)) => {
@@ -108,7 +108,7 @@ impl<'d> EntryWalk<'d> {
                 let faults = entry_faults(&head, usual_min, &row.place, &self.group);
                 Some(Ok((entry, row, faults)))
             }
-            Err(kind) => Some(Err(wrong(kind).at_index(index).into())),
+            Err(kind) => Some(Err(row.undecodable(wrong(kind).at_index(index)))),
         }
     }
 

@@ -17,7 +17,7 @@ use crate::raft_engine::startup_checks::{
 };
 use crate::raft_engine::states::{LocalState, snapshot_of};
 use crate::redb::{describe_group, interpret, record_fault};
-use crate::rocksdb::database::{Database, Row, Rows, sample};
+use crate::rocksdb::database::{Database, Logged, Row, Rows, sample};
 use crate::rocksdb::driver::nacos_data_dir;
 use crate::rocksdb::entries::{EntryWalk, HeadWalk, RaftLog};
 use crate::rocksdb::layouts::{
@@ -107,6 +107,7 @@ impl RocksDbStore {
         (alone, db): (bool, Option<&Path>),
         lock: Option<Box<dyn Held>>,
     ) -> Result<RocksDbStore, StoreError> {
+        refuse_hybrid_storage(fs.as_ref(), dir)?;
         let (layout, codec) = layout_in(fs.as_ref(), dir)?;
         // All column families, with all of their keys.
         let database = Database::open(fs, dir, &|_| Some(&[]))?;
@@ -134,6 +135,8 @@ impl RocksDbStore {
         let known = store.database.faults();
         let from_rows = store.faults.split_off(known.len());
         store.faults.extend(from_rows.into_iter().filter(|fault| !known.contains(fault)));
+        let logged = if layout.may_have_more { Logged::Unknown } else { Logged::Always };
+        store.faults.extend(store.database.missing_writes(logged));
         store.faults.extend(leftover_files_fault(&store.database));
         store.faults.extend(store.deletion_warning(fs.as_ref(), dir));
         Ok(store)
@@ -218,7 +221,13 @@ impl RocksDbStore {
                 StatePlace::Family(family) => {
                     for row in self.database.rows(family, b"", None) {
                         match row {
-                            Ok(row) => add(&row.key, SharedBytes::from(row.value()), row.place),
+                            Ok(row) => {
+                                let fault = record_fault(&row.key, row.value(), self.codec);
+                                if let Some(fault) = fault.filter(|_| row.is_checked) {
+                                    return Err(row.undecodable(fault));
+                                }
+                                add(&row.key, SharedBytes::from(row.value()), row.place);
+                            }
                             Err(StoreError::Fault(fault)) => self.faults.push(*fault),
                             Err(error) => return Err(error),
                         }
@@ -316,7 +325,10 @@ impl RocksDbStore {
                                 ),
                             };
                             let fault = Fault::new(Code::R125, kind).at(row.place.clone());
-                            self.faults.push(fault.in_group(&group));
+                            match row.undecodable(fault.in_group(&group)) {
+                                StoreError::Fault(fault) => self.faults.push(*fault),
+                                error => return Err(error),
+                            }
                         }
                     }
                 }
@@ -383,8 +395,9 @@ impl RocksDbStore {
                 })
             };
             let last = bounds.map(|bounds| bounds.last().0);
-            let refusal = startup_fault(&name, (group.local.clone(), last), &applied, &look_up)?;
-            self.faults.extend(refusal);
+            let local = group.local.clone();
+            self.faults.extend(startup_fault(&name, (local.clone(), last), &applied, &look_up)?);
+            let applied = applied.for_log(local.as_ref());
             if let Some(group) = self.groups.get_mut(&name) {
                 group.state.snapshot = applied.apply.as_ref().and_then(snapshot_of);
                 group.region_metadata = applied;
@@ -503,6 +516,22 @@ fn leftover_files_fault(database: &Database) -> Option<Fault> {
     let place = Place { file: path, offset_bytes: 0, len_bytes: first.size_bytes };
     let fault = fault_with_message(Code::R117, found).at(place);
     Some(fault.as_severity(Severity::Info))
+}
+
+/// SOFAJRaft's `HybridLogStorage` keeps the old entries in the database, and all newer ones in
+/// files of its own.
+fn refuse_hybrid_storage(fs: &dyn Fs, dir: &Path) -> Result<(), StoreError> {
+    if fs.symlink_metadata(&dir.join("HybridStatusCheckpoint")).is_err() {
+        return Ok(());
+    }
+    Err(StoreError::Unsupported {
+        path: dir.to_owned(),
+        what:
+            "SOFAJRaft's HybridLogStorage keeps its newer entries outside RocksDB, in files that \
+               raftlog does not read"
+                .to_owned(),
+        way_out: "read this log with the program that wrote it".to_owned(),
+    })
 }
 
 /// The layout of the database in `dir`.

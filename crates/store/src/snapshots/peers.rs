@@ -55,10 +55,13 @@ pub(super) fn pending_recovery(
     raft: &Path,
     product: Option<Product>,
 ) -> Result<Option<Recovery>, StoreError> {
-    let server = product.unwrap_or(Product::Hashicorp).server();
+    let known = product.filter(|product| *product != Product::Hashicorp);
+    let server = known.unwrap_or(Product::Hashicorp).server();
     let path = raft.join(PEERS);
     let Some(rules) = server.peers else { return Ok(None) };
-    let Some(bytes) = bytes_at(fs, &path, 0, JSON_BYTES_MAX)? else { return Ok(None) };
+    let Some(bytes) = bytes_at(fs, &path, 0, JSON_BYTES_MAX)? else {
+        return Ok(known.and_then(|_| misplaced(fs, raft, server.name)));
+    };
     let place = Place { file: Arc::from(path), offset_bytes: 0, len_bytes: bytes.len() as u64 };
     let info = raft.join(INFO);
     let has_info = match fs.symlink_metadata(&info) {
@@ -79,7 +82,12 @@ pub(super) fn pending_recovery(
             Err(why) => {
                 is_refused = true;
                 let found = format!("{name} does not start with this peers.json: {why}");
-                (found, Severity::Warning, Vec::new())
+                // A program that merely uses hashicorp/raft may never read the file.
+                (
+                    found,
+                    if known.is_some() { Severity::Error } else { Severity::Warning },
+                    Vec::new(),
+                )
             }
             Ok(servers) => {
                 let voters = servers.iter().filter(|one| one.suffrage == Suffrage::Voter).count();
@@ -88,7 +96,7 @@ pub(super) fn pending_recovery(
                      {voters}), applies the whole log and replaces it with a snapshot",
                     servers.len()
                 );
-                match replaced_bytes_warning(&servers) {
+                match replaced_bytes_warning(&servers).or_else(|| address_warning(&servers)) {
                     Some(warning) => (format!("{found}. {warning}"), Severity::Warning, servers),
                     None => (found, Severity::Info, servers),
                 }
@@ -97,6 +105,38 @@ pub(super) fn pending_recovery(
     };
     let fault = fault_with_message(Code::R110, found).at(place).as_severity(severity);
     Ok(Some(Recovery { fault, servers, is_refused }))
+}
+
+/// The warning for a `peers.json` one or two directories above `raft`, where the server never looks.
+fn misplaced(fs: &dyn Fs, raft: &Path, name: &str) -> Option<Recovery> {
+    let node = raft.parent().filter(|_| raft.ends_with("raft"))?;
+    let above = [Some(node), node.parent().filter(|_| node.ends_with("server"))];
+    let path = above
+        .into_iter()
+        .flatten()
+        .map(|dir| dir.join(PEERS))
+        .find(|path| fs.metadata(path).is_ok())?;
+    let found =
+        format!("{name} does not read this peers.json: it looks only in {}", raft.display());
+    let place = Place { file: Arc::from(path), offset_bytes: 0, len_bytes: 0 };
+    let fault = fault_with_message(Code::R110, found).at(place);
+    Some(Recovery { fault, servers: Vec::new(), is_refused: false })
+}
+
+/// The warning for the first address that Go's `net.Dial` would refuse.
+fn address_warning(servers: &[Server]) -> Option<String> {
+    let is_dialable = |address: &str| {
+        address.rsplit_once(':').is_some_and(|(host, port)| {
+            let is_plain = !host.contains(':') || host.starts_with('[') && host.ends_with(']');
+            let is_host = !host.is_empty() && !host.contains(['/', ' ', '@']) && is_plain;
+            is_host && port.parse::<u16>().is_ok_and(|port| port > 0)
+        })
+    };
+    let wrong = servers.iter().find(|one| !is_dialable(&one.address))?;
+    Some(format!(
+        "The address {:?} is not HOST:PORT. The server accepts it, but no member can connect to it",
+        wrong.address
+    ))
 }
 
 /// The warning for the first server whose id or address contained invalid UTF-8.

@@ -1,22 +1,28 @@
 //! Takes operating system file locks and identifies the processes that hold them.
 //!
 //! Linux has three kinds of lock. `flock` locks cover a whole file, while POSIX and OFD locks cover
-//! a byte range. POSIX locks belong to a process, the other two to an open descriptor. [`lock`]
-//! takes only `flock` locks, but [`probe`] detects all three kinds.
+//! a byte range. POSIX locks belong to a process, the other two to an open descriptor. On a local
+//! file system, `flock` locks do not conflict with the other two. So a reader takes both a `flock`
+//! lock, against BoltDB and raft-engine, and an OFD lock, against RocksDB and etcd. A POSIX lock
+//! would end as soon as this process closed any descriptor of the file.
 
 use std::fs::{self, File, TryLockError};
+use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
+use std::sync::LazyLock;
 
+use nix::fcntl::{FcntlArg, fcntl};
+use nix::libc;
 use rustix::fs::{FlockOperation, OFlags, fcntl_lock};
 use rustix::io::Errno;
 
 use super::file::open_regular;
 use super::open_files::{process_name, visit_descriptors};
-use crate::{Held, Holder, LockError, LockMode, LockState, OpenMode};
+use crate::{Held, Holder, LockError, LockMode, LockState, OpenMode, parent_of};
 
-/// A `flock` lock on this file.
+/// The locks on this file.
 struct OsLock(File);
 
 impl Held for OsLock {}
@@ -26,7 +32,54 @@ impl Drop for OsLock {
         // While another thread starts a process, the new process briefly has a copy of this
         // descriptor. If this descriptor were only closed, the copy would keep the lock.
         let _ = self.0.unlock();
+        let _ = set_range_lock(&self.0, libc::F_UNLCK);
     }
+}
+
+fn range(kind: libc::c_int, l_start: libc::off_t, l_len: libc::off_t) -> libc::flock {
+    let l_type = libc::c_short::try_from(kind).unwrap_or_default();
+    libc::flock { l_type, l_whence: 0, l_start, l_len, l_pid: 0 }
+}
+
+/// Takes or releases an OFD lock on the first byte. RocksDB and etcd lock the whole file, while
+/// redb gives bytes far beyond the end a meaning of their own.
+fn set_range_lock(file: &File, kind: libc::c_int) -> io::Result<()> {
+    Ok(fcntl(file, FcntlArg::F_OFD_SETLK(&range(kind, 0, 1))).map(drop)?)
+}
+
+/// Claims a name with a lock on its directory, so that a killed process leaves nothing behind.
+///
+/// A directory takes only shared locks. So each name has a range of offsets, in which each process
+/// locks a byte of its own and then looks for the locks of others. Of two that do so at the same
+/// moment, at most one succeeds.
+pub(super) fn claim(path: &Path) -> Result<Option<Box<dyn Held>>, LockError> {
+    const RANGE_BITS: u32 = libc::off_t::BITS / 2 - 1;
+    const RANGE_BYTES: libc::off_t = 1 << RANGE_BITS;
+    // Not the process id, which repeats across containers.
+    static OWN_BYTE: LazyLock<u64> = LazyLock::new(|| RandomState::new().hash_one(()));
+    let top_bits = |hash: u64| libc::off_t::try_from(hash >> (64 - RANGE_BITS)).unwrap_or_default();
+    // FNV-1a, because every build must find the same range. The last step spreads the last byte.
+    let name = path.file_name().unwrap_or_default().as_encoded_bytes().iter().chain(&[0; 4]);
+    let hash = name.fold(0xcbf2_9ce4_8422_2325, |hash: u64, byte| {
+        (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
+    });
+    let start = top_bits(hash) << RANGE_BITS;
+    let own = start + top_bits(*OWN_BYTE).clamp(1, RANGE_BYTES - 2);
+    // Whoever cannot read the directory gets a better error when it is synced.
+    let Ok(directory) = File::open(parent_of(path)).map(OsLock) else { return Ok(None) };
+    match fcntl(&directory.0, FcntlArg::F_OFD_SETLK(&range(libc::F_RDLCK, own, 1))) {
+        Err(errno) if is_unsupported(&errno.into()) => return Ok(None),
+        locked => locked.map_err(|errno| LockError::Io(errno.into()))?,
+    };
+    for (from, to) in [(start, own), (own + 1, start + RANGE_BYTES)] {
+        let mut other = range(libc::F_WRLCK, from, to - from);
+        let found = fcntl(&directory.0, FcntlArg::F_OFD_GETLK(&mut other));
+        found.map_err(|errno| LockError::Io(errno.into()))?;
+        if libc::c_int::from(other.l_type) != libc::F_UNLCK {
+            return Err(LockError::Held(Holder::default()));
+        }
+    }
+    Ok(Some(Box::new(directory)))
 }
 
 pub(super) fn lock(path: &Path, mode: LockMode) -> Result<Box<dyn Held>, LockError> {
@@ -49,10 +102,21 @@ fn lock_file(path: &Path, open_mode: OpenMode, mode: LockMode) -> Result<Box<dyn
         LockMode::Exclusive => file.try_lock(),
     };
     match answer {
-        Ok(()) => Ok(Box::new(OsLock(file))),
-        Err(TryLockError::WouldBlock) => Err(LockError::Held(holder(&file, mode))),
-        Err(TryLockError::Error(error)) => Err(LockError::Io(error)),
+        Ok(()) => {}
+        Err(TryLockError::WouldBlock) => return Err(LockError::Held(holder(&file, mode))),
+        Err(TryLockError::Error(error)) => return Err(LockError::Io(error)),
     }
+    let held = OsLock(file);
+    if mode == LockMode::Shared {
+        match set_range_lock(&held.0, libc::F_RDLCK) {
+            Err(error) if is_unsupported(&error) => {}
+            Err(error) if matches!(error.raw_os_error(), Some(libc::EAGAIN | libc::EACCES)) => {
+                return Err(LockError::Held(holder(&held.0, mode)));
+            }
+            answer => answer.map_err(LockError::Io)?,
+        }
+    }
+    Ok(Box::new(held))
 }
 
 /// Whether a process holds a lock that excludes readers.

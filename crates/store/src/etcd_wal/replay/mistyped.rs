@@ -15,6 +15,7 @@ use crate::etcd_wal::format::{ENTRY, EntryParts, METADATA, SNAPSHOT, STATE, Stat
 use crate::etcd_wal::frames::Frame;
 use crate::etcd_wal::replay::{Replay, contradiction};
 use raftlog_model::FaultKind;
+use raftlog_model::bytes::fields;
 
 /// Entry type for a command. A new leader writes one without contents.
 const NORMAL: u64 = 0;
@@ -65,6 +66,12 @@ pub fn fault_if_not_state(state: &State) -> Option<FaultKind> {
     (state.term == 0).then(|| {
         wrong_type("a state as etcd writes it", "a state of term 0, which etcd never writes")
     })
+}
+
+/// Whether `data` may be an entry, a state or a snapshot marker, whatever the type of its record
+/// says. Each of them is a protobuf message that begins with a number in field 1.
+pub fn may_be_known_record(data: &[u8]) -> bool {
+    data.first().is_none_or(|tag| *tag == 8) && fields(data).all(|field| field.is_ok())
 }
 
 fn wrong_type(expected: &str, found: &str) -> FaultKind {

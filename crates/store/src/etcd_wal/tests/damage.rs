@@ -285,7 +285,7 @@ fn a_log_without_its_first_segments_may_begin_with_any_checksum() {
     wal.snap(42, 2);
     let store = wal.open();
     assert_eq!(log(&store).len(), 8);
-    assert_eq!(faults(&store), [(Code::R121, Severity::Warning)], "etcd finds no segment for 42");
+    assert_eq!(faults(&store), [(Code::R121, Severity::Error)], "etcd finds no segment for 42");
 }
 
 #[test]
@@ -369,23 +369,21 @@ fn a_damaged_entry_is_reported_at_its_index_and_the_others_are_read() {
 }
 
 #[test]
-fn impossible_records_are_damage_even_with_a_valid_checksum() {
+fn an_unknown_record_with_a_valid_checksum_is_unsupported_and_a_contradiction_is_damage() {
     let build = |kind: u64, data: &[u8]| {
         let mut wal = WalBuilder::new();
         wal.entries(1..=2, 1);
         wal.valid_record(kind, data);
         wal.entries(3..=4, 1);
-        faults(&wal.open())
+        wal
     };
-    assert_eq!(build(7, b"anything"), [DAMAGE], "unknown type of record");
-    assert_eq!(build(ENTRY, &[0x1b]), [DAMAGE], "invalid entry");
-    assert_eq!(build(STATE, &[0x1a, 9]), [DAMAGE], "invalid state");
-    assert_eq!(
-        build(METADATA, &message(&[(1, 18), (2, 34)])),
-        [DAMAGE],
-        "metadata of another member"
-    );
-    assert_eq!(build(METADATA, &message(&[(1, 17), (2, 34)])), []);
+    for (kind, data) in [(7, &b"anything"[..]), (ENTRY, &[0x1b]), (STATE, &[0x1a, 9])] {
+        let opened = build(kind, data).try_open();
+        assert!(matches!(opened, Err(StoreError::Unsupported { .. })), "{kind}");
+    }
+    let with_member = |member| build(METADATA, &message(&[(1, member), (2, 34)])).open();
+    assert_eq!(faults(&with_member(18)), [DAMAGE], "metadata of another member");
+    assert_eq!(faults(&with_member(17)), []);
 }
 
 /// etcd 2 did not pad records, so they begin at any offset.

@@ -262,9 +262,12 @@ pub fn is_log(pages: &Pages, table: &Table, codec: ValueCodec) -> Result<bool, S
 
 /// Whether only a Raft log would have this name.
 pub(super) fn is_named_as_a_log(name: &str) -> bool {
+    words(name).contains("raft") && has_word_for_log(name)
+}
+
+pub(super) fn has_word_for_log(name: &str) -> bool {
     let words = words(name);
-    let log_words = ["log", "logs", "entries", "entry", "wal"];
-    words.contains("raft") && log_words.iter().any(|word| words.contains(*word))
+    ["log", "logs", "entries", "entry", "wal"].iter().any(|word| words.contains(*word))
 }
 
 /// Whether only a table of a Raft node would have this name.

@@ -43,21 +43,21 @@ pub struct Operation<'b> {
 /// Why the operations of a batch cannot be read.
 #[derive(Debug)]
 pub enum Unreadable {
-    Damage(FaultKind),
+    Malformed(FaultKind),
     /// An unsupported operation code, such as a wide column or a two-phase commit marker.
     UnknownOperation(u8),
 }
 
-impl<Damage: Into<FaultKind>> From<Damage> for Unreadable {
-    fn from(damage: Damage) -> Unreadable {
-        Unreadable::Damage(damage.into())
+impl<K: Into<FaultKind>> From<K> for Unreadable {
+    fn from(kind: K) -> Unreadable {
+        Unreadable::Malformed(kind.into())
     }
 }
 
 /// Parses the operations of a batch, in order.
 ///
 /// # Errors
-/// Describes the damage, or the operation that raftlog cannot read.
+/// Describes what raftlog cannot read.
 pub fn operations(record: &[u8]) -> Result<Vec<Operation<'_>>, Unreadable> {
     let mut cursor = Cursor::new(record, 0);
     let first = cursor.u64_le("sequence number of a write batch")?;

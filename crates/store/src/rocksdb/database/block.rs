@@ -5,8 +5,9 @@ use std::io::Read;
 use std::ops::Range;
 
 use crate::StoreError;
+use crate::not_understood::{not_understood, unsupported};
 use crate::rocksdb::database::checksum::{Checksum, low_32_bits};
-use crate::rocksdb::database::faults::unsupported;
+use crate::rocksdb::database::manifest::string;
 use crate::window::Source;
 use raftlog_model::bytes::{Cursor, Overlong, u32_at};
 use raftlog_model::{Code, Fault, FaultKind, IoError, Place, SharedBytes};
@@ -34,24 +35,46 @@ impl Handle {
         })
     }
 
+    /// Reads the handle of the block after this one, which is stored as a change of the length.
+    fn next(self, cursor: &mut Cursor<'_>) -> Result<Handle, FaultKind> {
+        let change = cursor.varint("length of a block", Overlong::Accept)?;
+        // Zigzag encoding: the lowest bit is the sign.
+        let half = change >> 1;
+        let len = match change & 1 {
+            0 => self.len_bytes.checked_add(half),
+            _ => self.len_bytes.checked_sub(half.saturating_add(1)),
+        };
+        let limit = self.len_bytes.saturating_add(TRAILER_BYTES);
+        Ok(Handle {
+            offset_bytes: self.offset_bytes.saturating_add(limit),
+            len_bytes: len.ok_or(FaultKind::Bounds {
+                what: "length of a block",
+                value: half,
+                limit,
+            })?,
+        })
+    }
+
     /// The location of the block, including its trailer.
     pub fn place(self, source: &Source) -> Place {
         source.place(self.offset_bytes, self.len_bytes.saturating_add(TRAILER_BYTES))
     }
 }
 
-/// How the checksums of a table's blocks are computed.
+/// How the blocks of a table are checked and compressed.
 #[derive(Clone, Copy, Debug)]
-pub struct BlockChecksums {
+pub struct BlockFormat {
+    /// The table's format version.
+    pub version: u32,
     pub checksum: Checksum,
     /// If nonzero, this value is mixed with the block's offset and added to the checksum.
     pub context: u32,
 }
 
-impl BlockChecksums {
+impl BlockFormat {
     /// The checksum of the block at `offset`. `covered` contains the block and its compression
     /// byte.
-    pub fn of(self, covered: &[u8], offset: u64) -> u32 {
+    pub fn checksum_of(self, covered: &[u8], offset: u64) -> u32 {
         let sum = self.checksum.of_block(covered);
         match self.context {
             0 => sum,
@@ -77,10 +100,19 @@ impl BlockChecksums {
         let (expected, found) = (expected.to_owned(), found.to_owned());
         Fault::new(Code::R119, FaultKind::Field { what, expected, found }).at(place).into()
     }
+
+    /// Like [`BlockFormat::unknown_feature`], for a block that does not decode.
+    pub fn undecodable(self, place: &Place, kind: FaultKind) -> StoreError {
+        match self.checksum {
+            Checksum::None => Fault::new(Code::R119, kind).at(place.clone()).into(),
+            _ => not_understood(place, &kind),
+        }
+    }
 }
 
 #[derive(Clone, Debug)]
 pub struct Block {
+    format: BlockFormat,
     pub bytes: SharedBytes,
     pub place: Place,
     is_uncompressed: bool,
@@ -92,11 +124,7 @@ impl Block {
     /// # Errors
     /// `Fault` (R119) for a damaged block, `Unsupported` for an unsupported compression method,
     /// `Io` when the file cannot be read.
-    pub fn read(
-        source: &Source,
-        checksums: BlockChecksums,
-        handle: Handle,
-    ) -> Result<Block, StoreError> {
+    pub fn read(source: &Source, format: BlockFormat, handle: Handle) -> Result<Block, StoreError> {
         let place = handle.place(source);
         let wrong = |kind| StoreError::from(Fault::new(Code::R119, kind).at(place.clone()));
         let end = place.offset_bytes.saturating_add(place.len_bytes);
@@ -114,8 +142,8 @@ impl Block {
         let covered_bytes = bytes.len().saturating_sub(4);
         let stored = u32_at(&bytes, covered_bytes).unwrap_or(0);
         bytes.truncate(covered_bytes);
-        let found = checksums.of(&bytes, place.offset_bytes);
-        if found != stored && checksums.checksum != Checksum::None {
+        let found = format.checksum_of(&bytes, place.offset_bytes);
+        if found != stored && format.checksum != Checksum::None {
             let what = "a block of a table";
             let (expected, found) = (format!("{stored:08x}"), format!("{found:08x}"));
             return Err(wrong(FaultKind::Checksum { what, expected, found }));
@@ -123,12 +151,29 @@ impl Block {
         let compression = bytes.pop().unwrap_or(0);
         if let Some(name) = unsupported_method(compression) {
             let (what, expected) = ("compression of a block", "none, Snappy, LZ4 or Zstandard");
-            return Err(checksums.unknown_feature(place, what, expected, name));
+            return Err(format.unknown_feature(place, what, expected, name));
         }
         let is_uncompressed = compression == 0;
-        let bytes =
-            if is_uncompressed { bytes } else { decompress(compression, &bytes).map_err(wrong)? };
-        Ok(Block { bytes: SharedBytes::from(bytes), place, is_uncompressed })
+        let bytes = match is_uncompressed {
+            true => bytes,
+            false => match decompress(compression, format.version, &bytes) {
+                Ok(bytes) => bytes,
+                // No checksum covers this version, and it decides how a block is unpacked.
+                Err(kind) if format.version == 1 => return Err(wrong(kind)),
+                Err(kind) => return Err(format.undecodable(&place, kind)),
+            },
+        };
+        Ok(Block { format, bytes: SharedBytes::from(bytes), place, is_uncompressed })
+    }
+
+    /// The error for contents of this block that do not decode.
+    pub fn undecodable(&self, kind: FaultKind) -> StoreError {
+        self.format.undecodable(&self.place, kind)
+    }
+
+    /// Whether a checksum vouches for the block.
+    pub fn is_checked(&self) -> bool {
+        self.format.checksum != Checksum::None
     }
 
     /// The location in the file of `range` within this block. For a compressed block, this is the
@@ -150,13 +195,13 @@ fn unsupported_method(compression: u8) -> Option<&'static str> {
         2 => Some("zlib"),
         3 => Some("bzip2"),
         6 => Some("xpress"),
-        _ => Some("a method unknown to RocksDB 10"),
+        _ => Some("a method unknown to RocksDB 11"),
     }
 }
 
 /// Decompresses a block. `compression` is RocksDB's code for the method: 1 is Snappy, 4 and 5 are
 /// LZ4, and 7 is Zstandard.
-fn decompress(compression: u8, packed: &[u8]) -> Result<Vec<u8>, FaultKind> {
+fn decompress(compression: u8, version: u32, packed: &[u8]) -> Result<Vec<u8>, FaultKind> {
     let invalid = |found: String| FaultKind::Field {
         what: "a compressed block",
         expected: "a block that can be decompressed".to_owned(),
@@ -174,7 +219,11 @@ fn decompress(compression: u8, packed: &[u8]) -> Result<Vec<u8>, FaultKind> {
         return unpacked.map_err(|error| invalid(error.to_string()));
     }
     let mut cursor = Cursor::new(packed, 0);
-    let len = cursor.varint("decompressed block length", Overlong::Accept)?;
+    let len = match version < 2 && compression != 7 {
+        // A `size_t` of the machine that wrote it, of which RocksDB reads the first four bytes.
+        true => cursor.u64_le("decompressed block length")? & u64::from(u32::MAX),
+        false => cursor.varint("decompressed block length", Overlong::Accept)?,
+    };
     let mut bytes = Vec::new();
     if compression == 7 {
         // Zstandard has no maximum compression ratio, so memory is only allocated for bytes that
@@ -210,16 +259,13 @@ impl Rows {
     /// Starts before the first row.
     ///
     /// # Errors
-    /// `Fault` if the restart point list is damaged, so that the end of the rows is unknown.
+    /// If the list of restart points does not decode, so that the end of the rows is unknown.
     pub fn new(block: Block) -> Result<Rows, StoreError> {
         match rows_end(&block.bytes) {
-            Some(end) => Ok(Rows { block, key: Vec::new(), next: 0, end }),
-            None => {
-                let what = "end of a block";
-                let (expected, found) =
-                    ("a list of restart points".to_owned(), "something else".to_owned());
-                let kind = FaultKind::Field { what, expected, found };
-                Err(Fault::new(Code::R119, kind).at(block.place).into())
+            Ok(end) => Ok(Rows { block, key: Vec::new(), next: 0, end }),
+            Err(found) => {
+                let kind = FaultKind::field("end of a block", "a list of restart points", found);
+                Err(block.undecodable(kind))
             }
         }
     }
@@ -229,7 +275,7 @@ impl Rows {
     /// whether the row stores its full key. Returns `None` after the last row.
     ///
     /// # Errors
-    /// `Fault` when the row extends past the end of its block.
+    /// When the row extends past the end of its block.
     fn step<T>(
         &mut self,
         has_value_len: bool,
@@ -256,7 +302,7 @@ impl Rows {
         self.next = self.next.saturating_add(cursor.position());
         Some(found.map_err(|kind| {
             self.next = self.end;
-            Fault::new(Code::R119, kind).at(self.block.place.clone()).into()
+            self.block.undecodable(kind)
         }))
     }
 
@@ -271,49 +317,60 @@ impl Rows {
     }
 
     /// Moves to the next row of an index block, and returns the handle that it stores. `previous`
-    /// is the previous row's handle. If `is_delta`, a row with a prefix-compressed key stores only
-    /// the difference from the previous block's length.
+    /// is the previous row's handle.
     pub fn next_handle(
         &mut self,
-        is_delta: bool,
+        values: IndexValues,
         previous: Handle,
     ) -> Option<Result<Handle, StoreError>> {
-        self.step(!is_delta, |cursor, _, has_full_key| {
-            if !is_delta || has_full_key {
-                return Handle::read(cursor);
+        self.step(!values.are_deltas, |cursor, len, has_full_key| {
+            if !values.are_deltas {
+                let value = cursor.take_counted("a value", len, usize::MAX)?;
+                return Handle::read(&mut Cursor::new(value, 0));
             }
-            let change = cursor.varint("length of a block", Overlong::Accept)?;
-            // Zigzag encoding: the lowest bit is the sign.
-            let half = change >> 1;
-            let len = match change & 1 {
-                0 => previous.len_bytes.checked_add(half),
-                _ => previous.len_bytes.checked_sub(half.saturating_add(1)),
-            };
-            let len_with_trailer = previous.len_bytes.saturating_add(TRAILER_BYTES);
-            let wrong = FaultKind::Bounds {
-                what: "length of a block",
-                value: half,
-                limit: len_with_trailer,
-            };
-            Ok(Handle {
-                offset_bytes: previous.offset_bytes.saturating_add(len_with_trailer),
-                len_bytes: len.ok_or(wrong)?,
-            })
+            let handle =
+                if has_full_key { Handle::read(cursor)? } else { previous.next(cursor)? };
+            if values.have_first_key {
+                string(cursor, "first key of a block")?;
+            }
+            Ok(handle)
         })
     }
 }
 
-/// The end of a block's rows. The rows are followed by the restart points (offsets of rows that
-/// store their full key), an optional hash table, and the number of restarts. Returns `None` if the
-/// block is too short to hold these parts.
-fn rows_end(bytes: &[u8]) -> Option<usize> {
+/// What the rows of a table's index hold.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct IndexValues {
+    /// Whether a row with a prefix-compressed key stores only the difference from the previous
+    /// block's length.
+    pub are_deltas: bool,
+    /// Whether the first key of the block follows its handle.
+    pub have_first_key: bool,
+}
+
+/// The end of a block's rows, or what was found instead of the parts that follow them: the restart
+/// points (offsets of rows that store their full key), an optional hash table, and the number of
+/// restarts with four flags.
+fn rows_end(bytes: &[u8]) -> Result<usize, &'static str> {
     const HAS_HASH_TABLE: u32 = 1 << 31;
-    let mut end = bytes.len().checked_sub(4)?;
-    let restarts = u32_at(bytes, end)?;
-    if restarts & HAS_HASH_TABLE != 0 {
-        let buckets = bytes.get(end.checked_sub(2)?..end)?.first_chunk::<2>()?;
-        end = end.checked_sub(2)?.checked_sub(u16::from_le_bytes(*buckets).into())?;
+    const HAS_MORE_METADATA: u32 = 1 << 30;
+    const HAS_SEPARATE_VALUES: u32 = 1 << 28;
+    // The fourth flag is only a hint for searches.
+    const RESTARTS: u32 = (1 << 28) - 1;
+    const OTHER: &str = "something else";
+    let (mut rows, last) = bytes.split_last_chunk::<4>().ok_or(OTHER)?;
+    let last = u32::from_le_bytes(*last);
+    if last & HAS_SEPARATE_VALUES != 0 {
+        return Err("a section of values (separate_key_value_in_data_block)");
     }
-    let restarts = usize::try_from(restarts & !HAS_HASH_TABLE).ok()?;
-    end.checked_sub(restarts.checked_mul(4)?)
+    if last & HAS_MORE_METADATA != 0 {
+        return Err("extended metadata");
+    }
+    let mut list_bytes = usize::try_from(last & RESTARTS).unwrap_or(usize::MAX).saturating_mul(4);
+    if last & HAS_HASH_TABLE != 0 {
+        let buckets;
+        (rows, buckets) = rows.split_last_chunk::<2>().ok_or(OTHER)?;
+        list_bytes = list_bytes.saturating_add(u16::from_le_bytes(*buckets).into());
+    }
+    rows.len().checked_sub(list_bytes).ok_or(OTHER)
 }

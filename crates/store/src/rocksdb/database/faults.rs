@@ -36,7 +36,6 @@ pub(super) fn log_faults(logs: &[Log], manifest: &Manifest) -> (Vec<Fault>, bool
         faults.push(Fault::new(code, kind).at(stop.place.clone()));
         last_read = last_read.or((!is_resumed).then_some((log.number, stop.place.clone())));
     }
-    faults.extend(missing_writes_fault(logs, manifest));
     let Some((number, place)) = last_read else { return (faults, false) };
     let is_ahead = |family: &&Family| family.log_number > number && !family.tables.is_empty();
     let ahead = manifest.families.values().find(is_ahead);
@@ -65,23 +64,72 @@ fn describe_damage(stop: &Stop) -> FaultKind {
     }
 }
 
+/// The faults for logs that the MANIFEST records as synced, and that are missing or shorter now.
+/// RocksDB refuses to open such a database.
+pub(super) fn synced_log_faults(manifest: &Manifest, files: &Files) -> Vec<Fault> {
+    let fault = |(number, synced_bytes): (&u64, &u64)| {
+        let usual = || files.dir.join(format!("{number:06}.log"));
+        let path = files.logs.get(number).cloned().unwrap_or_else(usual);
+        let size_bytes = files.size_of(&path);
+        let (is, says) = match size_bytes {
+            Some(size_bytes) if size_bytes >= *synced_bytes => return None,
+            Some(size_bytes) => (format!("has only {size_bytes} bytes"), "Size mismatch"),
+            None => ("is missing".to_owned(), "Missing WAL"),
+        };
+        let message = format!(
+            "the write-ahead log {number:06}.log {is}, but the MANIFEST records {synced_bytes} \
+             synced bytes: writes are lost, and RocksDB does not start (\"{says}\")"
+        );
+        let (expected, found) = (format!("{synced_bytes} bytes"), Some(is));
+        let place =
+            Place { file: Arc::from(path), offset_bytes: size_bytes.unwrap_or(0), len_bytes: 0 };
+        Some(fault_with_expected(Code::R116, message, expected, found).at(place))
+    };
+    manifest.synced_logs.sizes.iter().filter_map(fault).collect()
+}
+
+/// Whether all writes to a database go through its logs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Logged {
+    /// The program never bypasses them.
+    Always,
+    /// A state machine shares the database, and may write with `disableWAL`.
+    Unknown,
+}
+
 /// The fault for a log whose sequence numbers do not continue those of the previous log. Either
 /// another log is missing, or the MANIFEST was truncated and lacks the table that has the missing
-/// writes. Returns `None` if no writes are missing.
-fn missing_writes_fault(logs: &[Log], manifest: &Manifest) -> Option<Fault> {
+/// writes, or those writes bypassed the logs. Returns `None` if no numbers are missing.
+pub(super) fn missing_writes_fault(
+    logs: &[Log],
+    manifest: &Manifest,
+    logged: Logged,
+) -> Option<Fault> {
     let mut previous = manifest.sequence;
     for log in logs {
         let Some((first, last)) = log.sequences else { continue };
         let expected = previous.saturating_add(1);
         if first > expected {
+            let (count, place) = (first - expected, log.source.place(0, log.used_bytes));
+            if logs.iter().any(|log| log.skips_sequences) {
+                let found = "this program also writes without the write-ahead log (disableWAL), \
+                             so raftlog cannot tell whether a log before this one is missing";
+                return Some(fault_with_message(Code::R128, found).at(place));
+            }
+            let (or, severity) = match logged {
+                Logged::Always => ("", Severity::Error),
+                Logged::Unknown => (
+                    ", unless the program wrote them without the log (disableWAL)",
+                    Severity::Warning,
+                ),
+            };
             let message = format!(
-                "number of missing writes before this log: {}. Another log is gone, or the \
-                 MANIFEST is older than the tables",
-                first - expected
+                "number of missing writes before this log: {count}. Another log is gone, or the \
+                 MANIFEST is older than the tables{or}"
             );
             let (expected, found) = (expected.to_string(), Some(first.to_string()));
-            let place = log.source.place(0, log.used_bytes);
-            return Some(fault_with_expected(Code::R116, message, expected, found).at(place));
+            let fault = fault_with_expected(Code::R116, message, expected, found);
+            return Some(fault.at(place).as_severity(severity));
         }
         previous = previous.max(last);
     }
@@ -144,20 +192,6 @@ pub(super) fn size_fault(table: &Table) -> Option<Fault> {
     let kind = FaultKind::Count { what: "bytes of a table", expected, found };
     let place = Place { file: Arc::from(&*table.path), offset_bytes: 0, len_bytes: found };
     (expected != found).then(|| Fault::new(Code::R119, kind).at(place))
-}
-
-/// The error for an unsupported feature, found in data whose checksum is valid.
-pub(super) fn unsupported(place: &Place, what: &str, expected: &str, found: &str) -> StoreError {
-    StoreError::Unsupported {
-        path: place.file.to_path_buf(),
-        what: format!(
-            "unsupported {what} at byte {}: expected {expected}, found {found}",
-            place.offset_bytes
-        ),
-        way_out: "the checksum is valid, so this is not damage. Read this database with the \
-                  program that wrote it"
-            .to_owned(),
-    }
 }
 
 pub(super) fn unsupported_key_order(dir: &Path, family: &Family) -> StoreError {

@@ -97,6 +97,11 @@ impl Files {
         Ok(files)
     }
 
+    /// The size of a file that was listed.
+    pub fn size_of(&self, path: &Path) -> Option<u64> {
+        self.live.iter().find(|file| file.path == path).map(|file| file.size_bytes)
+    }
+
     /// Whether the directory has no database files at all. RocksDB then creates a new database.
     pub fn has_no_database(&self) -> bool {
         let is_current = |file: &StoreFile| file.path.ends_with(CURRENT);

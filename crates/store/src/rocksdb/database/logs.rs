@@ -7,8 +7,8 @@ use std::ops::Bound;
 use std::path::Path;
 
 use crate::StoreError;
+use crate::not_understood::{not_understood, unsupported};
 use crate::rocksdb::database::batch::{Kind, Operation, Unreadable, operations};
-use crate::rocksdb::database::faults::unsupported;
 use crate::rocksdb::database::ranges::Deletion;
 use crate::rocksdb::database::records::{BLOCK_BYTES, Ending, Records, Stop};
 use crate::rocksdb::database::row::{LoggedValue, StoredValue, Version};
@@ -27,6 +27,8 @@ pub struct Log {
     pub used_bytes: u64,
     /// Lowest and highest sequence number.
     pub sequences: Option<(u64, u64)>,
+    /// Whether numbers between these were used by writes that bypassed the log (`disableWAL`).
+    pub skips_sequences: bool,
     /// The numbers of all column families with an operation in this log.
     pub families: BTreeSet<u32>,
 }
@@ -116,20 +118,10 @@ impl Log {
         let source = Source::open(fs, path)?;
         let mut records = Records::new(&source, Some(number));
         let (mut used_bytes, mut sequences, mut damage) = (0, None::<(u64, u64)>, None);
-        let mut families = BTreeSet::new();
+        let (mut families, mut skips_sequences) = (BTreeSet::new(), false);
         while let Some(record) = records.next()? {
-            let found = match operations(&record.bytes) {
-                Ok(found) => found,
-                Err(Unreadable::UnknownOperation(code)) => {
-                    return Err(unknown_operation(&source.place(record.offset_bytes, 0), code));
-                }
-                Err(Unreadable::Damage(kind)) => {
-                    let len = source.size_bytes.saturating_sub(record.offset_bytes);
-                    let place = source.place(record.offset_bytes, len);
-                    damage = Some(Ending::Damaged(Stop { place, kind }));
-                    break;
-                }
-            };
+            let unreadable = |why| unreadable_batch(&source.place(record.offset_bytes, 0), why);
+            let found = operations(&record.bytes).map_err(unreadable)?;
             let first = found.first().map(|operation| operation.sequence);
             if let (None, Some(first), Some(expected_first)) = (sequences, first, expected_first)
                 && first != expected_first
@@ -143,6 +135,8 @@ impl Log {
                 damage = Some(Ending::Damaged(Stop { place, kind }));
                 break;
             }
+            let expected = sequences.map(|(_, last)| last.saturating_add(1));
+            skips_sequences |= expected.is_some() && first > expected;
             for operation in &found {
                 let (first, last) = sequences.unwrap_or((operation.sequence, operation.sequence));
                 sequences = Some((first.min(operation.sequence), last.max(operation.sequence)));
@@ -159,7 +153,16 @@ impl Log {
         }
         let header_bytes = records.header_bytes();
         let ending = damage.unwrap_or_else(|| records.into_ending());
-        Ok(Log { number, source, header_bytes, ending, used_bytes, sequences, families })
+        Ok(Log {
+            number,
+            source,
+            header_bytes,
+            ending,
+            used_bytes,
+            sequences,
+            skips_sequences,
+            families,
+        })
     }
 
     /// Where and why reading this log stopped before its end; `None` if the log is intact.
@@ -193,8 +196,14 @@ impl Log {
     }
 }
 
-/// The error for an unknown operation. The checksum of its record is valid, so RocksDB wrote it.
-pub fn unknown_operation(place: &Place, code: u8) -> StoreError {
-    let (what, expected) = ("operation in a write batch", "a put or a deletion");
-    unsupported(place, what, expected, &format!("type {code}"))
+/// The error for a batch that raftlog cannot read. The checksum of its record is valid, so RocksDB
+/// wrote it.
+pub fn unreadable_batch(place: &Place, why: Unreadable) -> StoreError {
+    match why {
+        Unreadable::Malformed(kind) => not_understood(place, &kind),
+        Unreadable::UnknownOperation(code) => {
+            let (what, expected) = ("operation in a write batch", "a put or a deletion");
+            unsupported(place, what, expected, &format!("type {code}"))
+        }
+    }
 }

@@ -8,7 +8,9 @@ use std::sync::Arc;
 
 use crate::StoreError;
 use crate::detect::bytes_at;
+use crate::not_understood::not_understood;
 use crate::rocksdb::database::records::{Ending, Records};
+use crate::rocksdb::database::table::split_key;
 use crate::window::Source;
 use raftlog_model::bytes::{Cursor, Overlong};
 use raftlog_model::{Code, Fault, FaultKind, Place};
@@ -34,11 +36,14 @@ pub struct Family {
     pub comparator: Option<String>,
     /// The live tables, by file number.
     pub tables: BTreeMap<u64, TableFile>,
-    /// Whether values are stored in blob files instead of tables.
-    pub has_blob_files: bool,
 }
 
 impl Family {
+    /// Whether values are stored in blob files instead of tables.
+    pub fn has_blob_files(&self) -> bool {
+        self.tables.values().any(|table| table.has_blobs)
+    }
+
     /// Whether the family's keys are sorted bytewise.
     pub fn is_bytewise(&self) -> bool {
         self.comparator.as_deref().is_none_or(|name| name == BYTEWISE)
@@ -54,7 +59,13 @@ pub struct TableFile {
     pub size_bytes: u64,
     /// The first key, without its sequence number.
     pub smallest: Vec<u8>,
+    /// The sequence number of the first row.
+    pub smallest_sequence: u64,
     pub largest: Vec<u8>,
+    /// Whether the table's range deletions reach `largest`. Otherwise they end before it.
+    pub has_largest: bool,
+    /// Whether some of its values are in blob files.
+    pub has_blobs: bool,
     /// The highest sequence number in the table.
     pub sequence: u64,
     /// Whether the file is in another directory (option `db_paths`).
@@ -66,12 +77,24 @@ pub struct Manifest {
     pub families: BTreeMap<u32, Family>,
     /// The number of the oldest write-ahead log that a column family may still need.
     pub log_number_min: u64,
+    /// How many bytes of each write-ahead log were synced, if the database records that
+    /// (`track_and_verify_wals_in_manifest`).
+    pub synced_logs: SyncedLogs,
     /// The highest sequence number when the MANIFEST was last written.
     pub sequence: u64,
     /// Names of all column families in the MANIFEST, including dropped ones.
     pub names: BTreeSet<String>,
     pub faults: Vec<Fault>,
     pub size_bytes: u64,
+}
+
+/// The write-ahead logs that must exist.
+#[derive(Default)]
+pub struct SyncedLogs {
+    /// Sizes by number.
+    pub sizes: BTreeMap<u64, u64>,
+    /// Logs with lower numbers are no longer needed.
+    first: u64,
 }
 
 /// A change that the MANIFEST records.
@@ -87,7 +110,9 @@ struct Edit {
     is_dropped: bool,
     removed: Vec<u64>,
     added: Vec<TableFile>,
-    adds_blob_file: bool,
+    /// Number and synced size of write-ahead logs.
+    synced_logs: Vec<(u64, u64)>,
+    first_synced_log: Option<u64>,
     /// How many more edits belong to the same atomic group. The group is only valid if all of them
     /// exist.
     remaining_in_group: Option<u64>,
@@ -118,7 +143,19 @@ mod tag {
     pub const BLOB_GARBAGE: u64 = 401;
     /// A field whose tag has this bit contains a single string. Readers may ignore the field.
     pub const IGNORED: u64 = 1 << 13;
-    /// The end of a table's properties.
+    /// A write-ahead log, and the lowest number of those that are still needed. The first
+    /// encodings lack the length that such a field should have.
+    pub const LOG_ADDED_1: u64 = IGNORED + 4;
+    pub const LOGS_REMOVED_1: u64 = IGNORED + 5;
+    pub const LOG_ADDED_2: u64 = IGNORED + 7;
+    pub const LOGS_REMOVED_2: u64 = IGNORED + 8;
+    /// The property of a write-ahead log that gives its synced size.
+    pub const SYNCED_SIZE: u64 = 2;
+    /// The property of a table that names the oldest blob file to which it refers.
+    pub const OLDEST_BLOB_FILE: u64 = 4;
+    /// A reader must not ignore a property of a table whose tag has this bit.
+    pub const NEEDED: u64 = 1 << 6;
+    /// The end of the properties of a table or a write-ahead log.
     pub const END: u64 = 1;
     /// The end of a blob file's properties.
     pub const BLOB_END: u64 = 0;
@@ -161,7 +198,7 @@ pub fn current(fs: &dyn Fs, dir: &Path) -> Result<PathBuf, StoreError> {
 /// Reads the MANIFEST at `path`.
 ///
 /// # Errors
-/// `Fault` if RocksDB would refuse the file, or if an edit has a tag that this reader does not
+/// `Fault` if RocksDB would refuse the file, `Unsupported` for an edit that this reader does not
 /// know.
 pub fn read(fs: &dyn Fs, path: &Path) -> Result<Manifest, StoreError> {
     let source = match Source::open(fs, path) {
@@ -179,6 +216,7 @@ pub fn read(fs: &dyn Fs, path: &Path) -> Result<Manifest, StoreError> {
         names: BTreeSet::from([default.name.clone()]),
         families: BTreeMap::from([(0, default)]),
         log_number_min: 0,
+        synced_logs: SyncedLogs::default(),
         sequence: 0,
         faults: Vec::new(),
         size_bytes: source.size_bytes,
@@ -186,11 +224,8 @@ pub fn read(fs: &dyn Fs, path: &Path) -> Result<Manifest, StoreError> {
     let mut records = Records::new(&source, None);
     let (mut group, mut has_next_file) = (Vec::new(), false);
     while let Some(record) = records.next()? {
-        let wrong = |kind| {
-            let len = record.end_bytes.saturating_sub(record.offset_bytes);
-            Fault::new(Code::R119, kind).at(source.place(record.offset_bytes, len))
-        };
-        let edit = Edit::read(&record.bytes).map_err(wrong)?;
+        let unknown = |kind| not_understood(&source.place(record.offset_bytes, 0), &kind);
+        let edit = Edit::read(&record.bytes).map_err(unknown)?;
         has_next_file |= edit.next_file.is_some();
         let is_last = edit.remaining_in_group.unwrap_or(0) == 0;
         group.push(edit);
@@ -226,12 +261,18 @@ impl Manifest {
         }
         self.sequence = self.sequence.max(edit.sequence.unwrap_or(0));
         self.log_number_min = self.log_number_min.max(edit.log_number_min.unwrap_or(0));
+        let SyncedLogs { sizes, first } = &mut self.synced_logs;
+        for (number, size_bytes) in edit.synced_logs.into_iter().filter(|log| log.0 >= *first) {
+            sizes.insert(number, size_bytes.max(sizes.get(&number).copied().unwrap_or(0)));
+        }
+        if let Some(number) = edit.first_synced_log.filter(|number| number > first) {
+            (*first, *sizes) = (number, sizes.split_off(&number));
+        }
         let Some(family) = self.families.get_mut(&edit.family) else { return };
         if edit.comparator.is_some() {
             family.comparator = edit.comparator;
         }
         family.log_number = family.log_number.max(edit.log_number.unwrap_or(0));
-        family.has_blob_files |= edit.adds_blob_file;
         for number in edit.removed {
             family.tables.remove(&number);
         }
@@ -248,11 +289,11 @@ pub(super) fn string<'b>(
     Ok(cursor.take_counted(what, len, usize::MAX)?)
 }
 
-/// Reads a key and removes its last 8 bytes, which contain the sequence number and the type.
-fn user_key(cursor: &mut Cursor<'_>, what: &'static str) -> Result<Vec<u8>, FaultKind> {
+/// Reads a key and its sequence number.
+fn key(cursor: &mut Cursor<'_>, what: &'static str) -> Result<(Vec<u8>, u64), FaultKind> {
     let key = string(cursor, what)?;
-    match key.len().checked_sub(8).and_then(|len| key.get(..len)) {
-        Some(key) => Ok(key.to_vec()),
+    match split_key(key) {
+        Some((key, sequence, _)) => Ok((key.to_vec(), sequence)),
         None => Err(FaultKind::Short { what, needed_bytes: 8, found_bytes: key.len() as u64 }),
     }
 }
@@ -307,8 +348,19 @@ impl Edit {
                     edit.remaining_in_group = Some(number(&mut cursor, "edits that follow")?)
                 }
                 kind @ (tag::BLOB_FILE_ADDED | tag::BLOB_GARBAGE) => {
-                    edit.adds_blob_file |= kind == tag::BLOB_FILE_ADDED;
                     skip_blob_file(&mut cursor, kind)?;
+                }
+                tag::LOG_ADDED_1 => edit.synced_logs.extend(read_synced_log(&mut cursor)?),
+                tag::LOG_ADDED_2 => {
+                    let field = &mut Cursor::new(string(&mut cursor, "write-ahead log")?, 0);
+                    edit.synced_logs.extend(read_synced_log(field)?);
+                }
+                tag::LOGS_REMOVED_1 => {
+                    edit.first_synced_log = Some(number(&mut cursor, "log number")?);
+                }
+                tag::LOGS_REMOVED_2 => {
+                    let field = &mut Cursor::new(string(&mut cursor, "write-ahead log")?, 0);
+                    edit.first_synced_log = Some(number(field, "log number")?);
                 }
                 other if other & tag::IGNORED != 0 => {
                     string(&mut cursor, "field of the MANIFEST")?;
@@ -316,13 +368,27 @@ impl Edit {
                 other => {
                     return Err(FaultKind::Field {
                         what: "tag in the MANIFEST",
-                        expected: "a tag that RocksDB 10 writes".to_owned(),
+                        expected: "a tag that RocksDB 11 writes".to_owned(),
                         found: other.to_string(),
                     });
                 }
             }
         }
         Ok(edit)
+    }
+}
+
+/// Reads the number and the synced size of a write-ahead log; `None` if it was never synced.
+fn read_synced_log(cursor: &mut Cursor<'_>) -> Result<Option<(u64, u64)>, FaultKind> {
+    const WHAT: &str = "property of a write-ahead log";
+    let mut next = |what| cursor.varint(what, Overlong::Accept);
+    let (number, mut size_bytes) = (next("log number")?, None);
+    loop {
+        match next(WHAT)? {
+            tag::END => return Ok(size_bytes.map(|size_bytes| (number, size_bytes))),
+            tag::SYNCED_SIZE => size_bytes = Some(next("size of a write-ahead log")?),
+            other => return Err(FaultKind::field(WHAT, "1 or 2", other.to_string())),
+        }
     }
 }
 
@@ -353,8 +419,12 @@ fn read_added_table(cursor: &mut Cursor<'_>, kind: u64) -> Result<TableFile, Fau
         table.is_elsewhere = number("directory of a table")? != 0;
     }
     table.size_bytes = number("size of a table")?;
-    table.smallest = user_key(cursor, "smallest key of a table")?;
-    table.largest = user_key(cursor, "largest key of a table")?;
+    (table.smallest, table.smallest_sequence) = key(cursor, "smallest key of a table")?;
+    let (largest, sequence) = key(cursor, "largest key of a table")?;
+    // The highest sequence number marks the exclusive end of a range deletion. RocksDB also leaves
+    // out a last row with the number 0: had a deletion covered it, the table would end later.
+    const SEQUENCE_MAX: u64 = (1 << 56) - 1;
+    (table.largest, table.has_largest) = (largest, !matches!(sequence, 0 | SEQUENCE_MAX));
     if kind == tag::ADDED_1 {
         // This form does not record sequence numbers, so the highest one is unknown.
         table.sequence = u64::MAX;
@@ -372,6 +442,13 @@ fn read_added_table(cursor: &mut Cursor<'_>, kind: u64) -> Result<TableFile, Fau
             tag::PATH => {
                 let path = string(cursor, "directory of a table")?;
                 table.is_elsewhere = path.iter().any(|byte| *byte != 0);
+            }
+            tag::OLDEST_BLOB_FILE => {
+                table.has_blobs = string(cursor, "blob file of a table")? != [0];
+            }
+            other if other & tag::NEEDED != 0 => {
+                let expected = "one that RocksDB 11 writes";
+                return Err(FaultKind::field("property of a table", expected, other.to_string()));
             }
             _ => {
                 string(cursor, "property of a table")?;

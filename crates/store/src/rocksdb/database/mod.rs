@@ -15,6 +15,7 @@ mod block;
 mod checksum;
 mod faults;
 mod files;
+mod footer;
 mod logs;
 mod manifest;
 mod ranges;
@@ -32,8 +33,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use self::faults::{
-    log_faults, logs_elsewhere_fault, missing_logs_fault, size_fault, unsupported_blob_files,
-    unsupported_key_order,
+    log_faults, logs_elsewhere_fault, missing_logs_fault, missing_writes_fault, size_fault,
+    synced_log_faults, unsupported_blob_files, unsupported_key_order,
 };
 use self::files::{Files, LogDir};
 use self::logs::{Log, LoggedRows};
@@ -42,10 +43,12 @@ use self::ranges::DeletedRanges;
 use self::records::Ending;
 use self::row::LostRange;
 use self::table::Table;
+use crate::raft_engine::encryption::Encrypted;
 use crate::{StoreError, StoreFile};
 use raftlog_model::{Code, Fault, FaultKind, Place};
 use raftlog_vfs::Fs;
 
+pub use self::faults::Logged;
 pub use self::manifest::{CURRENT, MANIFEST};
 pub use self::row::Row;
 pub use self::rows::Rows;
@@ -79,6 +82,8 @@ struct OpenFamily {
 /// Reads the MANIFEST. If it is damaged, its contents are rebuilt from other files, and the faults
 /// report this.
 fn read_manifest(fs: &dyn Fs, files: &Files) -> Result<(Manifest, Vec<Fault>), StoreError> {
+    let stored = files.live.iter().filter(|file| file.size_bytes > 0);
+    Encrypted::beside(fs, &files.dir).refuse(stored.map(|file| file.path.as_path()))?;
     let read = manifest::current(fs, &files.dir).and_then(|path| manifest::read(fs, &path));
     match read.and_then(|manifest| check_families(fs, files, manifest)) {
         Ok(manifest) => Ok((manifest, Vec::new())),
@@ -136,7 +141,7 @@ impl Database {
             .collect();
         let mut unsupported = None;
         requested.retain(|(_, family, _)| {
-            let error = match (family.is_bytewise(), family.has_blob_files) {
+            let error = match (family.is_bytewise(), family.has_blob_files()) {
                 (false, _) => unsupported_key_order(dir, family),
                 (true, true) => unsupported_blob_files(dir, family),
                 (true, false) => return true,
@@ -160,7 +165,9 @@ impl Database {
         };
         let (found, is_refused_for_logs) = log_faults(&logs, &manifest);
         faults.extend(found);
-        is_refused |= is_refused_for_logs;
+        let lost_logs = synced_log_faults(&manifest, &files);
+        is_refused |= is_refused_for_logs || !lost_logs.is_empty();
+        faults.extend(lost_logs);
         if are_logs_read && logs.is_empty() && !requested.is_empty() {
             faults.push(missing_logs_fault(&manifest, &files));
         } else if let Some(LogDir::Used(log_dir)) = &files.log_dir {
@@ -229,6 +236,11 @@ impl Database {
     /// The faults found while opening. Table blocks are only checked by [`Database::check`].
     pub fn faults(&self) -> &[Fault] {
         &self.faults
+    }
+
+    /// The fault for writes that neither the tables nor the logs have, if there are any.
+    pub fn missing_writes(&self, logged: Logged) -> Option<Fault> {
+        missing_writes_fault(&self.logs, &self.manifest, logged)
     }
 
     /// Whether RocksDB would refuse to open the database, according to [`Database::faults`].

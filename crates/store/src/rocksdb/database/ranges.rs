@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::rocksdb::database::manifest::TableFile;
+
 /// All range deletions in a column family.
 #[derive(Clone, Debug, Default)]
 pub struct DeletedRanges {
@@ -18,6 +20,27 @@ pub struct Deletion {
     pub begin: Vec<u8>,
     pub end: Vec<u8>,
     pub sequence: u64,
+}
+
+impl Deletion {
+    /// The parts of a deletion in the table `file` that apply; some may be empty.
+    ///
+    /// A compaction writes the whole deletion into each of its tables, and RocksDB's readers clip it
+    /// to the table's keys. Beyond them it would hit newer rows, because rows get the sequence
+    /// number 0 when their table reaches the last level.
+    pub fn clipped_to(self, file: &TableFile) -> [Deletion; 2] {
+        let after = |key: &[u8]| [key, &[0]].concat();
+        let limit = if file.has_largest { after(&file.largest) } else { file.largest.clone() };
+        let (begin, end) = (self.begin.max(file.smallest.clone()), self.end.min(limit));
+        // The table begins with one version of its smallest key. Newer ones are in other tables.
+        let second = after(&file.smallest);
+        let of_smallest = Deletion {
+            begin: begin.clone(),
+            end: end.clone().min(second.clone()),
+            sequence: self.sequence.min(file.smallest_sequence.saturating_add(1)),
+        };
+        [of_smallest, Deletion { begin: begin.max(second), end, sequence: self.sequence }]
+    }
 }
 
 impl DeletedRanges {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::StoreError;
 use crate::rocksdb::database::files::Files;
-use crate::rocksdb::database::manifest::{self, Family, Manifest, TableFile};
+use crate::rocksdb::database::manifest::{self, Family, Manifest, SyncedLogs, TableFile};
 use crate::rocksdb::database::read_logs;
 use crate::rocksdb::database::table::Table;
 use raftlog_model::{Code, Fault};
@@ -47,6 +47,7 @@ pub fn rebuild(
     for (number, path) in &files.tables {
         let file = TableFile {
             number: *number,
+            smallest_sequence: u64::MAX,
             largest: KEY_MAX.to_vec(),
             size_bytes: fs.metadata(path).map_or(0, |found| found.size_bytes),
             sequence: u64::MAX,
@@ -71,7 +72,8 @@ pub fn rebuild(
     }
     if !files.logs.is_empty() || !files.tables.is_empty() {
         let mut found = "the column families were rebuilt from the tables and logs in the \
-                         directory; entries that were replaced or deleted may have come back"
+                         directory; entries that were replaced or deleted may have come back, \
+                         and old deletions may hide newer entries"
             .to_owned();
         if !guessed.is_empty() {
             found += &format!(
@@ -92,6 +94,7 @@ pub fn rebuild(
         path: Arc::from(path),
         families,
         log_number_min: 0,
+        synced_logs: SyncedLogs::default(),
         // The real sequence number is unknown. Using the maximum suppresses reports of missing
         // writes.
         sequence: u64::MAX,

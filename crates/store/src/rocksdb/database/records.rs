@@ -5,6 +5,7 @@
 
 use std::path::Path;
 
+use crate::not_understood::unsupported;
 use crate::window::{Source, Window};
 use crate::{StoreError, rocksdb::database::checksum::crc32c_masked};
 use raftlog_model::bytes::{u16_at, u32_at};
@@ -25,11 +26,14 @@ const LAST: u8 = 4;
 const RECYCLED: u8 = 4;
 /// After a record of this type, all records are compressed.
 const COMPRESSION: u8 = 9;
-/// Metadata record types: 10 and 11 give the size of user-defined timestamps, and 130 and 131
-/// describe the previous log (see RocksDB's `db/log_format.h`).
-const METADATA_TYPES: [u8; 4] = [10, 11, 130, 131];
-/// The types in [`METADATA_TYPES`] that have the longer header of a recycled log.
+/// The types of metadata that have the longer header of a recycled log.
 const RECYCLED_METADATA_TYPES: [u8; 2] = [11, 131];
+
+/// Whether a record of this type can be skipped: 10 and 11 give the size of user-defined timestamps,
+/// and RocksDB ignores the types from 128 on if it does not know them (`db/log_format.h`).
+fn is_metadata(code: u8) -> bool {
+    matches!(code, 10 | 11 | 128..)
+}
 
 /// Values for the `is_short` argument of `Records::stop`: bytes are either missing or wrong.
 const MISSING: bool = true;
@@ -210,7 +214,7 @@ impl<'s> Records<'s> {
                 COMPRESSION if bytes.iter().any(|byte| *byte != 0) => {
                     return Err(compressed(&self.window.source().path));
                 }
-                code if code == COMPRESSION || METADATA_TYPES.contains(&code) => {
+                code if code == COMPRESSION || is_metadata(code) => {
                     self.offset = start.saturating_add(bytes.len() as u64);
                 }
                 _ => return Ok(piece),
@@ -279,14 +283,13 @@ impl<'s> Records<'s> {
             return Ok(Piece::FromOlderLog);
         }
         let code = if has_number && code <= RECYCLED + LAST { code - RECYCLED } else { code };
-        if !(WHOLE..=LAST).contains(&code) && code != COMPRESSION && !METADATA_TYPES.contains(&code)
-        {
-            let what = "type of a record";
-            let expected = "1 to 11, 130 or 131 (5 to 8 only in a recycled log)".to_owned();
-            return Ok(Piece::Broken(FaultKind::Field { what, expected, found: code.to_string() }));
+        let contents = contents.to_vec();
+        if !(WHOLE..=LAST).contains(&code) && code != COMPRESSION && !is_metadata(code) {
+            let place = self.window.source().place(offset, needed);
+            let expected = "1 to 11 (5 to 8 only in a recycled log)";
+            return Err(unsupported(&place, "type of a record", expected, &code.to_string()));
         }
-        let piece =
-            Piece::Part { code, bytes: contents.to_vec(), start: offset.saturating_add(header) };
+        let piece = Piece::Part { code, bytes: contents, start: offset.saturating_add(header) };
         self.is_recycled |= has_number && is_first;
         Ok(piece)
     }

@@ -2,8 +2,10 @@
 
 use std::ops::Range;
 
+use crate::StoreError;
+use crate::not_understood::not_understood;
 use crate::rocksdb::database::batch::Kind;
-use raftlog_model::{Fault, Place, SharedBytes};
+use raftlog_model::{Fault, FaultKind, Place, SharedBytes};
 
 /// A version of a row. The version with the highest sequence number is live.
 #[derive(Clone, Debug)]
@@ -18,7 +20,7 @@ pub struct Version {
 #[derive(Clone, Debug)]
 pub enum StoredValue {
     /// In a table. `buffer` holds the block that contains the value.
-    InTable { buffer: SharedBytes, range: Range<usize>, place: Place },
+    InTable { buffer: SharedBytes, range: Range<usize>, place: Place, is_checked: bool },
     /// In a write-ahead log.
     InLog(LoggedValue),
 }
@@ -67,9 +69,21 @@ pub struct Row {
     pub range: Range<usize>,
     /// The location of the value in the file. For a compressed block, this is the whole block.
     pub place: Place,
+    /// Whether a checksum vouches for the row.
+    pub is_checked: bool,
 }
 
 impl Row {
+    /// The error for a row that does not decode. `fault` is what that means without a checksum.
+    pub fn undecodable(&self, fault: Fault) -> StoreError {
+        match fault.kind {
+            // The row's own checksum is wrong, so it was damaged before RocksDB got it.
+            FaultKind::Checksum { .. } => fault.into(),
+            _ if self.is_checked => not_understood(&self.place, &fault.kind),
+            _ => fault.into(),
+        }
+    }
+
     pub fn value(&self) -> &[u8] {
         self.buffer.get(self.range.clone()).unwrap_or_default()
     }

@@ -8,8 +8,8 @@
 use std::cmp::Reverse;
 
 use crate::StoreError;
+use crate::not_understood::unsupported;
 use crate::rocksdb::database::batch::Kind;
-use crate::rocksdb::database::faults::unsupported;
 use crate::rocksdb::database::logs::LoggedRange;
 use crate::rocksdb::database::row::{Found, LostRange, Row, StoredValue, Version};
 use crate::rocksdb::database::table::{Table, TableRows};
@@ -185,21 +185,23 @@ impl<'d> Rows<'d> {
         if self.lost.iter().any(may_replace) || self.family.deleted.covers(&key, sequence) {
             return None;
         }
-        let (buffer, range, place) = match stored {
-            StoredValue::InTable { buffer, range, place } => (buffer, range, place),
+        let (buffer, range, place, is_checked) = match stored {
+            StoredValue::InTable { buffer, range, place, is_checked } => {
+                (buffer, range, place, is_checked)
+            }
             StoredValue::InLog(value) => {
                 let log = self.database.logs.get(usize::try_from(value.log).ok()?)?;
                 let place = log.source.place(value.offset_bytes, value.len_bytes.into());
                 let value =
                     if kind == Kind::Put { log.value(value) } else { Ok(Default::default()) };
                 match value {
-                    Ok(buffer) => (buffer.clone(), 0..buffer.len(), place),
+                    Ok(buffer) => (buffer.clone(), 0..buffer.len(), place, true),
                     Err(error) => return Some(Err(error)),
                 }
             }
         };
         let found = match kind {
-            Kind::Put => return Some(Ok(Row { key, buffer, range, place })),
+            Kind::Put => return Some(Ok(Row { key, buffer, range, place, is_checked })),
             Kind::Delete | Kind::DeleteRange => return None,
             Kind::Other(2) => "a merge operand".to_owned(),
             Kind::Other(17) => "a value in a blob file".to_owned(),

@@ -3,9 +3,10 @@
 use std::path::Path;
 
 use crate::StoreError;
-use crate::rocksdb::database::batch::{Kind, Unreadable, operations};
+use crate::rocksdb::database::batch::{Kind, operations};
+use crate::rocksdb::database::faults::unsupported_blob_files;
 use crate::rocksdb::database::files::Files;
-use crate::rocksdb::database::logs::unknown_operation;
+use crate::rocksdb::database::logs::unreadable_batch;
 use crate::rocksdb::database::manifest::{Manifest, TableFile};
 use crate::rocksdb::database::records::Records;
 use crate::rocksdb::database::row::{Found, StoredValue};
@@ -31,7 +32,13 @@ pub struct Sample {
 /// Reads the first rows of each write-ahead log in `dir`, and of two tables per column family.
 pub fn sample(fs: &dyn Fs, dir: &Path) -> Result<Sample, StoreError> {
     let files = Files::list(fs, dir)?;
-    let (manifest, _) = super::read_manifest(fs, &files)?;
+    let manifest = match super::read_manifest(fs, &files) {
+        Err(error @ StoreError::Unsupported { .. }) => {
+            let families = files.family_names(fs)?;
+            return Ok(Sample { families, unsupported: Some(error), ..Sample::default() });
+        }
+        read => read?.0,
+    };
     let names = manifest.families.values().map(|family| family.name.clone());
     let mut sample = Sample { families: names.collect(), ..Sample::default() };
     for (number, path) in &files.logs {
@@ -39,6 +46,9 @@ pub fn sample(fs: &dyn Fs, dir: &Path) -> Result<Sample, StoreError> {
         sample.keep_unsupported(read)?;
     }
     for family in manifest.families.values() {
+        if family.has_blob_files() {
+            sample.unsupported.get_or_insert_with(|| unsupported_blob_files(dir, family));
+        }
         for file in family.tables.values().take(2) {
             sample.table_bounds.extend([file.smallest.clone(), file.largest.clone()]);
             let read = sample.add_table(fs, &files, &family.name, file);
@@ -68,12 +78,11 @@ impl Sample {
         while self.rows.len() < end
             && let Some(record) = records.next()?
         {
-            let operations = operations(&record.bytes);
-            if let Err(Unreadable::UnknownOperation(code)) = operations {
+            let operations = operations(&record.bytes).unwrap_or_else(|why| {
                 let place = source.place(record.offset_bytes, 0);
-                self.unsupported.get_or_insert_with(|| unknown_operation(&place, code));
-            }
-            let operations = operations.unwrap_or_default();
+                self.unsupported.get_or_insert_with(|| unreadable_batch(&place, why));
+                Vec::new()
+            });
             for operation in operations.iter().filter(|one| one.kind == Kind::Put).take(ROWS_MAX) {
                 let Some(family) = manifest.families.get(&operation.family) else { continue };
                 let (key, value) = (operation.key.to_vec(), operation.value.to_vec());

@@ -7,22 +7,15 @@ use std::path::PathBuf;
 
 use crate::StoreError;
 use crate::rocksdb::database::batch::Kind;
-use crate::rocksdb::database::block::{Block, BlockChecksums, Handle, Rows, TRAILER_BYTES};
-use crate::rocksdb::database::checksum::Checksum;
+use crate::rocksdb::database::block::{Block, BlockFormat, Handle, IndexValues, Rows};
+use crate::rocksdb::database::footer::Footer;
 use crate::rocksdb::database::manifest::TableFile;
 use crate::rocksdb::database::ranges::Deletion;
 use crate::rocksdb::database::row::{Found, LostRange, StoredValue, Version};
 use crate::window::Source;
 use raftlog_model::bytes::{Cursor, Overlong, u32_at, u64_at};
-use raftlog_model::{Code, Fault, FaultKind, IoError, Place};
+use raftlog_model::{Fault, FaultKind, Place};
 use raftlog_vfs::Fs;
-
-const FOOTER_BYTES: usize = 53;
-const MAGIC: u64 = 0x88e2_41b7_85f4_cff7;
-/// The format versions that raftlog can read.
-const VERSIONS: std::ops::RangeInclusive<u32> = 2..=6;
-/// The marker that follows the checksum type in a version 6 footer.
-const FOOTER_MARK: u32 = 0x007a_003e;
 
 /// An opened table.
 pub struct Table {
@@ -30,12 +23,11 @@ pub struct Table {
     pub file: TableFile,
     pub path: PathBuf,
     pub size_bytes: u64,
-    checksums: BlockChecksums,
+    format: BlockFormat,
     index: Handle,
     /// Whether the index points to second-level index blocks instead of data blocks.
     is_two_level: bool,
-    /// Whether the block lengths in the index are delta-encoded.
-    has_delta_encoded_index: bool,
+    index_values: IndexValues,
     /// Whether index keys omit the sequence number and type.
     index_has_user_keys: bool,
     /// The sequence number of all rows, if the table was created externally and then ingested.
@@ -46,13 +38,15 @@ pub struct Table {
     row_count: u64,
     /// Number of rows that are deletions.
     deletion_count: u64,
+    /// Number of rows that delete a range. They are not in the data blocks.
+    range_deletion_count: u64,
     /// The column family id.
     pub family: u32,
     pub family_name: String,
 }
 
 impl Table {
-    /// Opens the table at `path`. Also returns its range deletions.
+    /// Opens the table at `path`. Also returns its range deletions, as far as they apply.
     ///
     /// # Errors
     /// `Fault` (R119) if the table's metadata is damaged, `Unsupported` for a feature that raftlog
@@ -63,39 +57,31 @@ impl Table {
         file: &TableFile,
     ) -> Result<(Table, Vec<Deletion>), StoreError> {
         let source = Source::open(fs, &path)?;
-        let at = source.size_bytes.saturating_sub(FOOTER_BYTES as u64);
-        let mut footer = [0; FOOTER_BYTES];
-        let read = source.file.read_at(at, &mut footer);
-        let read = read.map_err(|error| IoError::new("read", &*source.path, error).at(at))?;
-        let place = source.place(at, read as u64);
-        let wrong = |kind| StoreError::from(Fault::new(Code::R119, kind).at(place.clone()));
-        let footer = Footer::read(footer.get(..read).unwrap_or_default(), at).map_err(wrong)?;
-        if !VERSIONS.contains(&footer.version) {
-            let (what, found) = ("table format version", footer.version.to_string());
-            return Err(footer.checksums.unknown_feature(place, what, "2 to 6", &found));
-        }
+        let footer = Footer::read(&source)?;
         let mut table = Table {
             file: file.clone(),
             path,
             size_bytes: source.size_bytes,
-            checksums: footer.checksums,
+            format: footer.format,
             index: footer.index,
             is_two_level: false,
-            has_delta_encoded_index: false,
+            index_values: IndexValues::default(),
             index_has_user_keys: false,
             ingested_sequence: None,
             other_blocks: vec![footer.meta],
             row_count: 0,
             deletion_count: 0,
+            range_deletion_count: 0,
             family: 0,
             family_name: String::new(),
         };
         let mut deletions = Vec::new();
-        let mut names = Rows::new(Block::read(&source, table.checksums, footer.meta)?)?;
+        let mut names = Rows::new(Block::read(&source, table.format, footer.meta)?)?;
         while let Some(value) = names.next_value() {
             let value = value?;
             let bytes = names.block.bytes.get(value).unwrap_or_default();
-            let handle = Handle::read(&mut Cursor::new(bytes, 0)).map_err(wrong)?;
+            let handle = Handle::read(&mut Cursor::new(bytes, 0));
+            let handle = handle.map_err(|kind| names.block.undecodable(kind))?;
             match names.key.as_slice() {
                 b"rocksdb.index" => {
                     table.index = handle;
@@ -106,7 +92,7 @@ impl Table {
                 b"rocksdb.compression_dict" => {
                     let (place, what) = (handle.place(&source), "table compression");
                     let (expected, found) = ("no dictionary", "a dictionary");
-                    return Err(table.checksums.unknown_feature(place, what, expected, found));
+                    return Err(table.format.unknown_feature(place, what, expected, found));
                 }
                 _ => {}
             }
@@ -115,11 +101,15 @@ impl Table {
         if let Some(sequence) = table.ingested_sequence {
             deletions.iter_mut().for_each(|deletion| deletion.sequence = sequence);
         }
-        Ok((table, deletions))
+        Ok((table, deletions.into_iter().flat_map(|one| one.clipped_to(file)).collect()))
     }
 
     fn read_properties(&mut self, source: &Source, handle: Handle) -> Result<(), StoreError> {
-        let mut rows = Rows::new(Block::read(source, self.checksums, handle)?)?;
+        let format = self.format;
+        let unknown = |what, expected: &str, found: &str| {
+            format.unknown_feature(handle.place(source), what, expected, found)
+        };
+        let mut rows = Rows::new(Block::read(source, format, handle)?)?;
         while let Some(value) = rows.next_value() {
             let value = value?;
             let bytes = rows.block.bytes.get(value).unwrap_or_default();
@@ -127,11 +117,26 @@ impl Table {
                 || Cursor::new(bytes, 0).varint("a property", Overlong::Accept).unwrap_or(0);
             match rows.key.as_slice() {
                 b"rocksdb.block.based.table.index.type" => {
-                    const TWO_LEVEL_INDEX: u32 = 2;
-                    self.is_two_level = u32_at(bytes, 0) == Some(TWO_LEVEL_INDEX);
+                    const TWO_LEVELS: u32 = 2;
+                    const WITH_FIRST_KEY: u32 = 3;
+                    let kind = u32_at(bytes, 0).unwrap_or_default();
+                    if kind > WITH_FIRST_KEY {
+                        return Err(unknown("index type", "0 to 3", &kind.to_string()));
+                    }
+                    self.is_two_level = kind == TWO_LEVELS;
+                    self.index_values.have_first_key = kind == WITH_FIRST_KEY;
                 }
+                // The numbers of the methods mean something else under a program's own manager.
+                b"rocksdb.compression" if self.format.version >= 7 => {
+                    let manager = bytes.split(|byte| *byte == b';').next().unwrap_or_default();
+                    if !matches!(manager, b"" | b"nullptr" | b"BuiltinV2") {
+                        let found = manager.escape_ascii().to_string();
+                        return Err(unknown("compression manager", "BuiltinV2", &found));
+                    }
+                }
+                b"rocksdb.num.range-deletions" => self.range_deletion_count = number(),
                 b"rocksdb.index.value.is.delta.encoded" => {
-                    self.has_delta_encoded_index = number() != 0
+                    self.index_values.are_deltas = number() != 0
                 }
                 b"rocksdb.index.key.is.user.key" => self.index_has_user_keys = number() != 0,
                 b"rocksdb.num.entries" => self.row_count = number(),
@@ -156,13 +161,12 @@ impl Table {
         source: &Source,
         handle: Handle,
     ) -> Result<Vec<Deletion>, StoreError> {
-        let mut rows = Rows::new(Block::read(source, self.checksums, handle)?)?;
+        let mut rows = Rows::new(Block::read(source, self.format, handle)?)?;
         let mut found = Vec::new();
         while let Some(end) = rows.next_value() {
             let end = rows.block.bytes.get(end?).unwrap_or_default().to_vec();
-            if let Some((begin, sequence, _)) = split_key(&rows.key) {
-                found.push(Deletion { begin: begin.to_vec(), end, sequence });
-            }
+            let (begin, sequence, _) = split_key(&rows.key).ok_or_else(|| short_key(&rows))?;
+            found.push(Deletion { begin: begin.to_vec(), end, sequence });
         }
         Ok(found)
     }
@@ -183,22 +187,34 @@ impl Table {
     ) -> Result<(u64, ControlFlow<()>), StoreError> {
         let mut rows = TableRows::new(fs, self, &[])?;
         for other in &self.other_blocks {
-            match Block::read(&rows.source, self.checksums, *other) {
+            match Block::read(&rows.source, self.format, *other) {
                 Ok(_) => {}
                 Err(StoreError::Fault(fault)) => faults.push(*fault),
                 Err(error) => return Err(error),
             }
         }
         let (mut blocks, other_blocks) = (0, self.other_blocks.len() as u64);
+        let mut unseen = self.row_count.saturating_sub(self.range_deletion_count);
         while let Some(found) = rows.next()? {
+            unseen = unseen.saturating_sub(1);
             if let Found::Lost(lost) = found {
                 faults.push(*lost.fault);
+                unseen = 0;
             }
             if blocks < rows.blocks {
                 blocks = rows.blocks;
                 if progress(rows.read_bytes).is_break() {
                     return Ok((blocks.saturating_add(other_blocks), ControlFlow::Break(())));
                 }
+            }
+        }
+        // An index that raftlog misreads must not hide rows.
+        if unseen > 0 {
+            let (expected, found) = (self.row_count, self.row_count - unseen);
+            let kind = FaultKind::Count { what: "rows of a table", expected, found };
+            match self.format.undecodable(&self.index.place(&rows.source), kind) {
+                StoreError::Fault(fault) => faults.push(*fault),
+                error => return Err(error),
             }
         }
         Ok((rows.blocks.saturating_add(other_blocks), ControlFlow::Continue(())))
@@ -224,76 +240,17 @@ impl Table {
 
 /// Splits a key as RocksDB stores it into the row key, the sequence number and the operation kind.
 /// `None` if the key is shorter than the 8 bytes that hold the last two.
-fn split_key(key: &[u8]) -> Option<(&[u8], u64, Kind)> {
+pub fn split_key(key: &[u8]) -> Option<(&[u8], u64, Kind)> {
     let (key, tag) = key.split_at_checked(key.len().checked_sub(8)?)?;
     let tag = u64_at(tag, 0)?;
     let kind = u8::try_from(tag & 0xff).map_or(Kind::Other(u8::MAX), Kind::of);
     Some((key, tag >> 8, kind))
 }
 
-struct Footer {
-    version: u32,
-    checksums: BlockChecksums,
-    meta: Handle,
-    index: Handle,
-}
-
-impl Footer {
-    fn read(bytes: &[u8], offset: u64) -> Result<Footer, FaultKind> {
-        let (needed_bytes, found_bytes) = (FOOTER_BYTES as u64, bytes.len() as u64);
-        if found_bytes < needed_bytes {
-            return Err(FaultKind::Short { what: "table footer", needed_bytes, found_bytes });
-        }
-        let invalid = |what, expected: &str, found: String| FaultKind::Field {
-            what,
-            expected: expected.to_owned(),
-            found,
-        };
-        let magic = u64_at(bytes, FOOTER_BYTES - 8).unwrap_or(0);
-        if magic != MAGIC {
-            let expected = "that of a block-based table, 88e241b785f4cff7";
-            return Err(invalid("table magic number", expected, format!("{magic:016x}")));
-        }
-        let version = u32_at(bytes, FOOTER_BYTES - 12).unwrap_or(0);
-        // An unknown version may be a newer version, or it may be damage. From version 6 on, the
-        // footer has a marker and a checksum. So a higher version is accepted here if the marker is
-        // present, and the checksum below then shows whether the footer is damaged.
-        let may_be_newer = version > *VERSIONS.end() && u32_at(bytes, 1) == Some(FOOTER_MARK);
-        if !VERSIONS.contains(&version) && !may_be_newer {
-            return Err(invalid("table format version", "2 to 6", version.to_string()));
-        }
-        let mut cursor = Cursor::new(bytes, 0);
-        let code = cursor.u8("checksum type")?;
-        let unknown = || invalid("checksum type", "0 to 4", code.to_string());
-        let checksum = Checksum::of(code).ok_or_else(unknown)?;
-        if version < 6 {
-            let checksums = BlockChecksums { checksum, context: 0 };
-            let (meta, index) = (Handle::read(&mut cursor)?, Handle::read(&mut cursor)?);
-            return Ok(Footer { version, checksums, meta, index });
-        }
-        let mark = cursor.u32_le("footer marker")?;
-        if mark != FOOTER_MARK {
-            return Err(invalid("footer marker", "3e007a00", format!("{:08x}", mark.swap_bytes())));
-        }
-        let stored = cursor.u32_le("footer checksum")?;
-        let context = cursor.u32_le("checksum context")?;
-        let checksums = BlockChecksums { checksum, context };
-        // The checksum covers the footer with the checksum field zeroed.
-        let mut plain = bytes.to_vec();
-        plain.iter_mut().skip(5).take(4).for_each(|byte| *byte = 0);
-        let found = checksums.of(&plain, offset);
-        if found != stored && checksum != Checksum::None {
-            let (expected, found) = (format!("{stored:08x}"), format!("{found:08x}"));
-            return Err(FaultKind::Checksum { what: "table footer", expected, found });
-        }
-        let len_bytes = u64::from(cursor.u32_le("meta index length")?);
-        let len_with_trailer = len_bytes.saturating_add(TRAILER_BYTES);
-        let limit = offset.saturating_sub(TRAILER_BYTES);
-        let too_long = FaultKind::Bounds { what: "meta index length", value: len_bytes, limit };
-        let offset_bytes = offset.checked_sub(len_with_trailer).ok_or(too_long)?;
-        let meta = Handle { offset_bytes, len_bytes };
-        Ok(Footer { version, checksums, meta, index: Handle::default() })
-    }
+/// The error for a key that has no room for a sequence number.
+fn short_key(rows: &Rows) -> StoreError {
+    let found_bytes = rows.key.len() as u64;
+    rows.block.undecodable(FaultKind::Short { what: "table key", needed_bytes: 8, found_bytes })
 }
 
 /// An index block, and the handle in its current row. A handle is the offset and length of a block.
@@ -311,7 +268,7 @@ struct IndexEntry {
 
 impl Index {
     fn next(&mut self, table: &Table) -> Option<Result<IndexEntry, StoreError>> {
-        let handle = match self.rows.next_handle(table.has_delta_encoded_index, self.handle)? {
+        let handle = match self.rows.next_handle(table.index_values, self.handle)? {
             Ok(handle) => handle,
             Err(error) => return Some(Err(error)),
         };
@@ -401,11 +358,8 @@ impl<'t> TableRows<'t> {
                             return Ok(Some(Found::Version(version)));
                         }
                         None => {
-                            let (what, needed_bytes) = ("table key", 8);
-                            let found_bytes = rows.key.len() as u64;
-                            let kind = FaultKind::Short { what, needed_bytes, found_bytes };
-                            let fault = Fault::new(Code::R119, kind).at(rows.block.place.clone());
-                            return self.lose_block(fault.into()).map(Some);
+                            let error = short_key(rows);
+                            return self.lose_block(error).map(Some);
                         }
                     },
                     Some(Err(error)) => return self.lose_block(error).map(Some),
@@ -436,7 +390,7 @@ impl<'t> TableRows<'t> {
     fn read(&mut self, handle: Handle) -> Result<Rows, StoreError> {
         self.blocks += 1;
         self.read_bytes = self.read_bytes.saturating_add(handle.len_bytes);
-        Block::read(&self.source, self.table.checksums, handle).and_then(Rows::new)
+        Block::read(&self.source, self.table.format, handle).and_then(Rows::new)
     }
 
     /// Moves to the next block that may hold keys at or after `from`; returns `false` at the end.
@@ -504,6 +458,7 @@ impl<'t> TableRows<'t> {
 fn version(rows: &Rows, value: std::ops::Range<usize>) -> Option<Version> {
     let (key, sequence, kind) = split_key(&rows.key)?;
     let place = rows.block.place_of(&value);
-    let stored = StoredValue::InTable { buffer: rows.block.bytes.clone(), range: value, place };
+    let (buffer, is_checked) = (rows.block.bytes.clone(), rows.block.is_checked());
+    let stored = StoredValue::InTable { buffer, range: value, place, is_checked };
     Some(Version { key: key.to_vec(), sequence, kind, stored })
 }
