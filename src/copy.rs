@@ -2,9 +2,11 @@
 //! the written target with the expected entries.
 
 use crate::event::Stopped;
+use crate::model::IoError;
 use crate::model::{Entry, EntryFields, GroupId};
 use crate::store::target::Sealed;
 use crate::store::{Entries, LogSink, StoreError};
+use crate::vfs::check_memory;
 
 /// A batch is written when its payloads and extensions reach this many bytes.
 const BATCH_BYTES: usize = 1 << 20;
@@ -37,6 +39,9 @@ impl BatchWriter {
     /// Writes the buffered entries. Call it before the next group and before [`Self::seal`].
     pub(crate) fn write_batch(&mut self) -> Result<(), StoreError> {
         if !self.batch.is_empty() {
+            // A sink encodes the batch, and may copy the result once more.
+            let memory = check_memory(self.bytes.saturating_mul(2));
+            memory.map_err(|error| IoError::new("encode", "an entry", error))?;
             self.sink.append(&self.batch)?;
         }
         self.batch.clear();

@@ -207,7 +207,7 @@ fn a_restored_directory_equals_the_original_byte_for_byte() {
     let [archive, restored] = ["a.tar.gz", "restored"].map(|name| dir.path().join(name));
     // `backup` also archives a log with an error, here the wrong current term, and exits with 3.
     expect_exit(3, &["backup", text(&path), text(&archive)]);
-    expect_exit(0, &["restore", text(&archive), text(&restored)]);
+    expect_exit(3, &["restore", text(&archive), text(&restored)]);
     let bytes_by_name = |dir: &Path| {
         let files = contents(dir).into_iter();
         files

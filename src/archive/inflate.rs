@@ -1,7 +1,8 @@
 //! Decompresses an archive on another thread.
 //!
 //! A gzip file is a sequence of gzip members, each with its own checksum. Gzip members are
-//! unrelated to tar members, which are files and directories.
+//! unrelated to tar members, which are files and directories. The frames of zstd and the streams of
+//! xz and bzip2 are called members here too.
 
 use std::cell::Cell;
 use std::io::{self, BufRead, Read};
@@ -13,12 +14,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 
-use flate2::bufread::GzDecoder;
 use sha2::Digest as _;
 
+use crate::archive::decoder::Decoder;
 use crate::archive::{BLOCK_BYTES, Error, Sha};
 use crate::model::bytes::first_nonzero;
 use crate::model::{Code, Fault, FaultKind, IoError, Place, Severity};
+use crate::store::detect::Packing;
 
 const SOURCE_BUFFER_BYTES: usize = 256 << 10;
 
@@ -51,7 +53,7 @@ enum WorkerMessage {
     Failed(Error),
 }
 
-/// Decompresses a chain of gzip members on another thread, or reads a file that is not compressed.
+/// Decompresses a chain of members on another thread, or reads a file that is not compressed.
 /// If a member holds at most 1 MiB (the size that `backup` writes), its checksum is verified before
 /// any of its data is returned.
 pub(super) struct Inflater {
@@ -255,13 +257,14 @@ enum Rest {
 
 impl Worker {
     fn run(mut self) {
-        let read = match self.source.fill_to(GZIP_MAGIC.len()) {
+        let read = match self.source.fill_to(Packing::HEAD_BYTES) {
             // A file that ends inside the gzip magic number is too short to be a tar archive, so it
             // is treated as truncated gzip.
-            Ok(head) if head.starts_with(&GZIP_MAGIC) || GZIP_MAGIC.starts_with(head) => {
-                self.inflate_members()
-            }
-            Ok(_) => self.copy_uncompressed(),
+            Ok(head) if GZIP_MAGIC.starts_with(head) => self.inflate_members(Packing::Gzip),
+            Ok(head) => match Packing::of(head).filter(|packing| !packing.is_encrypted()) {
+                Some(packing) => self.inflate_members(packing),
+                None => self.copy_uncompressed(),
+            },
             Err(error) => Err(Stop::Failed(self.error_from(error, 0))),
         };
         let last = match read {
@@ -276,15 +279,15 @@ impl Worker {
     }
 
     /// Decompresses all members.
-    fn inflate_members(&mut self) -> Result<(), Stop> {
+    fn inflate_members(&mut self, packing: Packing) -> Result<(), Stop> {
         loop {
             let offset = self.source.offset();
             if self.skips_content.load(Ordering::Relaxed) {
                 return self.read_rest(offset, Rest::Anything);
             }
-            match self.source.fill_to(GZIP_MAGIC.len()) {
+            match self.source.fill_to(Packing::HEAD_BYTES) {
                 Ok([]) => return Ok(()),
-                Ok(head) if head.starts_with(&GZIP_MAGIC) => self.inflate_member()?,
+                Ok(head) if Packing::of(head) == Some(packing) => self.inflate_member(packing)?,
                 Ok(head) if GZIP_MAGIC.starts_with(head) => {
                     let len_bytes = head.len() as u64;
                     let last = Span { offset_bytes: offset, len_bytes };
@@ -305,7 +308,7 @@ impl Worker {
                 Err(error) => return Err(Stop::Failed(self.error_from(error, offset))),
             };
             if allowed == Rest::Zeros && !are_zeros {
-                let found = "bytes that are neither gzip data nor zeros".to_owned();
+                let found = "bytes that are neither compressed data nor zeros".to_owned();
                 return Err(Stop::Failed(self.damage_error(offset, found)));
             }
             self.source.consume(len);
@@ -333,10 +336,11 @@ impl Worker {
         }
     }
 
-    /// Decompresses one gzip member, block by block.
-    fn inflate_member(&mut self) -> Result<(), Stop> {
+    /// Decompresses one member, block by block.
+    fn inflate_member(&mut self, packing: Packing) -> Result<(), Stop> {
         let start = self.source.offset();
-        let mut decoder = GzDecoder::new(&mut self.source);
+        let failed = |error| Stop::Failed(IoError::new("decompress", &self.path, error).into());
+        let mut decoder = Decoder::new(packing, &mut self.source).map_err(failed)?;
         while !self.skips_content.load(Ordering::Relaxed) {
             let mut bytes = self.spare_blocks.try_recv().unwrap_or_default();
             // The decoder verifies the checksum only when it is asked for more bytes than the
@@ -345,7 +349,10 @@ impl Worker {
             bytes.resize(BLOCK_BYTES + 1, 0);
             let filled = match fill(&mut decoder, &mut bytes) {
                 Ok(filled) => filled,
-                Err(error) => return Err(Stop::Failed(self.error_from(error, start))),
+                Err(error) => {
+                    drop(decoder);
+                    return Err(Stop::Failed(self.error_from(error, start)));
+                }
             };
             let is_last = filled < bytes.len();
             bytes.truncate(filled);
@@ -381,7 +388,7 @@ impl Worker {
         let len_bytes = self.source.offset().saturating_sub(start);
         let kind = FaultKind::Field {
             what: "compressed data",
-            expected: "gzip data with the right checksum".to_owned(),
+            expected: "data with the right checksum".to_owned(),
             found,
         };
         Fault::new(Code::R115, kind)

@@ -1,7 +1,7 @@
-//! Writes and reads `.tar.gz` archives.
+//! Writes and reads compressed tar archives.
 //!
 //! The writer keeps archives as simple as possible and records no owners. Each MiB of input is
-//! compressed separately, as a complete gzip stream without a timestamp. (The gzip format calls
+//! compressed separately, as a zstd frame or a complete gzip stream without a timestamp. (The gzip format calls
 //! such a stream a member, but it has nothing to do with the members of a tar archive.) The same
 //! input produces the same bytes on any number of cores.
 //!
@@ -26,8 +26,9 @@
     )
 )]
 
+mod compress;
+mod decoder;
 mod digest;
-mod gzip;
 mod header;
 mod inflate;
 mod pack;
@@ -36,6 +37,7 @@ mod unpack;
 
 use crate::model::{Fault, IoError};
 
+pub(crate) use compress::Method;
 pub use digest::{BLOCK_OF_ZEROS, ContentDigester, Digest, Digester, Sha};
 pub use header::{Extent, MTIME_S_MAX, Member, MemberKind, check_name, fits_sparse_header};
 pub use pack::Packer;

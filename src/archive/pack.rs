@@ -1,9 +1,9 @@
-//! Writes `.tar.gz` archives. A member is a file or directory in an archive.
+//! Writes compressed tar archives. A member is a file or directory in an archive.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
-use crate::archive::gzip::ParallelGzip;
+use crate::archive::compress::{Compressor, Method};
 use crate::archive::header::{header_of, padded, sparse_headers};
 use crate::archive::{Error, Extent, Member};
 use crate::model::IoError;
@@ -23,21 +23,25 @@ struct OpenMember {
 /// Writes an archive. For each member call [`Packer::begin`], then [`Packer::content`] as often as
 /// needed. Call [`Packer::finish`] at the end.
 pub struct Packer<W: Write> {
-    gzip: ParallelGzip<W>,
+    compressor: Compressor<W>,
     path: PathBuf,
     open: Option<OpenMember>,
 }
 
 impl<W: Write> Packer<W> {
-    /// Packs into `sink`, compressing at `level` (0 to 9) on all cores. `path` is used in error
+    /// Packs into `sink`, compressing with gzip at `level` (0 to 9) on all cores. `path` is used in error
     /// messages.
     ///
     /// # Errors
     /// When no thread can be started.
     pub fn new(sink: W, path: &Path, level: u8) -> Result<Packer<W>, Error> {
-        let gzip = ParallelGzip::new(sink, level)
+        Packer::with_method(sink, path, Method::Gzip(level))
+    }
+
+    pub(crate) fn with_method(sink: W, path: &Path, method: Method) -> Result<Packer<W>, Error> {
+        let compressor = Compressor::new(sink, method)
             .map_err(|source| IoError::new("start a thread for", path, source))?;
-        Ok(Packer { gzip, path: path.to_owned(), open: None })
+        Ok(Packer { compressor, path: path.to_owned(), open: None })
     }
 
     /// Ends the previous member and begins the next one. Exactly `member.size_bytes` of content
@@ -98,7 +102,7 @@ impl<W: Write> Packer<W> {
         self.end_member()?;
         self.write(&TAR_END)?;
         let path = self.path;
-        self.gzip.finish().map_err(|source| IoError::new("write", path, source).into())
+        self.compressor.finish().map_err(|source| IoError::new("write", path, source).into())
     }
 
     /// Checks the length of the current member, and pads its last block with zeros.
@@ -113,7 +117,7 @@ impl<W: Write> Packer<W> {
     }
 
     fn write(&mut self, bytes: &[u8]) -> Result<(), Error> {
-        self.gzip
+        self.compressor
             .write_all(bytes)
             .map_err(|source| IoError::new("write", self.path.clone(), source).into())
     }

@@ -61,6 +61,7 @@ pub fn unpacked_observed(
     let mut tree = Tree {
         overlay: &overlay,
         root: path,
+        absolute_root: None,
         bytes_left: UNPACKED_BYTES_MAX,
         files: 0,
         directories: HashSet::new(),
@@ -77,6 +78,8 @@ pub fn unpacked_observed(
 struct Tree<'t, 'o> {
     overlay: &'t Overlay,
     root: &'t Path,
+    /// What absolute names have in common, with a trailing slash.
+    absolute_root: Option<String>,
     /// The remaining memory budget.
     bytes_left: u64,
     /// Number of files so far. A name that occurs twice counts twice.
@@ -90,7 +93,8 @@ struct Tree<'t, 'o> {
 impl Tree<'_, '_> {
     fn add(&mut self, member: &Member, content: &mut Content<'_>) -> Result<(), Halt> {
         self.progress.advance(0)?;
-        if !matches!(check_name(&member.name), Ok(()) | Err(NameFault::TooLong)) {
+        let name = self.relative_name(member);
+        if !matches!(check_name(name), Ok(()) | Err(NameFault::TooLong)) {
             return Ok(());
         }
         let is_file = match member.kind {
@@ -98,10 +102,10 @@ impl Tree<'_, '_> {
             MemberKind::Directory => false,
             MemberKind::Other(_) => return Ok(()),
         };
-        if is_too_deep_or_long(&member.name) {
+        if is_too_deep_or_long(name) {
             return Ok(());
         }
-        let path = self.root.join(&member.name);
+        let path = self.root.join(name);
         let dir = if is_file { path.parent().unwrap_or(self.root) } else { &path };
         self.create_directories(dir).map_err(io_error("unpack", self.root))?;
         self.files += usize::from(is_file);
@@ -141,6 +145,17 @@ impl Tree<'_, '_> {
             self.progress.advance(count as u64)?;
         }
         Ok(file.set_size(offset).map_err(io_error("unpack", self.root))?)
+    }
+
+    /// `tar -P` stores absolute names. They count from the parent of the first such member.
+    fn relative_name<'m>(&mut self, member: &'m Member) -> &'m str {
+        let Some(slash) = member.name.rfind('/').filter(|_| member.name.starts_with('/')) else {
+            return &member.name;
+        };
+        let parent = || member.name.get(..=slash).unwrap_or_default().to_owned();
+        let below =
+            member.name.strip_prefix(self.absolute_root.get_or_insert_with(parent).as_str());
+        below.unwrap_or(&member.name).trim_start_matches('/')
     }
 
     fn too_many_names(&self, what: String) -> Error {

@@ -2,12 +2,15 @@
 
 use std::cmp::Ordering;
 use std::collections::HashSet;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::archive::check_name;
 use crate::backup::codec::compare_names;
 use crate::backup::manifest::{DATA_NAME, NAMES_MAX};
+use crate::backup::state::belongs_to_server;
 use crate::backup::{Error, io_error};
+use crate::model::IoError;
 use crate::vfs::{FileKind, Fs, Metadata};
 
 /// A file or directory of the source.
@@ -33,8 +36,8 @@ pub(super) struct FileList {
 
 impl FileList {
     /// Lists `root` and everything below it, including mounted file systems. `log` is the path of
-    /// the log. Symbolic links on that path are followed, so that the list holds the log that the
-    /// server would open. Other links are not followed.
+    /// the log. Symbolic links on that path are followed, and so are those to the server's snapshots
+    /// and state, so that the list holds what the server would open. Other links are not followed.
     pub fn of(fs: &dyn Fs, root: &Path, log: &Path) -> Result<FileList, Error> {
         let metadata = fs.symlink_metadata(root).map_err(io_error("access", root))?;
         let mut list = FileList::default();
@@ -50,13 +53,19 @@ impl FileList {
         // `identity.0` is the number of the device that a file is on.
         let mut unwalked = vec![(root.to_owned(), metadata.identity.0)];
         while let Some((top, device)) = unwalked.pop() {
-            for (path, mut metadata) in fs.walk(&top, NAMES_MAX).map_err(io_error("list", &top))? {
-                let leads_to_log = metadata.kind == FileKind::Link && log.starts_with(&path);
-                if leads_to_log {
+            let names = fs.walk(&top, NAMES_MAX);
+            let names =
+                names.map_err(|error| IoError::new("list", unreadable_below(fs, &top), error))?;
+            for (path, mut metadata) in names {
+                let is_link = metadata.kind == FileKind::Link;
+                if is_link && log.starts_with(&path) {
                     metadata = fs.metadata(&path).map_err(io_error("follow", &path))?;
+                } else if is_link && belongs_to_server(&path, log) && !leads_back(fs, &path) {
+                    // A link to nothing is reported as one that is not packed.
+                    metadata = fs.metadata(&path).unwrap_or(metadata);
                 }
                 let is_mounted = metadata.identity.0 != device;
-                if metadata.kind == FileKind::Dir && (leads_to_log || is_mounted) {
+                if metadata.kind == FileKind::Dir && (is_link || is_mounted) {
                     unwalked.push((path.clone(), metadata.identity.0));
                 }
                 let name = name_below(root, &path)?;
@@ -146,6 +155,32 @@ impl FileList {
         difference(&self.directories, &later.directories)
             .or_else(|| difference(&self.files, &later.files))
     }
+}
+
+/// Whether the link at `path` leads to a directory on the way to it, or to one that contains it.
+fn leads_back(fs: &dyn Fs, path: &Path) -> bool {
+    let Ok(target) = fs.canonicalize(path) else { return false };
+    let above = path.ancestors().skip(1).filter_map(|dir| fs.canonicalize(dir).ok());
+    above.into_iter().any(|dir| dir.starts_with(&target))
+}
+
+/// The directory at or below `top` that stopped a walk.
+fn unreadable_below(fs: &dyn Fs, top: &Path) -> PathBuf {
+    let mut waiting = vec![top.to_owned()];
+    for _ in 0..NAMES_MAX {
+        let Some(dir) = waiting.pop() else { break };
+        let is_dir =
+            |path: PathBuf| Ok((fs.symlink_metadata(&path)?.kind == FileKind::Dir).then_some(path));
+        let below = fs
+            .list(&dir)
+            .and_then(|names| names.into_iter().map(is_dir).collect::<io::Result<Vec<_>>>());
+        match below {
+            Ok(below) => waiting.extend(below.into_iter().flatten()),
+            Err(_) if dir.ends_with("lost+found") => {}
+            Err(_) => return dir,
+        }
+    }
+    top.to_owned()
 }
 
 /// The first difference between two lists that are sorted by name.

@@ -8,7 +8,8 @@ use std::path::Path;
 use crate::archive::{MemberKind, member_place};
 use crate::backup::manifest::{DATA_NAME, END_NAME};
 use crate::backup::read::{HOLES_DIGESTED_MAX, MemberSummary};
-use crate::model::{Code, Fault, FaultKind, Findings, LogIndex, Term};
+use crate::model::{Code, Fault, FaultKind, Findings, LogIndex, Severity, Term};
+use crate::store::detect::Packing;
 use crate::store::etcd_wal::EtcdctlBackup as EtcdDatabase;
 use crate::store::snapshots::read_meta;
 
@@ -52,7 +53,7 @@ pub enum Foreign {
     Other {
         /// The file type, judging by its first bytes.
         what: &'static str,
-        /// Whether the file is gzip-compressed.
+        /// Whether the file is compressed.
         is_compressed: bool,
     },
 }
@@ -102,27 +103,33 @@ impl Foreign {
                     .to_owned()
             }
             Foreign::Tree { .. } => "files packed with tar, not a raftlog backup".to_owned(),
+            Foreign::Other { what, .. } if self.encryption().is_some() => {
+                format!("{what}, which raftlog cannot read")
+            }
             Foreign::Other { what, is_compressed: true } => {
-                format!("{what}, compressed with gzip, not a raftlog backup")
+                format!("{what}, compressed, not a raftlog backup")
             }
             Foreign::Other { what, .. } => format!("{what}, not a raftlog backup"),
         }
     }
 
+    /// How the file is encrypted, if it is.
+    pub(crate) fn encryption(&self) -> Option<Packing> {
+        let Foreign::Other { what, is_compressed: false } = self else { return None };
+        Packing::ALL.iter().copied().find(|one| one.is_encrypted() && one.words() == *what)
+    }
+
     /// Describes a file that is not a tar archive, by its first bytes.
     pub(super) fn by_first_bytes(head: &[u8], is_compressed: bool) -> Foreign {
-        let known: [(&[u8], &str); 7] = [
-            (b"\x1f\x8b", "gzip data"),
+        let known: [(&[u8], &str); 3] = [
             (b"PK\x03\x04", "a zip archive"),
-            (b"\x28\xb5\x2f\xfd", "zstd data"),
-            (b"\xfd7zXZ\0", "xz data"),
-            (b"BZh", "bzip2 data"),
             (b"7z\xbc\xaf\x27\x1c", "a 7z archive"),
             (b"redb", "a redb file"),
         ];
         let found = known.into_iter().find(|(magic, _)| head.starts_with(magic));
+        let found = found.map(|(_, what)| what).or(Packing::of(head).map(Packing::words));
         let what = match found {
-            Some((_, what)) => what,
+            Some(what) => what,
             None if is_bolt(head) => "a BoltDB file",
             None => "an unknown kind of file",
         };
@@ -142,7 +149,14 @@ impl Foreign {
             members.keys().any(|member| member == name || member.ends_with(&ending))
         };
         let was_backup = has_member(END_NAME) && has_member(DATA_NAME);
-        (Foreign::Tree { was_backup }, Findings::default())
+        let mut findings = Findings::default();
+        if let Some(name) = members.keys().find(|name| name.starts_with('/')) {
+            let found =
+                "the archive has absolute names: `tar -P` would unpack it over the original";
+            let fault = Fault::new(Code::R117, FaultKind::Note { found: found.to_owned() });
+            findings.add(fault.at(member_place(path, name, 0)).as_severity(Severity::Info));
+        }
+        (Foreign::Tree { was_backup }, findings)
     }
 }
 

@@ -202,6 +202,11 @@ impl Verdict {
         Verdict { not_judged: Some(reason.to_owned()), ..Verdict::default() }
     }
 
+    /// Whether the store had errors, or was too damaged to be opened.
+    pub(crate) fn is_damaged(&self) -> bool {
+        self.errors > 0 || self.sound == Some(false) && self.not_judged.is_some()
+    }
+
     /// Combines the verdicts on two stores in the same backup.
     pub(super) fn combine(self, other: Verdict) -> Verdict {
         let sound = match (self.sound, other.sound) {

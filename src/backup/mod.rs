@@ -1,6 +1,6 @@
 //! Backs up a store or a whole data directory, restores it, and verifies archives.
 //!
-//! [`backup`] writes a `.tar.gz`. Its first member, `MANIFEST.json`, lists every file with its
+//! [`backup`] writes a `.tar.gz` or `.tar.zst`. Its first member, `MANIFEST.json`, lists every file with its
 //! digests; see [`manifest`]. [`restore()`] verifies the whole archive before it writes the first
 //! byte. [`verify`] verifies an archive without unpacking it. All three work on streams and need a
 //! few MiB of memory, plus a small record per file.
@@ -35,6 +35,8 @@ mod progress;
 mod read;
 mod restore;
 mod source;
+mod state;
+mod unpacked_backup;
 
 use std::io::{self, Read, Write};
 use std::ops::ControlFlow;
@@ -57,8 +59,9 @@ pub use manifest::{
 pub use pack::{backup, plan};
 pub use restore::restore;
 pub(crate) use source::path_of_candidate;
+pub(crate) use unpacked_backup::check_unpacked;
 
-/// The gzip compression level: 0 (none) to 9.
+/// The compression level: 0 (fastest) to 9.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Compression(u8);
 
@@ -83,7 +86,7 @@ impl Default for Compression {
 /// Where an archive goes.
 pub enum Destination<'w> {
     /// A file that does not exist yet. It is written under a temporary name, read back, compared
-    /// and renamed.
+    /// and renamed. It is compressed with zstd if its name ends with `.zst`, and otherwise with gzip.
     File(PathBuf),
     /// A stream (`-`). It cannot be read back, so its receiver should compare the digest. A closed
     /// pipe is an error, because the receiver did not get the whole backup.
@@ -103,7 +106,7 @@ pub enum Source {
 pub struct BackupOptions {
     /// How the store is recognised and opened, and how long to wait for a lock.
     pub open: OpenOptions,
-    /// The gzip compression level.
+    /// The compression level.
     pub compression: Compression,
     /// Creation time for the manifest, in seconds since 1970: now, or `SOURCE_DATE_EPOCH`. The same
     /// input and the same time produce identical archives.

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use crate::archive::{
     self, BLOCK_BYTES, ContentDigester, Digest, Digester, End, Extent, FileReader, FileSink,
-    HashingWriter, Member, MemberKind, Packer,
+    HashingWriter, Member, MemberKind, Method, Packer,
 };
 use crate::backup::codec::{Line, MemberOrder};
 use crate::backup::content::{Part, extents_if_sparse, read_parts};
@@ -59,8 +59,10 @@ pub fn backup(
         Destination::Stream(_) => None,
     };
     let (target, source) = prepare(fs, clock, path, dest, options)?;
-    let mut job =
-        Job { fs: fs.as_ref(), source, compression_level: options.compression.level(), observer };
+    let ending = dest.and_then(Path::extension).unwrap_or_default().to_ascii_lowercase();
+    let method = if ending == "zst" || ending == "tzst" { Method::Zstd } else { Method::Gzip };
+    let method = method(options.compression.level());
+    let mut job = Job { fs: fs.as_ref(), source, method, observer };
     let verdict = job.source.verdict(fs.as_ref(), judge, job.observer)?;
     let (mut manifest, extents) = job.read_files(path, options.created_unix_s)?;
     manifest.verdict = verdict;
@@ -193,7 +195,7 @@ struct Contents<'p> {
 struct Job<'j> {
     fs: &'j dyn Fs,
     source: LockedSource,
-    compression_level: u8,
+    method: Method,
     observer: &'j mut dyn Observer,
 }
 
@@ -296,7 +298,7 @@ impl Job<'_> {
         let Contents { manifest, manifest_bytes, .. } = contents;
         let mut progress = Progress::new(self.observer, Phase::Packing);
         progress.begin(Some(manifest.total_bytes()))?;
-        let mut packer = Packer::new(HashingWriter::new(sink), path, self.compression_level)
+        let mut packer = Packer::with_method(HashingWriter::new(sink), path, self.method)
             .map_err(packing_error)?;
         let own_member = |name: &str, bytes: &[u8]| Member {
             name: name.to_owned(),
@@ -377,6 +379,12 @@ impl Job<'_> {
         };
         let progress = Progress::new(self.observer, Phase::ReadingBack);
         let mut read = read_through(input, Level::Full, progress)?;
+        if read.manifest.as_ref().is_some_and(|found| !found.not_packed.is_empty()) {
+            // The links that were left out are no difference.
+            let mut others = Findings::default();
+            others.extend(read.findings.kept().filter(|fault| fault.code != Code::R117).cloned());
+            read.findings = others;
+        }
         let is_same =
             read.end == Some(written) && read.manifest.as_ref() == Some(contents.manifest);
         if !is_same && read.findings.total() == 0 {

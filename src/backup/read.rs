@@ -29,8 +29,8 @@ use crate::model::{Code, Fault, FaultKind, Findings, IoError, Severity};
 use crate::store::Level;
 use crate::store::etcd_wal::EtcdctlBackup as EtcdDatabase;
 
-/// The highest compression ratio that gzip can achieve.
-const INFLATION_MAX: u64 = 1032;
+/// The highest compression ratio that zstd can achieve. That of gzip is lower.
+const INFLATION_MAX: u64 = 32_768;
 
 /// Maximum total size of the holes (the unstored ranges of sparse files) that are hashed as zeros.
 /// The limit is needed because a tiny archive can claim holes of any size.
@@ -466,6 +466,7 @@ impl ArchiveReader<'_, '_> {
                     result.findings.add(Fault::new(Code::R115, kind).at(member_place(path, "", 0)));
                 }
                 result.compare(path, &valid, &members, fault);
+                result.findings.extend(links_fault(path, &valid.manifest));
                 result.manifest = Some(valid.manifest);
             }
         }
@@ -538,6 +539,19 @@ impl MemberSummary {
             Some(FaultKind::Checksum { what, expected, found })
         })
     }
+}
+
+/// The warning for links that the backup left out: whatever they led to is not in the archive.
+fn links_fault(path: &Path, manifest: &Manifest) -> Option<Fault> {
+    let mut links = manifest.not_packed.iter().filter(|one| one.kind == "link");
+    let first = &links.next()?.path;
+    let found = match links.count() {
+        0 => format!("{first:?} was a symbolic link, and is not in the archive"),
+        more => {
+            format!("{first:?} and {more} more were symbolic links, and are not in the archive")
+        }
+    };
+    Some(Fault::new(Code::R117, FaultKind::Note { found }).at(member_place(path, first, 0)))
 }
 
 fn add_zeros(crc64: &mut Crc64, mut len_bytes: u64) {

@@ -66,7 +66,7 @@ pub fn restore(
         Source::Stream(_) => PathBuf::from("-"),
     };
     let job = Job { fs, name, target: checked };
-    let (read, manifest) = match archive {
+    let (mut read, manifest) = match archive {
         Source::File(path) => {
             job.target.refuse_overlap(&path)?;
             let verified = job.verify(file_input(fs.as_ref(), &path)?, observer)?;
@@ -90,6 +90,11 @@ pub fn restore(
             verified
         }
     };
+    if manifest.verdict.is_damaged() {
+        let found = "the files are as they were packed, but the backup recorded them as NOT SOUND: do \
+                     not start a server on them before you have verified them";
+        read.findings.add(Fault::new(Code::R121, FaultKind::Note { found: found.to_owned() }));
+    }
     let result = RestoreResult {
         target: target.display().to_string(),
         files: manifest.files.len() as u64,

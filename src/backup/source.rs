@@ -7,9 +7,10 @@ use std::sync::Arc;
 
 use crate::backup::file_list::FileList;
 use crate::backup::manifest::{GroupNote, Verdict};
+use crate::backup::state::left_out_fault;
 use crate::backup::{Error, Judge, findings_of, io_error};
 use crate::event::Observer;
-use crate::model::{Code, Fault, FaultKind, Findings, GroupId, IndexRange, Place, Term};
+use crate::model::{Code, Fault, FaultKind, Findings, GroupId, IndexRange, Place, Severity, Term};
 use crate::store::detect::detect;
 use crate::store::etcd_wal::store_without_log;
 use crate::store::open::{lock_shared, open_with_archive};
@@ -24,7 +25,7 @@ pub(super) struct LockedSource {
     pub description: Description,
     /// All files and directories that are packed.
     pub list: FileList,
-    /// Links, sockets and devices, which are not packed.
+    /// What is not packed: links, sockets, devices, and state outside the source.
     pub findings: Findings,
     /// The path to pack, resolved if it was a symbolic link.
     pub root: PathBuf,
@@ -33,6 +34,8 @@ pub(super) struct LockedSource {
     /// Every store in the source, starting with the one in `description`. An opened store holds its
     /// own locks. A store that failed to open is represented by its verdict.
     stores: Vec<Result<Opened, Verdict>>,
+    /// What the log needs, but is not packed.
+    left_out: Option<Fault>,
     /// Locks on the files of stores that failed to open.
     _locks: Vec<Box<dyn Held>>,
 }
@@ -143,7 +146,11 @@ pub(super) fn lock(
     for (path, kind) in &list.others {
         findings.add(not_packed(path, *kind));
     }
-    Ok(LockedSource { description, list, findings, root, log, stores, _locks: locks })
+    let opened = stores.first().and_then(|store| store.as_ref().ok()).filter(|_| !options.alone);
+    let left_out = opened.and_then(|opened| left_out_fault(fs.as_ref(), &root, opened));
+    // As with damage, the archive is still made.
+    findings.extend(left_out.clone().map(|fault| fault.as_severity(Severity::Warning)));
+    Ok(LockedSource { description, list, findings, root, log, stores, left_out, _locks: locks })
 }
 
 /// Lists everything below `root`. FastLog can move files that it no longer needs to a separate
@@ -213,6 +220,9 @@ impl LockedSource {
                 Err(verdict) => verdict.clone(),
             });
         }
+        verdicts.extend(
+            self.left_out.clone().map(|fault| Verdict::of(Level::Full, &findings_of(fault))),
+        );
         let mut verdict = verdicts.into_iter().reduce(Verdict::combine).unwrap_or_default();
         let resolved = fs.canonicalize(&self.root).ok();
         for place in verdict.findings.iter_mut().filter_map(|line| line.place.as_mut()) {
@@ -276,11 +286,11 @@ fn last_term(
     Ok(unless_damaged(head)?.flatten().map(|located| located.head.term))
 }
 
-/// Returns `None` if the store is damaged.
+/// Returns `None` if the store is damaged, or has something that raftlog cannot read.
 fn unless_damaged<T>(read: Result<T, StoreError>) -> Result<Option<T>, Error> {
     match read {
         Ok(read) => Ok(Some(read)),
-        Err(StoreError::Fault(_)) => Ok(None),
+        Err(StoreError::Fault(_) | StoreError::Unsupported { .. }) => Ok(None),
         Err(error) => Err(error.into()),
     }
 }

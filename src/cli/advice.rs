@@ -17,6 +17,7 @@ use crate::cli::session::Session;
 use crate::migrate::ACCEPTABLE;
 use crate::model::{Code, Fault, Findings, GroupId, IoError, Severity, Suffrage};
 use crate::report::{explain, words};
+use crate::store::detect::Packing;
 use crate::store::detect::{NAMES_LOST, NO_SUCH_PATH, RENAMED, detect};
 use crate::store::etcd_wal::store_without_log;
 use crate::store::open::can_salvage;
@@ -50,6 +51,9 @@ pub fn for_io(error: &IoError, context: &Context) -> Box<Failure> {
         ErrorKind::StorageFull | ErrorKind::QuotaExceeded => {
             failed(Kind::NoSpace).hint(format!("df -h {parent}"))
         }
+        ErrorKind::OutOfMemory => failed(Kind::Io)
+            .hint("raftlog needs about three times the size of the largest entry; see the limits:")
+            .hint("ulimit -v; free -h"),
         ErrorKind::FileTooLarge => {
             failed(Kind::Io).hint("`ulimit -f` or the file system limits the file size")
         }
@@ -238,6 +242,12 @@ pub fn for_store(error: StoreError, context: &Context) -> Box<Failure> {
             failure
         }
         StoreError::Stopped => Failure::cancelled(context.signal_exit),
+        StoreError::Locked { ref path, .. }
+            if path.extension().is_some_and(|end| end == "partial") =>
+        {
+            Failure::new(Kind::Locked, format!("{error}, which is writing the same target"))
+                .hint("wait until that run has ended, or name another target")
+        }
         StoreError::Locked { ref holder, .. } => Failure::new(Kind::Locked, error.to_string())
             .hint(context.rerun_with("--lock-timeout 30s"))
             .hint(hint_to_stop_server(&context.path))
@@ -517,6 +527,10 @@ pub fn for_backup(error: backup::Error, context: &Context) -> Box<Failure> {
     let message = error.to_string();
     match error {
         backup::Error::Store(error) => for_store(error, context),
+        // A signal ends the wait for a pipe with an error.
+        backup::Error::Io(_) if context.signal_exit.is_some() => {
+            Failure::cancelled(context.signal_exit)
+        }
         backup::Error::Io(error) => for_io(&error, context),
         backup::Error::Name { .. } => Failure::new(Kind::Unsupported, message)
             .hint("rename the file, or move it out of the data directory"),
@@ -563,6 +577,11 @@ pub fn foreign_hints(path: &Path, foreign: &Foreign) -> Vec<String> {
     // The suggested commands read a file, so standard input must be saved to one first.
     let path = if is_stream { Path::new("FILE") } else { path };
     let quoted = quoted_path(path);
+    if let Some(unpacker) = foreign.encryption().map(Packing::unpacker) {
+        return ["verify -", "restore - NEW"]
+            .map(|then| format!("{unpacker} {quoted} | raftlog {then}"))
+            .into();
+    }
     match foreign {
         // Only Vault and OpenBao seal snapshots.
         Foreign::Snapshot { sealed: true, .. } => {
@@ -586,7 +605,13 @@ pub fn foreign_hints(path: &Path, foreign: &Foreign) -> Vec<String> {
         Foreign::Other { is_compressed: true, .. } => {
             let unpacked = path.file_stem().filter(|_| path.extension().is_some());
             let new = new_path(unpacked.unwrap_or("unpacked".as_ref()).as_ref(), "");
-            vec![format!("gunzip -c {quoted} > {new} && raftlog verify {new}")]
+            let packing = match path.extension().and_then(|end| end.to_str()) {
+                Some("zst") => Packing::Zstd,
+                Some("xz") => Packing::Xz,
+                Some("bz2") => Packing::Bzip2,
+                _ => Packing::Gzip,
+            };
+            vec![format!("{} {quoted} > {new} && raftlog verify {new}", packing.unpacker())]
         }
         Foreign::Other { .. } if is_stream => {
             vec!["save it to a file, then: raftlog verify FILE".to_owned()]

@@ -10,14 +10,16 @@ use crate::backup::{
 };
 use crate::cli::advice;
 use crate::cli::arguments::{Backup, Restore};
+use crate::cli::destination::refuse_false_promise;
 use crate::cli::failure::{Failure, Kind, Result};
 use crate::cli::flags::TargetArgs;
 use crate::cli::opening::{archive_source, is_locked, is_stream, source_at, source_of};
+use crate::cli::pipe::is_piped;
 use crate::cli::quote::quoted_path;
 use crate::cli::session::{Answer, Session, chown_command, exit_for_severity};
 use crate::event::Observer;
 use crate::model::Findings;
-use crate::report::output::tell;
+use crate::report::output::{Watched, tell};
 use crate::report::{Exit, SourceFile, Sources, archive};
 use crate::store::detect::detect;
 use crate::store::{Description, Detected, Level, OpenOptions, Opened, StoreError};
@@ -32,6 +34,7 @@ pub fn backup(session: &Session, arguments: &Backup) -> Result<Exit> {
     }
     session.run("backup", |answer| {
         answer.sources = Sources::One(source_at(&arguments.path));
+        refuse_false_promise(session.fs.as_ref(), &arguments.path, &arguments.dest)?;
         let (result, description, findings) = match arguments.target_args.dry_run {
             true => plan_backup(session, arguments, answer)?,
             false => make_backup(session, arguments, answer)?,
@@ -43,7 +46,8 @@ pub fn backup(session: &Session, arguments: &Backup) -> Result<Exit> {
         answer.exit = exit_for_severity(findings.worst(), is_strict).more_serious(answer.exit);
         answer.result = Some(result);
         answer.findings = findings;
-        if is_stream(&arguments.dest) {
+        let is_silent = session.flags.messages.quiet && answer.exit == Exit::Ok && !answer.is_plan;
+        if is_stream(&arguments.dest) && !is_silent {
             // The archive goes to standard output, so print the text on standard error.
             tell(&std::mem::take(&mut answer.text));
         }
@@ -92,7 +96,7 @@ fn make_backup(
         options.replace_partial = replace_partial;
         session.retry_while_locked(is_locked_backup, |lock_timeout| {
             options.open.lock_timeout = lock_timeout;
-            let mut stdout = io::stdout().lock();
+            let mut stdout = Watched(io::stdout().lock());
             let destination = match is_stream(dest) {
                 true => Destination::Stream(&mut stdout),
                 false => Destination::File(dest.clone()),
@@ -109,9 +113,8 @@ fn make_backup(
     }
     let done = done.map_err(|error| failure_of(session, error, path, dest))?;
     let verdict = &done.verdict;
-    let is_too_damaged_to_open = verdict.sound == Some(false) && verdict.not_judged.is_some();
     // A damaged store is still backed up in full, so damage is only a warning.
-    if verdict.errors > 0 || is_too_damaged_to_open {
+    if verdict.is_damaged() {
         answer.exit = Exit::Warnings;
     }
     answer.text = archive::backup_text(&path.to_string_lossy(), &done, &done.findings, session.out);
@@ -201,21 +204,21 @@ fn restore_archive(
         let hint = format!("raftlog restore - {} < archive.tar.gz", quoted_path(dest));
         return Err(failure.hint(hint));
     }
-    let restore = |replace_partial| {
-        let archive = match is_stream(path) {
-            true => backup::Source::Stream(Box::new(io::stdin())),
-            false => backup::Source::File(path.clone()),
-        };
+    let restore = |archive, replace_partial| {
         let options = RestoreOptions { dry_run, replace_partial };
         backup::restore(&session.fs, archive, dest, options, &mut session.watch())
     };
-    let mut done = restore(yes);
-    // If the operator agrees to replace an unfinished target, try again. There is no retry for
-    // standard input, which can be read only once.
-    if let (Err(backup::Error::Store(error)), false) = (&done, is_stream(path) || dry_run)
+    let file = || backup::Source::File(path.clone());
+    let mut done = match is_piped(path) {
+        true => restore(backup::Source::Stream(session.open_pipe(path)?), yes),
+        false => restore(file(), yes),
+    };
+    // If the operator agrees to replace an unfinished target, try again. There is no retry for a
+    // pipe, which can be read only once.
+    if let (Err(backup::Error::Store(error)), false) = (&done, is_piped(path) || dry_run)
         && session.may_replace(error, dest)
     {
-        done = restore(true);
+        done = restore(file(), true);
     }
     let restored = done.map_err(|error| failure_of(session, error, path, dest))?;
     let name = path.to_string_lossy();
@@ -230,6 +233,9 @@ fn restore_archive(
     answer.chown = restored.owner.map(|owner| chown_command(owner, dest));
     match dry_run {
         true => answer.next.push(session.context(path).without_dry_run()),
+        false if restored.manifest.verdict.sound == Some(false) => {
+            answer.next.push(format!("raftlog verify {}", quoted_path(dest)));
+        }
         false => answer.next.extend(inspect_commands(session, dest)),
     }
     answer.result = Some(restored.result);

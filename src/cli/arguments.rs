@@ -314,7 +314,7 @@ pub struct Repair {
 pub struct Backup {
     /// Store or data directory
     pub path: PathBuf,
-    /// New archive to write, or - for standard output
+    /// New archive to write (NAME.tar.gz or NAME.tar.zst), or - for standard output
     pub dest: PathBuf,
     /// Compression, from 0 (fast) to 9 (small)
     #[arg(long, value_name = "0..9", default_value_t = 6)]

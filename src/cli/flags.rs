@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
+use jiff::{Span, SpanRelativeTo};
 
 use crate::cli::quote::redb_flags;
 use crate::inspect::PayloadMode;
@@ -309,21 +310,17 @@ pub fn seconds(text: &str) -> Result<f64, String> {
     seconds.ok_or_else(|| "expected 0.01 to 3600 seconds, such as 0.25".to_owned())
 }
 
-/// Parses a number followed by `ms`, `s`, `m` or `h`.
+/// Parses numbers with units, such as `500ms`, `1.5 s` or `1m30s`.
 pub fn duration(text: &str) -> Result<Duration, String> {
-    const UNITS: [(&str, u64); 4] = [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000)];
-    let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
-    let unit = text.get(digits.len()..).unwrap_or_default();
-    let factor = UNITS.iter().find(|(name, _)| *name == unit).map(|(_, factor)| *factor);
-    let is_number = digits.bytes().all(|byte| byte.is_ascii_digit());
-    match (digits.parse::<u64>().ok().filter(|_| is_number), factor) {
-        (Some(number), Some(factor)) => number
-            .checked_mul(factor)
-            .map(Duration::from_millis)
-            .ok_or_else(|| "this is too long".to_owned()),
-        (Some(_), None) if unit.is_empty() => Err("a unit is missing: 500ms, 5s, 2m".to_owned()),
-        _ => Err("write a number and a unit: 500ms, 5s, 2m".to_owned()),
+    if text.parse::<f64>().is_ok() {
+        return Err("a unit is missing: 500ms, 5s, 2m".to_owned());
     }
+    let span = text.trim().parse::<Span>().ok().filter(|span| !span.is_negative());
+    let span = span.ok_or("write a number and a unit: 500ms, 5s, 1m30s")?;
+    let duration = span.to_duration(SpanRelativeTo::days_are_24_hours()).ok();
+    duration
+        .and_then(|duration| duration.try_into().ok())
+        .ok_or_else(|| "this is too long".to_owned())
 }
 
 /// Parses hexadecimal digits, with or without `0x`.
@@ -409,7 +406,12 @@ mod tests {
         assert_eq!(duration("2m"), Ok(Duration::from_secs(120)));
         assert_eq!(duration("1h"), Ok(Duration::from_secs(3600)));
         assert_eq!(duration("5"), Err("a unit is missing: 500ms, 5s, 2m".to_owned()));
-        for wrong in ["", "s", "-5s", "+5s", "5 s", "5d", "1.5s", "5ss", "18446744073709551615h"] {
+        for (text, seconds) in
+            [("1m30s", 90.0), ("1min 30s", 90.0), ("1.5 s", 1.5), ("1h02m", 3720.0)]
+        {
+            assert_eq!(duration(text), Ok(Duration::from_secs_f64(seconds)));
+        }
+        for wrong in ["", "s", "-5s", "5ss", "18446744073709551615h"] {
             assert!(duration(wrong).is_err(), "{wrong}");
         }
     }

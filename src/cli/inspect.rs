@@ -104,8 +104,8 @@ fn show_overview(
 /// wrote the log, once the log is open.
 fn entry_options(session: &Session, arguments: &Inspect) -> Result<EntryOptions> {
     let now = session.clock.wall();
-    type Moment = fn(When, Duration) -> Option<Timestamp>;
-    let resolve = |flag: &str, when: Option<When>, moment: Moment| -> Result<_> {
+    type Moment = fn(&When, Duration) -> Option<Timestamp>;
+    let resolve = |flag: &str, when: Option<&When>, moment: Moment| -> Result<_> {
         let Some(when) = when else { return Ok(None) };
         let Some(time) = moment(when, now) else {
             let message = format!("{flag} is out of range");
@@ -118,8 +118,8 @@ fn entry_options(session: &Session, arguments: &Inspect) -> Result<EntryOptions>
         }
         Ok(Some(time))
     };
-    let since = resolve("--since", arguments.since, When::resolve_to_start)?;
-    let until = resolve("--until", arguments.until, When::resolve_to_end)?;
+    let since = resolve("--since", arguments.since.as_ref(), When::resolve_to_start)?;
+    let until = resolve("--until", arguments.until.as_ref(), When::resolve_to_end)?;
     if since.zip(until).is_some_and(|(since, until)| since > until) {
         let message = "--since is later than --until, so no entry can match";
         return Err(Failure::new(Kind::Usage, message));

@@ -2,6 +2,9 @@
 //! the process, but only if it comes at least half a second later, because `timeout` and service
 //! managers send two signals at once: one to the process and one to its process group.
 //!
+//! A job that waits for the reader of its output cannot notice a signal, and would keep the server's
+//! lock. The process then ends without it.
+//!
 //! SIGHUP means that the terminal was closed. Like SIGTERM, it stops the job cleanly, leaving no
 //! partial files. Under `nohup`, SIGHUP is ignored and the job continues.
 
@@ -11,11 +14,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM, SIGXFSZ};
+use signal_hook::consts::{SIGABRT, SIGHUP, SIGINT, SIGTERM, SIGXFSZ};
 use signal_hook::flag;
 use signal_hook::low_level::pipe;
 
 use crate::report::Exit;
+use crate::report::output::call_under_way;
 use crate::vfs::Clock;
 use crate::vfs::os::{OsClock, ignores_signal};
 
@@ -38,6 +42,13 @@ impl Interruption {
         // A write past the `ulimit -f` limit raises SIGXFSZ, which would end the process and leave
         // an unfinished target. With a handler for the signal, the write returns an error instead.
         flag::register(SIGXFSZ, Arc::default())?;
+        // Large buffers are checked in advance. If another allocation fails, Rust prints its size and
+        // aborts, which would give an exit code that scripts do not know.
+        flag::register_conditional_shutdown(
+            SIGABRT,
+            Exit::Io.code().into(),
+            Arc::new(true.into()),
+        )?;
         for (signal, exit) in
             [(SIGINT, Exit::Interrupted), (SIGTERM, Exit::Terminated), (SIGHUP, Exit::Terminated)]
         {
@@ -54,7 +65,8 @@ impl Interruption {
             flag::register_usize(signal, exit_code, exit.code().into())?;
         }
         let thread = std::thread::Builder::new().name("signals".to_owned());
-        thread.spawn(move || arm_exit(receiver, &next_signal_exits))?;
+        let watched = interruption.clone();
+        thread.spawn(move || watched.watch(receiver, &next_signal_exits))?;
         Ok(interruption)
     }
 
@@ -64,13 +76,22 @@ impl Interruption {
         let exits = [Exit::Interrupted, Exit::Terminated];
         exits.into_iter().find(|exit| usize::from(exit.code()) == code)
     }
-}
 
-/// Waits for the first signal, sleeps for [`IGNORED_WITHIN`], and then allows the next signal to
-/// end the process.
-fn arm_exit(mut receiver: UnixStream, next_signal_exits: &AtomicBool) {
-    if receiver.read(&mut [0]).is_ok_and(|read| read > 0) {
-        OsClock.sleep(IGNORED_WITHIN);
-        next_signal_exits.store(true, Ordering::SeqCst);
+    /// Waits for the first signal. After [`IGNORED_WITHIN`], allows the next signal to end the
+    /// process, and ends it if a write has made no progress for that long.
+    fn watch(&self, mut receiver: UnixStream, next_signal_exits: &AtomicBool) {
+        if !receiver.read(&mut [0]).is_ok_and(|read| read > 0) {
+            return;
+        }
+        loop {
+            let before = call_under_way();
+            OsClock.sleep(IGNORED_WITHIN);
+            next_signal_exits.store(true, Ordering::SeqCst);
+            if let Some(exit) =
+                self.exit().filter(|_| before.is_some() && before == call_under_way())
+            {
+                signal_hook::low_level::exit(exit.code().into());
+            }
+        }
     }
 }

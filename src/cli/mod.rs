@@ -7,6 +7,7 @@ mod arguments;
 mod bench;
 mod compact;
 mod compare;
+mod destination;
 mod diff;
 mod failure;
 mod flags;
@@ -15,6 +16,7 @@ mod inspect;
 mod interruption;
 mod migrate;
 mod opening;
+mod pipe;
 mod quote;
 mod recover;
 mod reference;
@@ -72,7 +74,7 @@ fn run_with(arguments: Vec<OsString>) -> Exit {
     let color = color_before_parsing(&arguments);
     let mut session = Session::new(arguments, color);
     let ended = match parsed {
-        Err(error) => print_help_or_usage_error(&session, &error),
+        Err(error) => print_help_or_usage_error(&session, &help::with_known_tip(error)),
         Ok(parsed) => match Interruption::install() {
             Ok(interruption) => {
                 session.interruption = interruption;

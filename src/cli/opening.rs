@@ -196,9 +196,13 @@ impl Session {
         // call for a small one.
         let is_due = prints_stream != (size_bytes >= LARGE_LOG_BYTES);
         if let Some(seconds) = server.lock_wait_s.filter(|_| is_due && !self.flags.messages.quiet) {
-            let (name, wait) = (server.name, words::count(seconds.into(), "second", "seconds"));
+            let name = server.name;
+            let wait = match seconds {
+                0 => "at once".to_owned(),
+                _ => format!("after {}", words::count(seconds.into(), "second", "seconds")),
+            };
             tell(&format!(
-                "note: the log is locked while raftlog reads it, and {name} gives up after {wait} \
+                "note: the log is locked while raftlog reads it, and {name} gives up {wait} \
                  if its files are locked: start {name} when this command has ended\n"
             ));
         }

@@ -220,6 +220,9 @@ impl Session {
         /// Commands that print no result on success under `--quiet`, because the exit code is
         /// enough.
         const SILENT: [&str; 6] = ["verify", "migrate", "compact", "backup", "restore", "repair"];
+        /// Commands whose result is prose. The others have tables, or commands to copy.
+        const FOLDED: [&str; 7] =
+            ["verify", "migrate", "compact", "backup", "restore", "repair", "compare"];
         let exit = answer.exit;
         let is_quiet = self.flags.messages.quiet;
         let is_silent =
@@ -230,6 +233,9 @@ impl Session {
         let is_json = self.flags.output.is_json();
         let written = match is_json {
             true => write_out(&self.envelope(command, &answer)),
+            false if has_answer && !is_silent && FOLDED.contains(&command) => {
+                write_out(&self.out.folded(&answer.text))
+            }
             false if has_answer && !is_silent => write_out(&answer.text),
             false => Ok(()),
         };

@@ -10,6 +10,7 @@ use crate::cli::arguments::Verify;
 use crate::cli::compact;
 use crate::cli::failure::{Context, Failure, Kind, Result};
 use crate::cli::opening::{archive_source, is_stream, source_at, source_of};
+use crate::cli::pipe::is_piped;
 use crate::cli::quote::{group_flag, new_path, quoted_path};
 use crate::cli::session::{Answer, Session, exit_for_severity};
 use crate::model::{Code, Fault, FaultKind, Findings, GroupId, LogIndex, Place, Severity};
@@ -173,7 +174,7 @@ fn judge(
 ) -> Result<Judged> {
     let options = session.reading_options(arguments.reading);
     let mut evidence = Vec::new();
-    if !is_stream(path) {
+    if !is_piped(path) {
         match detect(&session.fs, path, &options) {
             Ok(Detected::Archive { evidence: found }) => evidence = found,
             Ok(Detected::Store(_)) => {
@@ -198,8 +199,13 @@ fn judge_store(
     })?;
     *source = source_of(&opened.description);
     let options = Options { level: arguments.level, group: arguments.group.chosen() };
-    let outcome = verify::verify((&opened).into(), &options, &mut session.watch())
+    let mut outcome = verify::verify((&opened).into(), &options, &mut session.watch())
         .map_err(|error| advice::for_verify(error, &session.context(path)))?;
+    let unpacked = backup::check_unpacked(session.fs.as_ref(), path, &mut session.watch());
+    outcome
+        .findings
+        .merge(unpacked.map_err(|error| advice::for_backup(error, &session.context(path)))?);
+    outcome.verdict.sound &= outcome.findings.is_sound();
     Ok(Judged {
         exit: exit_for_severity(outcome.findings.worst(), arguments.strict),
         verdict: StoreVerdict::of_store(outcome.verdict),
@@ -229,15 +235,17 @@ fn judge_archive(
         return Err(Failure::new(Kind::Refused, message).hint("raftlog verify - < archive.tar.gz"));
     }
     let watch = &mut session.watch();
-    let checked = match is_stream(path) {
-        true => backup::verify_stream(Box::new(stdin()), arguments.level, watch),
+    let checked = match is_piped(path) {
+        true => backup::verify_stream(session.open_pipe(path)?, arguments.level, watch),
         false => backup::verify(&session.fs, path, arguments.level, watch),
     };
     let checked = checked.map_err(|error| advice::for_backup(error, &session.context(path)))?;
     source.files =
         vec![SourceFile { path: source.path.clone(), size_bytes: checked.archive_bytes }];
     if let Some(foreign @ Foreign::Tree { .. }) = &checked.foreign {
-        return judge_tree(session, arguments, foreign, (path, source));
+        let mut judged = judge_tree(session, arguments, foreign, (path, source))?;
+        judged.findings.merge(checked.findings);
+        return Ok(judged);
     }
     let mut findings = checked.findings.clone();
     if let Some(manifest) = &checked.manifest {
@@ -273,10 +281,10 @@ fn judge_tree(
     foreign: &Foreign,
     (path, source): (&Path, &mut Source),
 ) -> Result<Judged> {
-    if is_stream(path) {
+    if is_piped(path) {
         // Unpacking needs a second pass over the archive, but a stream can be read only once.
         let message = format!(
-            "standard input holds {}; raftlog can check the log inside only if you save the \
+            "the pipe holds {}; raftlog can check the log inside only if you save the \
              archive as a file first",
             foreign.words()
         );

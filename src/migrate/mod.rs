@@ -260,6 +260,7 @@ fn run_job(
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Error> {
     target.refuse_overlap(source.path)?;
+    target.refuse_placeholder_of_other(source.path)?;
     let target = target.with_permissions_of(owner)?;
     let files = source.store.files().iter().map(|file| file.path.as_path());
     let source_files = SourceFiles::read(files.chain(sharing.second_source()), &target);

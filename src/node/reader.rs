@@ -67,6 +67,9 @@ pub(super) fn read(
     }
     meter.finish(observer).map_err(stopped)?;
     let (identity, cluster) = identity::find(description, &logs);
+    let memberships = logs.iter().flat_map(|log| log.membership.iter().chain(&log.earlier));
+    let members: Vec<_> = memberships.flat_map(|membership| &membership.servers).collect();
+    reader.damage.extend(description.and_then(|it| it.unusual_id_fault(&members)));
     let mut node = Node {
         product: description.and_then(Description::product),
         identity,

@@ -3,6 +3,7 @@
 
 use std::io::{self, Write};
 use std::ops::ControlFlow;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -39,7 +40,7 @@ struct State {
 impl Output {
     /// The real standard output.
     pub fn stdout() -> Output {
-        Output::to(Box::new(io::stdout()))
+        Output::to(Box::new(Watched(io::stdout())))
     }
 
     /// Writes to `sink` instead of standard output.
@@ -162,9 +163,41 @@ impl State {
     }
 }
 
+/// Number of calls to [`Watched`] writers that have begun, and that have ended.
+static CALLS: [AtomicU64; 2] = [AtomicU64::new(0), AtomicU64::new(0)];
+
+/// Standard output or standard error, whose reader may stall. See [`call_under_way`].
+pub(crate) struct Watched<W>(pub W);
+
+impl<W> Watched<W> {
+    fn call<T>(&mut self, call: impl FnOnce(&mut W) -> T) -> T {
+        let [begun, ended] = &CALLS;
+        begun.fetch_add(1, Ordering::SeqCst);
+        let result = call(&mut self.0);
+        ended.fetch_add(1, Ordering::SeqCst);
+        result
+    }
+}
+
+impl<W: Write> Write for Watched<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.call(|sink| sink.write(bytes))
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.call(W::flush)
+    }
+}
+
+/// While a [`Watched`] writer is busy: a number that stays the same until one has returned.
+pub(crate) fn call_under_way() -> Option<u64> {
+    let [begun, ended] = CALLS.each_ref().map(|count| count.load(Ordering::SeqCst));
+    (begun > ended).then_some(ended)
+}
+
 /// Writes to standard error. Errors are ignored, because there is nowhere left to report them.
 pub fn tell(text: &str) {
-    let mut stderr = io::stderr().lock();
+    let mut stderr = Watched(io::stderr().lock());
     let _result = stderr.write_all(text.as_bytes()).and_then(|()| stderr.flush());
 }
 

@@ -419,10 +419,25 @@ fn csv_fields(item: &impl Serialize, names: &[&str]) -> Vec<String> {
     let json = serde_json::to_value(item).unwrap_or_default();
     let field = |name: &&str| match json.get(name).or_else(|| json["place"].get(name)) {
         None | Some(Value::Null) => String::new(),
-        Some(Value::String(text)) => text.clone(),
-        Some(value) => value.to_string(),
+        Some(Value::String(text)) => as_plain_text(text),
+        Some(Value::Number(number)) => number.to_string(),
+        Some(value) => as_plain_text(&value.to_string()),
     };
     names.iter().map(field).collect()
+}
+
+/// A cell that no spreadsheet takes for a formula, and no terminal for a command.
+fn as_plain_text(text: &str) -> String {
+    let is_formula = text.trim_start().starts_with(['=', '+', '-', '@']) || text.starts_with('\t');
+    let mut cell = String::from(if is_formula { "'" } else { "" });
+    for letter in text.chars() {
+        match letter.is_control() && !matches!(letter, '\n' | '\t') {
+            // This form keeps a cell with JSON valid.
+            true => cell.push_str(&format!("\\u{:04x}", u32::from(letter))),
+            false => cell.push(letter),
+        }
+    }
+    cell
 }
 
 fn csv_row<T: AsRef<[u8]>>(

@@ -3,11 +3,13 @@
 use std::fmt::Display;
 use std::os::fd::AsFd;
 
+use anstream::adapter::strip_str;
 use anstream::stream::RawStream;
 use anstream::{AutoStream, ColorChoice};
 use anstyle::{AnsiColor, Style};
 use clap::ValueEnum;
 use rustix::termios::tcgetwinsize;
+use unicode_width::UnicodeWidthStr;
 
 /// When colour is used. `Auto` obeys `NO_COLOR` and `CLICOLOR_FORCE`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -64,6 +66,33 @@ impl Paint {
         Paint { colored, width: stream.is_terminal().then(columns) }
     }
 
+    /// Breaks the lines that are wider than the terminal between words, and indents their rest.
+    pub(crate) fn folded(self, text: &str) -> String {
+        const INDENT: &str = "      ";
+        let Some(width) = self.width else { return text.to_owned() };
+        let columns = |text: &str| strip_str(text).map(UnicodeWidthStr::width).sum::<usize>();
+        let mut folded = String::new();
+        for line in text.split_inclusive('\n') {
+            // A command must stay on one line, so that it can be copied.
+            let (mut used, is_command) = (
+                0,
+                ["raftlog ", "mv ", "cp "].iter().any(|start| line.trim_start().starts_with(start)),
+            );
+            for word in line.split_inclusive(' ') {
+                let is_too_long =
+                    used + columns(word.trim_end()) > width && !word.trim().is_empty();
+                if is_too_long && used > 2 * INDENT.len() && !is_command {
+                    folded.truncate(folded.trim_end_matches(' ').len());
+                    folded.extend(["\n", INDENT]);
+                    used = INDENT.len();
+                }
+                folded.push_str(word);
+                used += columns(word);
+            }
+        }
+        folded
+    }
+
     /// Whether colour is used.
     pub fn is_colored(self) -> bool {
         self.colored
@@ -101,5 +130,21 @@ impl Paint {
 
     fn paint(self, style: Style, text: impl Display) -> String {
         if self.colored { format!("{style}{text}{style:#}") } else { text.to_string() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_lines_are_folded_between_words_on_a_terminal_only() {
+        let text = "the quick brown fox jumps over the lazy dog\n";
+        let narrow = Paint { colored: false, width: Some(20) };
+        assert_eq!(
+            narrow.folded(text),
+            "the quick brown fox\n      jumps over the\n      lazy dog\n"
+        );
+        assert_eq!(Paint::PLAIN.folded(text), text);
     }
 }

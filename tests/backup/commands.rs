@@ -379,7 +379,8 @@ fn an_unsound_store_is_backed_up_with_its_verdict() {
         assert!(out.contains(verdict), "{name}: {out}");
         let (code, out, err) = raftlog_in(dir.path(), &["verify", "a.tar.gz"]);
         assert_eq!(code, verify_exit, "{name}: {out}{err}");
-        assert_eq!(raftlog_in(dir.path(), &["restore", "a.tar.gz", "r"]).0, 0);
+        let restored = raftlog_in(dir.path(), &["restore", "a.tar.gz", "r"]).0;
+        assert_eq!(restored, if verify_exit == 1 { 3 } else { 0 }, "{name}");
         let back = fs::read(dir.path().join("r/store.redb")).unwrap();
         assert!(back == fs::read(&store).unwrap(), "{name}");
     }

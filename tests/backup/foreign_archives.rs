@@ -207,12 +207,11 @@ fn verify_checks_the_log_in_a_backup_without_its_manifest() {
 fn unsupported_files_are_not_reported_as_damaged_archives() {
     let dir = temp_with_node();
     shell(dir.path(), "gzip -c node/raft/raft.db > raft.db.gz; echo text | gzip > text.gz");
-    shell(dir.path(), r"printf 'PK\3\4zip' > a.zip; printf '\x28\xb5\x2f\xfd...' > a.tar.zst");
+    shell(dir.path(), r"printf 'PK\3\4zip' > a.zip");
     for (name, what) in [
-        ("raft.db.gz", "a redb file, compressed with gzip"),
+        ("raft.db.gz", "a redb file, compressed"),
         ("text.gz", "an unknown kind of file"),
         ("a.zip", "zip"),
-        ("a.tar.zst", "zstd"),
     ] {
         for command in [&["verify", name][..], &["restore", name, "r"]] {
             let (code, out, err) = raftlog_in(dir.path(), command);

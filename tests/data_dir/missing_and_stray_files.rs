@@ -520,7 +520,7 @@ fn the_vault_database_is_mentioned_if_the_log_is_lost() {
     let (code, shown, err) = result_of(&raftlog(["backup", text(&dir), text(&archive)]));
     assert!(code == 3 && shown.contains("the log is missing"), "{code} {shown}{err}");
     let new = temp.path().join("new");
-    assert_eq!(run_json(&["restore", text(&archive), text(&new)]).0, 0);
+    assert_eq!(run_json(&["restore", text(&archive), text(&new)]).0, 3);
     let state = |dir: &Path| fs::read(dir.join("vault.db")).expect("the state");
     assert!(state(&new) == state(&dir));
 }
@@ -651,7 +651,7 @@ fn peers_json_is_checked_with_the_rules_of_its_server() {
         fs::write(peers, content).expect("written");
         let (code, findings, shown) = verify(dir);
         assert!(
-            code == 3 && findings.contains(&(UNKNOWN_MEMBERS.into(), "warning".into())),
+            code == 1 && findings.contains(&(UNKNOWN_MEMBERS.into(), "error".into())),
             "{shown}"
         );
         assert!(shown.contains(words), "{shown}");

@@ -291,7 +291,7 @@ fn a_backup_includes_the_snapshots_and_their_findings() {
     assert_eq!((code, findings(&report)), (1, pairs(&[(DAMAGED_SNAPSHOT, "error")])));
     let restored = temp.path().join("restored");
     let (code, report) = run_json(&["restore", text(&archive), text(&restored)]);
-    assert_eq!(code, 0, "{report}");
+    assert_eq!(code, 3, "{report}");
     let older = "snapshots/2-5-1795234626827/state.bin";
     assert_eq!(
         fs::read(bad.join(older)).expect("state"),

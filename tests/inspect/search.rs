@@ -129,7 +129,7 @@ fn entries_are_found_by_their_time() {
     // A time without a zone is in UTC.
     let (_, _, err) = inspect(&dir, &["--until", "2026-11-21 08:40:20", "--payload", "none"]);
     assert!(
-        err.contains("--until 2026-11-21 08:40:20.000Z: times without a zone are in UTC"),
+        err.contains("--until 2026-11-21 08:40:20.999Z: times without a zone are in UTC"),
         "{err}"
     );
     // A date without a time means the whole day.

@@ -378,7 +378,7 @@ fn the_etcd_key_value_store_is_backed_up_even_without_a_log() {
     fs::remove_dir_all(member.join("member/wal")).expect("removed");
     printed_by(3, &["backup", text(&member), text(&archive)]);
     let new = dir.path().join("new");
-    printed_by(0, &["restore", text(&archive), text(&new)]);
+    printed_by(3, &["restore", text(&archive), text(&new)]);
     let store = |member: &Path| fs::read(member.join("member/snap/db")).expect("the store");
     assert!(store(&new) == store(&member));
 }

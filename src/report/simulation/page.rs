@@ -71,7 +71,8 @@ fn loss_and_speed(result: &Simulated) -> String {
     let modes: Vec<Bar> = modes_by_loss(result).into_iter().map(bar).collect();
     let chart = bars("Speed of each mode", None, &modes);
     format!(
-        "<p>Modes further down lose more in a power cut. A longer bar means a faster mode.</p>\n\
+        "<p>Modes further down lose more in a power cut. A longer bar means a faster mode, \
+         on a logarithmic scale: compare the figures, not the lengths.</p>\n\
          {chart}"
     )
 }

@@ -1,6 +1,6 @@
-//! Gzip compression on all cores.
+//! Compression on all cores.
 //!
-//! A gzip file may consist of several concatenated members. Each block of input becomes a member of
+//! A gzip or zstd file may consist of several concatenated members. Each block of input becomes a member of
 //! its own, so several threads can compress blocks at the same time.
 
 use std::collections::VecDeque;
@@ -21,6 +21,13 @@ const THREADS_MAX: usize = 16;
 /// The header of every gzip member: deflate, with no file name, timestamp, level or OS recorded.
 pub(super) const GZIP_HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 255];
 
+/// A compression method with its level, on gzip's scale of 0 to 9.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Method {
+    Gzip(u8),
+    Zstd(u8),
+}
+
 /// The input and output buffers for one block.
 #[derive(Default)]
 struct Buffers {
@@ -35,10 +42,10 @@ struct Job {
     reply: SyncSender<io::Result<Buffers>>,
 }
 
-/// Compresses on all cores. Each MiB of input becomes a separate gzip member. The members are
+/// Compresses on all cores. Each MiB of input becomes a separate member. The members are
 /// written in input order, so the result does not depend on the number of cores. Needs about two
 /// MiB of memory for each core.
-pub(super) struct ParallelGzip<W: Write> {
+pub(super) struct Compressor<W: Write> {
     sink: W,
     /// Input that has not been handed to a worker yet.
     block: Vec<u8>,
@@ -52,17 +59,17 @@ pub(super) struct ParallelGzip<W: Write> {
     spare: Vec<Buffers>,
 }
 
-impl<W: Write> ParallelGzip<W> {
-    /// Compresses at `level` (0 to 9) into `sink`.
+impl<W: Write> Compressor<W> {
+    /// Compresses into `sink`.
     ///
     /// # Errors
     /// When one of the worker threads cannot be started.
-    pub fn new(sink: W, level: u8) -> io::Result<ParallelGzip<W>> {
+    pub fn new(sink: W, method: Method) -> io::Result<Compressor<W>> {
         let threads = thread::available_parallelism().map_or(1, usize::from).min(THREADS_MAX);
-        ParallelGzip::with_threads(sink, level, threads)
+        Compressor::with_threads(sink, method, threads)
     }
 
-    fn with_threads(sink: W, level: u8, threads: usize) -> io::Result<ParallelGzip<W>> {
+    fn with_threads(sink: W, method: Method, threads: usize) -> io::Result<Compressor<W>> {
         // Two more blocks than threads, so that no thread waits while a block is written.
         let pending_max = threads + 2;
         let (jobs, queue) = sync_channel::<Job>(pending_max);
@@ -70,11 +77,12 @@ impl<W: Write> ParallelGzip<W> {
         let workers = (0..threads)
             .map(|_| {
                 let queue = Arc::clone(&queue);
-                let level = Compression::new(u32::from(level));
-                thread::Builder::new().name("gzip".to_owned()).spawn(move || work(&queue, level))
+                thread::Builder::new()
+                    .name("compress".to_owned())
+                    .spawn(move || work(&queue, method))
             })
             .collect::<io::Result<Vec<_>>>()?;
-        Ok(ParallelGzip {
+        Ok(Compressor {
             sink,
             block: Vec::with_capacity(BLOCK_BYTES),
             jobs: Some(jobs),
@@ -131,7 +139,7 @@ impl<W: Write> ParallelGzip<W> {
     }
 }
 
-impl<W: Write> Write for ParallelGzip<W> {
+impl<W: Write> Write for Compressor<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if self.block.len() == BLOCK_BYTES {
             self.submit()?;
@@ -149,21 +157,41 @@ impl<W: Write> Write for ParallelGzip<W> {
 }
 
 /// A worker thread: compresses blocks until the queue is closed.
-fn work(queue: &Mutex<Receiver<Job>>, level: Compression) {
+fn work(queue: &Mutex<Receiver<Job>>, method: Method) {
     loop {
         let job = match queue.lock() {
             Ok(queue) => queue.recv(),
             Err(_) => return,
         };
         let Ok(Job { buffers: Buffers { input, output }, reply }) = job else { return };
-        let compressed = compress(&input, output, level).map(|output| Buffers { input, output });
+        let compressed = match method {
+            Method::Gzip(level) => gzip_member(&input, output, Compression::new(level.into())),
+            Method::Zstd(level) => zstd_frame(&input, output, level),
+        };
+        let compressed = compressed.map(|output| Buffers { input, output });
         // Fails only if the writer was dropped, and then the block is not needed.
         let _unwanted = reply.send(compressed);
     }
 }
 
+/// Writes `input` as a zstd frame with a checksum into `output`.
+fn zstd_frame(input: &[u8], mut output: Vec<u8>, level: u8) -> io::Result<Vec<u8>> {
+    // The usual level of gzip, 6, becomes that of zstd, 3.
+    let level = match level {
+        0..=6 => level.div_ceil(2).max(1),
+        7 => 6,
+        8 => 12,
+        _ => 19,
+    };
+    let mut compressor = zstd::bulk::Compressor::new(level.into())?;
+    compressor.include_checksum(true)?;
+    output.reserve(zstd::zstd_safe::compress_bound(input.len()));
+    compressor.compress_to_buffer(input, &mut output)?;
+    Ok(output)
+}
+
 /// Appends `input` as a gzip member to `output`.
-fn compress(input: &[u8], mut output: Vec<u8>, level: Compression) -> io::Result<Vec<u8>> {
+fn gzip_member(input: &[u8], mut output: Vec<u8>, level: Compression) -> io::Result<Vec<u8>> {
     output.extend_from_slice(&GZIP_HEADER);
     let mut encoder = DeflateEncoder::new(output, level);
     encoder.write_all(input)?;
@@ -200,7 +228,7 @@ mod tests {
 
     /// Compresses `input`, writing it in chunks of `piece_bytes`.
     fn compressed(input: &[u8], level: u8, threads: usize, piece_bytes: usize) -> Vec<u8> {
-        let mut gzip = ParallelGzip::with_threads(Vec::new(), level, threads).unwrap();
+        let mut gzip = Compressor::with_threads(Vec::new(), Method::Gzip(level), threads).unwrap();
         for part in input.chunks(piece_bytes) {
             gzip.write_all(part).unwrap();
         }
@@ -247,7 +275,7 @@ mod tests {
 
     #[test]
     fn a_full_disk_is_reported_and_no_thread_hangs() {
-        let mut gzip = ParallelGzip::with_threads(FullDisk, 1, 2).unwrap();
+        let mut gzip = Compressor::with_threads(FullDisk, Method::Gzip(1), 2).unwrap();
         let error = (0..20).find_map(|_| gzip.write_all(&random_letters(BLOCK_BYTES)).err());
         assert_eq!(error.unwrap().kind(), io::ErrorKind::StorageFull);
         drop(gzip.jobs.take());

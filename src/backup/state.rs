@@ -1,0 +1,71 @@
+//! Knows which files beside a log a node needs, so that a backup has them or says that it lacks them.
+
+use std::path::{Path, PathBuf};
+
+use crate::model::{Code, Fault, FaultKind, IndexRange, LogIndex, Place};
+use crate::store::Opened;
+use crate::vfs::{FileKind, Fs, parent_of};
+
+/// Where servers keep the state that replaces the beginning of their log.
+const STATE: [&str; 8] =
+    ["snapshots", "snapshot", "snap", "vault.db", "db", "tablets", "p", "state_machine"];
+/// Where SOFAJRaft keeps its term and vote.
+const VOTE: &str = "meta-data";
+/// Other files that decide whether a server starts, and as which node.
+const OTHERS: [&str; 6] = ["node-id", "peers.info", "peers.json", "keystore", "raft_meta", "meta"];
+
+/// Whether `path` is a file of the server whose log is `log`: it has one of the known names, in a
+/// directory on the way to the log, or lies below such a name. A task of Nomad can create links
+/// elsewhere in the data directory, and those must never be followed.
+pub(super) fn belongs_to_server(path: &Path, log: &Path) -> bool {
+    path.ancestors().any(|one| {
+        let is_known = STATE.iter().chain(&OTHERS).chain(&[VOTE]).any(|name| one.ends_with(name));
+        // Nacos has a directory for each group below the path of its log.
+        let is_near = |dir: &Path| log.starts_with(dir) || dir.parent() == Some(log);
+        is_known && one.parent().is_some_and(is_near)
+    })
+}
+
+/// The error for an archive of `root` from which the node of `opened` cannot be restored, because the
+/// snapshots or the vote are outside `root`.
+pub(super) fn left_out_fault(fs: &dyn Fs, root: &Path, opened: &Opened) -> Option<Fault> {
+    let Opened { store, description, .. } = opened;
+    let root = fs.canonicalize(root).ok()?;
+    let beside = fs.canonicalize(parent_of(&description.store)).ok()?;
+    let top = description.data_dir.as_deref().and_then(|dir| fs.canonicalize(dir).ok());
+    let top = top.unwrap_or_else(|| beside.clone());
+    let first_of = |group| {
+        store.state(group).ok().and_then(|state| {
+            let after_snapshot = state.snapshot_id().and_then(|id| id.index.next());
+            state
+                .bounds
+                .map(IndexRange::first)
+                .max(after_snapshot.filter(|_| state.bounds.is_none()))
+        })
+    };
+    let groups = store.groups().ok()?;
+    // An empty log may follow a snapshot too.
+    let needs_state =
+        groups.iter().any(|group| first_of(group).is_none_or(|first| first > LogIndex(1)));
+    let names = STATE.iter().filter(|_| needs_state).chain(&[VOTE]);
+    let outside = beside.ancestors().filter(|dir| dir.starts_with(&top) && !dir.starts_with(&root));
+    let paths = outside.flat_map(|dir| names.clone().map(move |name| dir.join(name)));
+    let left_out: Vec<PathBuf> =
+        paths.filter(|path| !root.starts_with(path) && holds_data(fs, path)).collect();
+    let name = |path: &PathBuf| path.strip_prefix(&top).unwrap_or(path).display().to_string();
+    let found = format!(
+        "the archive cannot restore its node: the log needs {}, which is not in it. Back up the \
+         whole data directory",
+        left_out.iter().map(name).collect::<Vec<_>>().join(" and ")
+    );
+    let place = Place { file: left_out.first()?.as_path().into(), offset_bytes: 0, len_bytes: 0 };
+    let expected = "the log with its snapshots and its vote".to_owned();
+    Some(Fault::new(Code::R107, FaultKind::Rule { expected, found }).at(place))
+}
+
+fn holds_data(fs: &dyn Fs, path: &Path) -> bool {
+    fs.metadata(path).is_ok_and(|found| match found.kind {
+        FileKind::Dir => fs.list(path).is_ok_and(|names| !names.is_empty()),
+        _ => found.size_bytes > 0,
+    })
+}

@@ -1,0 +1,93 @@
+//! Archives as people name, compress and pipe them.
+
+use std::fs;
+use std::io::Read;
+use std::os::unix::process::CommandExt;
+
+use super::Shell;
+use crate::support::archives::inflated;
+use crate::support::{copied_binary, names_in, result_of};
+
+#[test]
+fn other_compressions_are_read_and_their_damage_is_found() {
+    let shell = Shell::new();
+    shell.run(0, "raftlog backup -q d b.tgz");
+    let tar = inflated(&shell.path("b.tgz"));
+    let encoders: [fn(&[u8]) -> Box<dyn Read + '_>; 3] = [
+        |bytes| Box::new(zstd::stream::read::Encoder::new(bytes, 1).unwrap()),
+        |bytes| Box::new(liblzma::read::XzEncoder::new(bytes, 0)),
+        |bytes| Box::new(bzip2::read::BzEncoder::new(bytes, bzip2::Compression::fast())),
+    ];
+    for encoder in encoders {
+        // Parallel compressors write several streams.
+        let (mut packed, (front, back)) = (Vec::new(), tar.split_at(100_000));
+        encoder(front).chain(encoder(back)).read_to_end(&mut packed).unwrap();
+        fs::write(shell.path("b"), &packed).unwrap();
+        shell.run(0, "raftlog verify --strict b && raftlog restore b r && diff -r d r && rm -r r");
+        fs::write(shell.path("b"), &packed[..packed.len() / 2]).unwrap();
+        shell.run(1, "raftlog verify b");
+    }
+}
+
+#[test]
+fn a_name_gets_what_it_promises_or_a_refusal() {
+    let shell = Shell::new();
+    for (name, pipe) in [
+        ("b.tar.gz.age", "| age -r"),
+        ("b.tar.GPG", "| gpg"),
+        ("b.tar.xz", "| xz"),
+        ("b.zip", "NEW.tar.gz"),
+        ("user@host:b.tar.gz", "| ssh"),
+        ("10.0.0.12:/backups/b.tar.gz", "| ssh"),
+        ("s3://bucket/b.tar.gz", "| aws s3 cp -"),
+    ] {
+        shell.says(12, &format!("raftlog backup d {name}"), pipe);
+    }
+    assert_eq!(names_in(shell.0.path()), ["d", "n"]);
+    shell.run(
+        0,
+        "raftlog backup d b-2026-12-26T03:00:00+01:00.tar.gz && raftlog backup d ./a:b.tgz",
+    );
+    shell.run(0, "raftlog backup d b.tar.zst && raftlog restore b.tar.zst r && diff -r d r");
+    let tar = zstd::decode_all(&fs::read(shell.path("b.tar.zst")).unwrap()[..]).unwrap();
+    assert!(tar.starts_with(b"MANIFEST.json"));
+}
+
+#[test]
+fn a_quiet_backup_into_a_pipe_prints_nothing() {
+    assert_eq!(Shell::new().run(0, "raftlog backup -q d - > b.tgz"), "");
+}
+
+#[test]
+fn a_pipe_can_be_given_as_a_path() {
+    let shell = Shell::new();
+    shell.run(0, "raftlog backup -q d b.tgz && raftlog verify <(cat b.tgz)");
+    shell.run(0, "raftlog restore <(cat b.tgz) r && diff -r d r");
+    shell.run(0, "mkfifo p; cat b.tgz > p & raftlog verify p");
+}
+
+#[test]
+fn a_refusal_names_the_true_cause() {
+    let shell = Shell::new();
+    shell.says(
+        0,
+        "tar -czPf absolute.tgz \"$PWD/d\" && raftlog verify absolute.tgz",
+        "absolute names",
+    );
+    for (start, tool) in [(&b"age-encryption.org/v1\n"[..], "age"), (&[0x85, 1, 0x8c, 3], "gpg")] {
+        fs::write(shell.path("secret"), [start, &[7; 999]].concat()).unwrap();
+        for command in ["verify secret", "restore secret r"] {
+            shell.says(15, &format!("raftlog {command}"), &format!("encrypted with {tool}"));
+        }
+    }
+
+    let mut backup = std::process::Command::new(copied_binary(shell.0.path()));
+    shell.run(0, "chmod -R a+rwX . && mkdir -m 0 n/server/closed");
+    if rustix::process::geteuid().is_root() {
+        backup.uid(65534).gid(65534);
+    }
+    let output =
+        backup.args(["backup", "n", "b.tgz"]).current_dir(shell.0.path()).output().unwrap();
+    let (code, _, err) = result_of(&output);
+    assert!(code == 14 && err.contains("n/server/closed"), "{err}");
+}

@@ -1,0 +1,101 @@
+//! A verdict describes what is in the archive, and whatever stops a server is an error.
+
+use std::fs;
+
+use super::Shell;
+use crate::support::{self, rocksdb};
+
+/// With `c`, a node of Nomad whose log begins after its snapshot.
+fn with_compacted_node() -> Shell {
+    let shell = Shell::new();
+    support::archives::unpack("compacted-server", shell.0.path());
+    shell.run(0, "mv nomad c");
+    shell
+}
+
+#[test]
+fn snapshots_behind_a_link_are_packed() {
+    let shell = with_compacted_node();
+    shell
+        .run(0, "mv c/server/raft/snapshots snaps && ln -s \"$PWD/snaps\" c/server/raft/snapshots");
+    shell.run(0, "raftlog backup c b.tgz && rm -r snaps && raftlog verify --strict b.tgz");
+    shell.run(0, "raftlog restore -q b.tgz r && raftlog verify --strict r");
+}
+
+#[test]
+fn another_link_is_not_followed_and_every_command_says_so() {
+    let shell = Shell::new();
+    shell.run(0, "mkdir n/alloc && ln -s \"$PWD/d\" n/alloc/snapshots && ln -s .. n/server/snap");
+    shell.run(3, "raftlog backup n b.tgz");
+    shell.says(1, "raftlog verify --strict b.tgz", "alloc/snapshots");
+    shell.says(3, "raftlog restore -q b.tgz r", "not in the archive");
+    assert!(!shell.path("r/alloc/snapshots").exists());
+}
+
+#[test]
+fn a_log_without_the_state_that_it_needs_is_not_sound() {
+    let shell = with_compacted_node();
+    let jraft = rocksdb::unpack(rocksdb::JRAFT, shell.0.path());
+    for (log, missing) in
+        [("c/server/raft/raft.db", "snapshots"), (support::text(&jraft), "meta-data")]
+    {
+        shell.says(3, &format!("raftlog backup {log} b.tgz"), missing);
+        shell.says(1, "raftlog verify b.tgz", "cannot restore its node");
+        shell.says(3, "raftlog restore -q b.tgz r", "NOT SOUND");
+        shell.run(0, "rm -r b.tgz r");
+    }
+    shell.run(0, "raftlog backup d/raft/raft.db whole.tgz && raftlog verify --strict whole.tgz");
+}
+
+#[test]
+fn restoring_a_damaged_store_is_a_warning() {
+    let shell = Shell::new();
+    shell.run(0, "printf XXXX | dd of=$(echo n/server/raft/snapshots/*/state.bin) bs=1 seek=5000 conv=notrunc");
+    shell.run(3, "raftlog backup n b.tgz");
+    shell.says(3, "raftlog restore -q b.tgz r", "NOT SOUND");
+}
+
+#[test]
+fn an_unpacked_backup_is_checked_against_its_manifest() {
+    let shell = Shell::new();
+    shell.run(
+        0,
+        "raftlog backup -q n b.tgz && mkdir u && tar -xzf b.tgz -C u && raftlog verify --strict u",
+    );
+    shell.run(0, "printf X | dd of=u/data/server/raft/raft.db bs=1 seek=100000 conv=notrunc");
+    shell.says(1, "raftlog verify u", "manifest");
+}
+
+#[test]
+fn node_id_is_read_as_nomad_reads_it() {
+    let shell = Shell::new();
+    let path = shell.path("n/server/node-id");
+    let id = fs::read_to_string(&path).unwrap().trim().to_owned();
+    for refused in
+        [String::new(), format!("\u{feff}{id}"), format!("{id}\n{id}"), "junk".to_owned()]
+    {
+        fs::write(&path, refused).unwrap();
+        shell.says(1, "raftlog verify n", "Nomad does not start");
+    }
+    fs::write(&path, format!(" {}\r\n", id.to_uppercase())).unwrap();
+    shell.says(0, "raftlog verify --strict n && raftlog inspect n", &format!("node {id}"));
+}
+
+#[test]
+fn mistakes_in_peers_json_are_found() {
+    let shell = Shell::new();
+    let id = fs::read_to_string(shell.path("n/server/node-id")).unwrap();
+    let write = |address: &str, end: &str| {
+        let peers = format!(r#"[{{"id":"{}","address":"{address}"}}{end}]"#, id.trim());
+        fs::write(shell.path("n/server/raft/peers.json"), peers).unwrap();
+    };
+    write("h:1", ",");
+    shell.says(1, "raftlog verify n", "does not start");
+    for address in ["127.0.0.1", "https://127.0.0.1:4647", "::1:4647", "h:99999"] {
+        write(address, "");
+        shell.says(3, "raftlog verify n", "HOST:PORT");
+    }
+    write("[::1]:4647", "");
+    shell.run(0, "raftlog verify --strict n");
+    shell.says(3, "mv n/server/raft/peers.json n/server && raftlog verify n", "does not read");
+}
