@@ -1,6 +1,9 @@
 //! Corrects the checksums in mutated files, so that the fuzzer reaches the code that runs after
 //! they are verified. A file that is too damaged to parse keeps its wrong checksums.
 
+mod raft_engine;
+mod rocksdb;
+
 use raftlog::bytes::{crc32c_resumed, put_varint, split_varint};
 use raftlog::fastlog::format::{
     ANCHOR_FILE, ANCHOR_MAGIC, FRAME_HEADER_BYTES, FRAMES_OFFSET, LogUid, PAGE_BYTES, SECTOR_BYTES,
@@ -28,11 +31,12 @@ fn put(bytes: &mut [u8], at: usize, new: &[u8]) {
 
 /// Corrects the checksums in all files of an input for `target`.
 pub fn fix(target: &str, input: &mut Input) {
-    if target == "fastlog" {
-        return fix_fastlog(input);
-    }
-    if target == "etcd-wal" {
-        return fix_etcd(input);
+    match target {
+        "fastlog" => return fix_fastlog(input),
+        "etcd-wal" => return fix_etcd(input),
+        "raft-engine" => return raft_engine::fix(input),
+        "rocksdb" => return rocksdb::fix(input),
+        _ => {}
     }
     for (name, bytes) in &mut input.files {
         if bytes.starts_with(b"redb") {

@@ -220,6 +220,9 @@ fn check_migration(
                 }
             }
         }
+        // Only raftlog writes a group's note. One that names tables which its schema lacks is forged,
+        // and it is right that the target is not published.
+        Err(migrate::Error::Mismatch { difference, .. }) if difference.contains("state:note") => {}
         Err(migrate::Error::Mismatch { difference, .. }) => {
             fail(&format!("property migrate-{to}-mismatch"), difference);
         }
@@ -358,7 +361,8 @@ pub fn store(target: &str, input: &Input, choice: u32) {
     }
     // Repair a quarter of the sound stores, and half of the damaged stores.
     if choice & 0x300 == 0 || sound_entries.is_none() && choice & 0x100 == 0 {
-        check_repair(&fs, &path, sound_entries, unreadable);
+        // A repair leaves out the deleted entries that the loader of raft-fastlog brings back.
+        check_repair(&fs, &path, sound_entries.filter(|_| reading != Reading::Loader), unreadable);
     }
 }
 
@@ -377,7 +381,9 @@ pub fn archive(input: &Input) {
     let Some(fs) = create_files(&input) else { return };
     let path = Path::new(ROOT).join("a.tar.gz");
     let checked = backup::verify(&fs, &path, Level::Full, &mut Unobserved);
-    let is_sound = checked.is_ok_and(|checked| checked.findings.errors() == 0);
+    // An archive from elsewhere is verified, but never restored.
+    let is_sound =
+        checked.is_ok_and(|checked| checked.findings.errors() == 0 && checked.foreign.is_none());
     let options = backup::RestoreOptions::default();
     let source = backup::Source::File(path);
     let restored = backup::restore(&fs, source, Path::new("/r"), options, &mut Unobserved);

@@ -72,22 +72,30 @@ fn unpack(path: &Path) -> Vec<(String, Vec<u8>)> {
     if !bytes.starts_with(&GZIP_MAGIC) {
         return vec![(STORE_NAME.to_owned(), bytes)];
     }
-    let mut inflated = Vec::new();
-    let limit = 16 * FILES_BYTES_MAX as u64;
-    let _may_be_truncated =
-        flate2::read::MultiGzDecoder::new(&bytes[..]).take(limit).read_to_end(&mut inflated);
+    let inflated = flate2::read::MultiGzDecoder::new(&bytes[..]);
     if !path.to_string_lossy().ends_with(".tar.gz") {
-        return vec![(STORE_NAME.to_owned(), inflated)];
+        return vec![(STORE_NAME.to_owned(), shortened(inflated))];
     }
-    let mut archive = tar::Archive::new(&inflated[..]);
+    let mut archive = tar::Archive::new(inflated);
     let members = archive.entries().expect("members").flatten();
-    let files = members.filter_map(|mut member| {
-        let name = member.path().ok()?.to_str()?.to_owned();
-        let mut bytes = Vec::new();
-        member.read_to_end(&mut bytes).ok()?;
-        (member.header().entry_type().is_file()).then_some((name, bytes))
+    let files = members.filter(|member| !member.header().entry_type().is_dir());
+    let named = files.filter_map(|file| {
+        let name = file.path().ok()?.to_str()?.to_owned();
+        Some((name, shortened(file)))
     });
-    files.collect()
+    named.collect()
+}
+
+/// The content of a file. One that is too large for an input loses most of the zeros at its end,
+/// which Dgraph and etcd reserve for later entries.
+fn shortened(file: impl Read) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    let _may_be_truncated = file.take(FILES_BYTES_MAX as u64 + 1).read_to_end(&mut bytes);
+    if bytes.len() > FILES_BYTES_MAX {
+        let used = bytes.iter().rposition(|byte| *byte != 0).unwrap_or(0);
+        bytes.truncate(used.next_multiple_of(4096) + 4096);
+    }
+    bytes
 }
 
 /// Returns an input for each candidate store in `files`: every directory tree, and every file on

@@ -5,7 +5,7 @@ use crate::event::{Meter, Observer, Phase};
 use crate::migrate::group::Group;
 use crate::migrate::prepare::index_count;
 use crate::migrate::{Compared, Error, Options, TargetMaker};
-use crate::model::{Field, GroupId, IndexRange, LogState, Severity};
+use crate::model::{Code, Field, GroupId, IndexRange, LogState, Severity};
 use crate::store::ahead::read_ahead;
 use crate::store::target::Sealed;
 use crate::store::{LogSink, Store, StoreError};
@@ -91,7 +91,8 @@ fn check_target(target: &dyn Store, groups: &[Group], options: &Options) -> Resu
     if target.format() != options.to {
         return different(format!("it reads as {}", target.format()));
     }
-    let mut faults = target.opening_faults().iter();
+    // A very large term looks like one in the wrong byte order (R125), but the state is compared.
+    let mut faults = target.opening_faults().iter().filter(|fault| fault.code != Code::R125);
     if let Some(fault) = faults.find(|fault| fault.severity > Severity::Info) {
         return different(fault.to_string());
     }

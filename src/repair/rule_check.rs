@@ -6,8 +6,8 @@ use crate::model::{
 };
 use crate::repair::outcome::state_word;
 use crate::repair::{GroupRepair, HOLES_MAX, Job, Repair};
-use crate::rules::{Checker, Surroundings};
-use crate::store::open::{SinkOptions, profile, terms_may_fall};
+use crate::rules::{Checker, PurgeMark, Surroundings};
+use crate::store::open::{SinkOptions, profile, purge_mark, terms_may_fall};
 use crate::store::salvage::{Salvage, Salvaged, StateOrigin};
 use crate::store::snapshots::Checked as CheckedSnapshots;
 
@@ -46,6 +46,7 @@ impl<'s> RuleCheck<'s> {
         let surroundings = Surroundings {
             snapshots_in_view: snapshots.in_view && *group == GroupId::Unnamed,
             terms_may_fall: terms_may_fall(state),
+            purge_mark: profile.map_or(PurgeMark::Nothing, |profile| purge_mark(state, profile)),
             is_gapless: job.salvage.format().is_gapless(),
             ..Surroundings::of(state, LogIndex(usual_min), entry_bytes_max)
         };

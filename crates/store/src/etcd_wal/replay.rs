@@ -562,14 +562,16 @@ impl Replayer {
         // If the newest segment ends before its metadata, `report_empty` reports that below. Such a
         // segment must not get the fault for missing metadata as well.
         let is_empty = is_last && at <= CHECKSUM_FRAME_BYTES;
-        let is_sound = matches!(stop, Stop::End | Stop::Zero) && self.replay.faults.is_empty();
-        if is_sound && !is_empty && !self.has_metadata {
+        let checksum = self.checksum;
+        let fault = tail::examine_end(source, (at, stop), checksum, is_last, progress)?;
+        // A segment gets its name only after its metadata is synced, so that record is never torn.
+        let ends_cleanly =
+            matches!(stop, Stop::End | Stop::Zero) || !fault.as_ref().is_some_and(is_damage);
+        if ends_cleanly && self.replay.faults.is_empty() && !is_empty && !self.has_metadata {
             let kind =
                 FaultKind::Missing { what: "metadata in", name: source.path.display().to_string() };
             self.add_fault(Fault::new(Code::R115, kind).at(source.place(0, at)));
         }
-        let checksum = self.checksum;
-        let fault = tail::examine_end(source, (at, stop), checksum, is_last, progress)?;
         let rest = match fault {
             Some(fault) if is_damage(&fault) => {
                 self.add_damage(fault);

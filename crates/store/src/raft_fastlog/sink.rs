@@ -4,7 +4,10 @@
 //! That cannot happen with the file as it is written here, because it contains no deletions.
 
 use crate::codec::stable_to_store;
-use crate::raft_fastlog::format::{DATA_BYTES_MAX, put_entries_head, put_entry_head, put_set};
+use crate::raft_fastlog::format::{
+    DATA_BYTES_MAX, ENTRY_TYPE_COUNT, put_entries_head, put_entry_head, put_set,
+};
+use crate::raft_fastlog::recognise::PLAUSIBLE_INDEX_OR_TERM_END;
 use crate::raft_fastlog::{ORDER, PROFILE};
 use crate::target::{PartialTarget, Sealed, Target};
 use crate::{LogSink, Profile, StoreError, io_error};
@@ -93,6 +96,14 @@ impl RaftFastlogSink {
                     .refused(format!("indexes do not ascend at {}", entry.index)));
             }
             self.last_index = Some(entry.index);
+        }
+        let is_unusual = |entry: &Entry| {
+            entry.index.0.max(entry.term.0) >= PLAUSIBLE_INDEX_OR_TERM_END
+                || entry.kind_code.is_some_and(|code| code >= ENTRY_TYPE_COUNT)
+        };
+        if self.at == 0 && self.bytes.is_empty() && entries.first().is_some_and(is_unusual) {
+            // As in `seal`: without this record, the file could not be recognised.
+            put_entries_head(&mut self.bytes, 0);
         }
         put_entries_head(&mut self.bytes, entries.len() as u64);
         entries.iter().try_for_each(|entry| self.add_entry(entry))

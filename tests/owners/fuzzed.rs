@@ -1,0 +1,41 @@
+//! What the fuzzer found.
+
+use std::fs;
+
+use crate::support::etcd::{frame, segment};
+use crate::support::{archives, printed_by, text};
+
+const SEGMENT: &str = "0000000000000000-0000000000000000.wal";
+const METADATA: &[u8] = &[8, 1, 0x10, 2];
+
+#[test]
+fn a_repaired_log_without_its_record_of_purged_entries_is_not_called_whole() {
+    let temp = tempfile::tempdir().unwrap();
+    archives::unpack("no-last-purged", temp.path());
+    let [log, out] = ["no-last-purged.redb", "out"].map(|name| temp.path().join(name));
+    assert!(printed_by(1, &["repair", text(&log), "--out", text(&out)]).contains("R107"));
+}
+
+#[test]
+fn a_term_that_looks_like_one_in_the_other_byte_order_is_copied() {
+    let temp = tempfile::tempdir().unwrap();
+    let term = [&[8][..], &[0x80; 8], &[1]].concat();
+    let records = [(4, &b""[..]), (1, METADATA), (5, &[8, 0, 0x10, 0]), (3, &term)];
+    fs::write(temp.path().join(SEGMENT), segment(&mut 0, &records)).unwrap();
+    let out = tempfile::tempdir().unwrap();
+    let out = out.path().join("raft.db");
+    let losses = ["--allow-loss", "commit-index,stable-keys,snapshot-marker"];
+    printed_by(
+        0,
+        &[&["migrate", text(temp.path()), text(&out), "--to", "boltdb"][..], &losses].concat(),
+    );
+}
+
+#[test]
+fn a_torn_metadata_record_is_damage() {
+    let temp = tempfile::tempdir().unwrap();
+    // A checksum record with one byte more of padding than usual, and the start of a long record.
+    let start = [4, 0, 0, 0, 0, 0, 0, 0x85, 8, 4, 0x10, 0, 0, 0, 0, 0, 0];
+    fs::write(temp.path().join(SEGMENT), [&start[..], &frame(&[8; 100])[..50]].concat()).unwrap();
+    printed_by(1, &["verify", text(temp.path())]);
+}
